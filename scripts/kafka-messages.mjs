@@ -21,7 +21,7 @@ const HEADER =
 function* filesIn(archive, pattern) {
   const end = archive.lastIndexOf('PK\x05\x06', undefined, 'latin1');
   let position = archive.readUInt32LE(end + 16);
-  for (let left = archive.readUInt16LE(end + 10); left > 0; left--) {
+  for (let remaining = archive.readUInt16LE(end + 10); remaining > 0; remaining--) {
     const [method, size, nameLength] = [position + 10, position + 20, position + 28].map((place, index) =>
       index === 1 ? archive.readUInt32LE(place) : archive.readUInt16LE(place),
     );

@@ -14,7 +14,7 @@ import { LTS, nodeOf, toolOf } from './node-releases.mjs';
 const VERSIONS = [24, 20, 22];
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
-const short = process.argv.includes('--short');
+const isShortRun = process.argv.includes('--short');
 const work = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-packages-'));
 const children = new Set();
 
@@ -167,7 +167,7 @@ async function fromFile() {
     }
   });
   const used = [];
-  for (const version of short ? [Number(process.versions.node.split('.')[0])] : VERSIONS) {
+  for (const version of isShortRun ? [Number(process.versions.node.split('.')[0])] : VERSIONS) {
     const node = nodeOf(version);
     used.push(version);
     await step(`Node ${version} starts a node, and a program that uses it`, () =>
@@ -185,7 +185,7 @@ async function fromFile() {
     fs.copyFileSync(path.join(folder, 'use.mjs'), path.join(alone, 'use.mjs'));
     await runProgram(alone, 'use.mjs', 'without a server');
   });
-  if (!short) {
+  if (!isShortRun) {
     await step('pnpm add of the client, and the same program', async () => {
       const pnpm = [nodeOf(LTS), toolOf('pnpm', '11', 'bin/pnpm.mjs'), '--store-dir', path.join(work, 'store')];
       const add = (where, what) => run(where, ...pnpm, 'add', what, ...documentedOptions('pnpm add'));
@@ -297,7 +297,7 @@ async function fromGit(served) {
 
 try {
   const folder = await fromFile();
-  if (!short) await fromGit(folder);
+  if (!isShortRun) await fromGit(folder);
 } catch (error) {
   console.error(`FAILED  ${error.message}\n${error.stdout ?? ''}`);
   process.exitCode = 1;

@@ -39,7 +39,7 @@ for (const page of tracked.filter((file) => file.endsWith('.md'))) {
 }
 
 /** Normalizes the two kinds of apostrophe. A title that ends in … matches as a prefix. */
-const plain = (text) =>
+const normalize = (text) =>
   text
     .replaceAll(/\\?['’]/g, "'")
     .replace(/…$/, '')
@@ -52,7 +52,7 @@ for (const paragraph of read(NOTES).split('\n\n')) {
     if (source !== undefined) {
       files = tracked.filter((item) => item === source || item.endsWith(`/${source}`));
       if (files.length === 0) problems.push(`${NOTES} names ${source}, which does not exist`);
-    } else if (files.length > 0 && !files.some((file) => plain(read(file)).includes(plain(name)))) {
+    } else if (files.length > 0 && !files.some((file) => normalize(read(file)).includes(normalize(name)))) {
       problems.push(`${NOTES} names the test "${name}", which ${files.join(' or ')} does not have`);
     }
   }

@@ -21,7 +21,7 @@ export async function rawSyncs(directory: string, seconds: number): Promise<numb
   const file = await fs.open(path.join(directory, 'syncs'), 'w');
   const record = Buffer.alloc(256, 1);
   let syncs = 0;
-  const took = await timed(async () => {
+  const elapsed = await timed(async () => {
     for (const until = performance.now() + seconds * 1000; performance.now() < until; syncs++) {
       await file.write(record);
       await file.datasync();
@@ -29,7 +29,7 @@ export async function rawSyncs(directory: string, seconds: number): Promise<numb
   });
   await file.close();
   await fs.rm(path.join(directory, 'syncs'));
-  return syncs / took;
+  return syncs / elapsed;
 }
 
 /** Measures a snapshot of N partitions in a separate process, to isolate its memory use. */
@@ -66,10 +66,10 @@ export async function commitsPerSecond(
       committed += 1;
     }
   };
-  const took = await timed(async () => {
+  const elapsed = await timed(async () => {
     await Promise.all(Array.from({ length: inFlight }, worker));
   });
-  return committed / took;
+  return committed / elapsed;
 }
 
 export class ControllerSubject {
@@ -124,7 +124,7 @@ export class ControllerSubject {
 
   /** Milliseconds from killing the leader until a new one commits a change, for each of N failovers. */
   async failOvers(times: number): Promise<{ readonly medianMs: number; readonly maxMs: number }> {
-    const took: number[] = [];
+    const durations: number[] = [];
     for (let time = 0; time < times; time++) {
       const gone = await this.controllers.untilLevel();
       const seconds = await timed(async () => {
@@ -132,10 +132,10 @@ export class ControllerSubject {
         await this.#findLeader(this.controllers.ids.filter((id) => id !== gone));
         await this.#change();
       });
-      took.push(seconds * 1000);
+      durations.push(seconds * 1000);
       await this.controllers.startOne(gone);
     }
-    return { medianMs: median(took), maxMs: Math.max(...took) };
+    return { medianMs: median(durations), maxMs: Math.max(...durations) };
   }
 
   async #findLeader(among?: readonly number[]): Promise<void> {

@@ -112,11 +112,11 @@ async function run(leaders: readonly Leader[], { records, inFlight }: Load, seco
   const sent = await Promise.all(
     leaders.map((leader, partition) => send(leader, requestOf(partition, batch), inFlight, end)),
   );
-  const took = (performance.now() - startedAt) / 1_000;
+  const elapsedSeconds = (performance.now() - startedAt) / 1_000;
   return {
-    rate: (sent.reduce((sum, one) => sum + one, 0) * records) / took,
-    clientCores: ((cpuSeconds(process.pid) ?? 0) - cpu) / took,
-    busyCores: (busySeconds() - busy) / took,
+    rate: (sent.reduce((sum, one) => sum + one, 0) * records) / elapsedSeconds,
+    clientCores: ((cpuSeconds(process.pid) ?? 0) - cpu) / elapsedSeconds,
+    busyCores: (busySeconds() - busy) / elapsedSeconds,
   };
 }
 

@@ -108,7 +108,8 @@ async function readInGroup(
         consumer.pause(partitions);
         share([...(shares.get(consumer) ?? []), ...partitions]);
       },
-      onRevoked: (partitions) => share((shares.get(consumer) ?? []).filter((item) => !holds(partitions, item))),
+      onRevoked: (partitions) =>
+        share((shares.get(consumer) ?? []).filter((item) => !includesPartition(partitions, item))),
     });
     return consumer;
   });
@@ -160,6 +161,6 @@ async function subscribe(gateway: string, groupId: string, topic: string, record
   }
 }
 
-function holds(partitions: readonly TopicPartition[], { topic, partition }: TopicPartition): boolean {
+function includesPartition(partitions: readonly TopicPartition[], { topic, partition }: TopicPartition): boolean {
   return partitions.some((candidate) => candidate.topic === topic && candidate.partition === partition);
 }

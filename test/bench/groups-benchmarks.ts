@@ -30,12 +30,12 @@ async function readers({ rows, directory, bytes, scale }: Bench): Promise<void> 
     rows.add({ name, value: rate, unit: 'records/s', note: against(rate) });
   }
   const ratio = median(ratios);
-  const spread = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)} in ${rounds} turns`;
+  const ratioRange = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)} in ${rounds} turns`;
   rows.add({
     name: '  by Subscribe through a gateway',
     value: subscribed,
     unit: 'records/s',
-    note: `${ratio.toFixed(2)} × a direct member (${spread}), ${(subscribed / raw).toFixed(2)} × echo`,
+    note: `${ratio.toFixed(2)} × a direct member (${ratioRange}), ${(subscribed / raw).toFixed(2)} × echo`,
     goal: atLeast(ratio, 0.5, '0.5 × a direct member'),
   });
 }

@@ -107,9 +107,9 @@ export class GroupSubject {
     const memoryBefore = this.#memory();
     const groups = Array.from({ length: count }, (_, index) => new LiveGroup(client, `group-${index}`, 1));
     for (let from = 0; from < count; from += IN_FLIGHT) {
-      const some = groups.slice(from, from + IN_FLIGHT);
-      for (const group of some) group.join('only');
-      await Promise.all(some.map((group) => group.settled()));
+      const groupBatch = groups.slice(from, from + IN_FLIGHT);
+      for (const group of groupBatch) group.join('only');
+      await Promise.all(groupBatch.map((group) => group.settled()));
     }
     const [start, cpuBefore] = [performance.now(), this.#cpu()];
     await sleep(Math.max(2_000, seconds * 1000));
@@ -156,8 +156,8 @@ export class GroupSubject {
     await workers(performance.now() + seconds * 300);
     createdCount = 0;
     const cpuBefore = this.#cpu();
-    const took = await timed(() => workers(performance.now() + seconds * 1000));
-    return { perSecond: createdCount / took, micros: ((this.#cpu() - cpuBefore) / createdCount) * 1e6 };
+    const elapsed = await timed(() => workers(performance.now() + seconds * 1000));
+    return { perSecond: createdCount / elapsed, micros: ((this.#cpu() - cpuBefore) / createdCount) * 1e6 };
   }
 
   #groups(): Groups {
@@ -238,10 +238,10 @@ class LiveGroup {
   heartbeat(memberId: string): v1.ConsumerGroupHeartbeatRequest {
     const { epoch: memberEpoch, version: appliedVersion, owned } = this.#members.get(memberId) ?? NEW_MEMBER;
     const { groupId } = this;
-    const who = { groupId, memberId, memberEpoch, incarnation: 1 };
+    const memberIdentity = { groupId, memberId, memberEpoch, incarnation: 1 };
     const subscription = { topics: [topicOf(this.partitions)], pattern: '' };
     return v1.ConsumerGroupHeartbeatRequest.create({
-      ...who,
+      ...memberIdentity,
       ...(memberEpoch === 0
         ? { rebalanceTimeoutMs: 60_000, subscription }
         : { owned: { appliedVersion, partitions: [...owned] } }),

@@ -62,9 +62,9 @@ async function write(subject: Subject, partitions: number, seconds: number): Pro
     Array.from({ length: partitions }, async (_, partition) => {
       for (let now = performance.now(); now < end; ) {
         await producer.send({ topic, partition, value });
-        const then = performance.now();
-        latencies.push(then - now);
-        now = then;
+        const startedMs = performance.now();
+        latencies.push(startedMs - now);
+        now = startedMs;
       }
     }),
   );

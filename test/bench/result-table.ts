@@ -32,8 +32,8 @@ export class Rows {
 
   add(row: Row): void {
     this.#rows.push(row);
-    const goal = row.goal === undefined ? '' : `  [${goalOf(row)}]`;
-    console.error(`  ${row.name}: ${format(row)}${row.note === undefined ? '' : `  (${row.note})`}${goal}`);
+    const goalText = row.goal === undefined ? '' : `  [${goalOf(row)}]`;
+    console.error(`  ${row.name}: ${format(row)}${row.note === undefined ? '' : `  (${row.note})`}${goalText}`);
   }
 
   get missesGoals(): boolean {

@@ -10,7 +10,7 @@ let gateway: RunningNode;
 
 const startBroker = (id: number) =>
   nodes.start({ name: `broker-${id}`, roles: ['broker'], config: { ...shared, 'node.id': id } });
-const as = (user: string) => {
+const clientAs = (user: string) => {
   const security = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.username': user, 'sasl.password': 'x' };
   return nodes.client(gateway, { route: 'bootstrap', security });
 };
@@ -32,7 +32,7 @@ beforeAll(async () => {
 afterAll(() => nodes.close());
 
 test('each change is audited once: after an upgrade, when forwarded, and while the audit topic is leaderless', async () => {
-  const client = as('admin');
+  const client = clientAs('admin');
   const admin = client.admin();
   const recorded = (last: string): Promise<string[]> =>
     until(
@@ -76,13 +76,13 @@ test('each change is audited once: after an upgrade, when forwarded, and while t
 }, 180_000);
 
 test('the ACLs of a user group apply at gateways and brokers, and user groups prevent a downgrade', async () => {
-  const admin = as('admin').admin();
+  const admin = clientAs('admin').admin();
   await admin.createTopics([{ name: 'leads', partitions: 1 }]);
   await admin
     .acls()
     .create([{ principal: 'Group:sales', operation: 'ALL', resourceType: 'TOPIC', resourceName: 'leads' }]);
   await admin.users().setGroups('ann', ['sales']);
-  const ann = as('ann');
+  const ann = clientAs('ann');
   await until(() => ann.producer().send({ topic: 'leads', value: 'lead' }), { retryErrors: true, intervalMs: 100 });
   expect(await readAll(ann, 'leads', 1)).toMatchObject([{ value: 'lead' }]);
   await expect(admin.updateFeatures([{ name: 'metadata.version', level: 6, allowDowngrade: true }])).rejects.toThrow(

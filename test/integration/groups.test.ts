@@ -161,15 +161,15 @@ test('consumers share partitions, with no duplicates when one leaves and no loss
   await produce(100);
   const [one, two] = [new Worker(client(1)), new Worker(client(2))];
   await share(one, two);
-  const three = new Worker(client(3));
-  await share(one, two, three);
+  const thirdWorker = new Worker(client(3));
+  await share(one, two, thirdWorker);
   await produce(100);
-  await allHandled(200, one, two, three);
-  await three.consumer.close();
+  await allHandled(200, one, two, thirdWorker);
+  await thirdWorker.consumer.close();
   await share(one, two);
   await produce(100);
   // A graceful join and leave cause no redelivery.
-  expect(await allHandled(300, one, two, three)).toBe(0);
+  expect(await allHandled(300, one, two, thirdWorker)).toBe(0);
 
   // The member dies without committing or leaving. The group waits for its session to expire.
   const dies = two;
@@ -177,8 +177,8 @@ test('consumers share partitions, with no duplicates when one leaves and no loss
   await produce(20);
   cuttable.close();
   await until(() => Promise.resolve(one.owned.length === PARTITIONS));
-  await allHandled(320, one, two, three);
-  for (const worker of [one, two, three]) expectOrder(worker);
+  await allHandled(320, one, two, thirdWorker);
+  for (const worker of [one, two, thirdWorker]) expectOrder(worker);
   await one.consumer.close();
   expect(await committed()).toEqual(Array.from({ length: PARTITIONS }, () => 320));
 }, 180_000);

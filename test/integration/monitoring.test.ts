@@ -112,8 +112,8 @@ test('alerts and dashboards use only exported metrics, and each alert has a runb
   for (const file of dashboards) {
     const text = readFileSync(path.join(monitoring, file), 'utf8');
     JSON.parse(text);
-    const named = metricsIn(text);
-    expect(named.length).toBeGreaterThan(10);
-    expect({ file, unknown: named.filter((name) => !known.has(name)) }).toEqual({ file, unknown: [] });
+    const metricNames = metricsIn(text);
+    expect(metricNames.length).toBeGreaterThan(10);
+    expect({ file, unknown: metricNames.filter((name) => !known.has(name)) }).toEqual({ file, unknown: [] });
   }
 });

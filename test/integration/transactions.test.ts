@@ -44,12 +44,12 @@ async function committedIn(topic: string): Promise<string[]> {
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
   await consumer.assign(ends.map(({ partition }) => ({ topic, partition, position: 'earliest' as const })));
   const values: string[] = [];
-  let left = ends.length;
+  let remaining = ends.length;
   for await (const record of consumer) {
     const value = Buffer.from(record.value ?? '').toString();
-    if (value === 'the end') left -= 1;
+    if (value === 'the end') remaining -= 1;
     else values.push(value);
-    if (left === 0) break;
+    if (remaining === 0) break;
   }
   await consumer.close();
   return values.sort();
@@ -109,8 +109,8 @@ test('a prepared transaction follows the database outcome after its producer and
     const open = await producer.transaction();
     void open.send({ topic: 'out', partition: 0, value });
     const preparing = open.prepare();
-    const late = { topic: 'out', partition: 0, value: 'late' };
-    await expect(open.send(late)).rejects.toMatchObject({ errorName: 'INVALID_TXN_STATE' });
+    const lateRecord = { topic: 'out', partition: 0, value: 'late' };
+    await expect(open.send(lateRecord)).rejects.toMatchObject({ errorName: 'INVALID_TXN_STATE' });
     const closing = producer.close(5_000);
     const state = await preparing;
     await closing;

@@ -6,12 +6,12 @@ import path from 'node:path';
 import { repository } from './node-process.js';
 
 const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-lanes-'));
-const inside = (name: string) => path.join(directory, name);
+const pathInside = (name: string) => path.join(directory, name);
 const git = (...args: readonly string[]) =>
   execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args], { cwd: directory });
 
 beforeAll(() => {
-  writeFileSync(inside('covered'), 'one');
+  writeFileSync(pathInside('covered'), 'one');
   git('init', '--quiet');
   git('add', 'covered');
   git('commit', '--quiet', '--no-gpg-sign', '--message', 'Start');
@@ -20,7 +20,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 
 /** `mark NAME` records that a step ran. */
 function run(steps: string, ...args: readonly string[]) {
-  writeFileSync(inside('ran'), '');
+  writeFileSync(pathInside('ran'), '');
   const script = `set -uo pipefail; source '${repository}/.ci/lanes.sh'; SHARED=(shared)
     setup() { true; }; mark() { echo "$1" >>ran; }
     ${steps}
@@ -30,7 +30,7 @@ function run(steps: string, ...args: readonly string[]) {
   return {
     status,
     output: stdout + stderr,
-    ran: readFileSync(inside('ran'), 'utf8').split('\n').filter(Boolean).sort(),
+    ran: readFileSync(pathInside('ran'), 'utf8').split('\n').filter(Boolean).sort(),
   };
 }
 
@@ -65,9 +65,9 @@ linuxTest('a step is skipped only if --since names a commit from which its paths
   expect(run(steps).ran).toEqual(['a', 'b']);
   expect(run(steps, '--since', 'HEAD').ran).toEqual(['b']);
   expect(run(steps, '--since', 'origin/main')).toMatchObject({ status: 2, ran: [] });
-  writeFileSync(inside('shared'), 'untracked');
+  writeFileSync(pathInside('shared'), 'untracked');
   expect(run(steps, '--since', 'HEAD').ran).toEqual(['a', 'b']);
-  rmSync(inside('shared'));
-  writeFileSync(inside('covered'), 'two');
+  rmSync(pathInside('shared'));
+  writeFileSync(pathInside('covered'), 'two');
   expect(run(steps, '--since', 'HEAD').ran).toEqual(['a', 'b']);
 });

@@ -62,8 +62,8 @@ export class Link {
   /** The time at which bytes that are sent now will arrive. */
   dueMs(bytes: number): number {
     const nowMs = this.time.clock.monotonic();
-    const begins = Math.max(nowMs, this.#busyUntilMs);
-    this.#busyUntilMs = begins + (bytes / this.#bytesPerSecond) * 1000;
+    const startMs = Math.max(nowMs, this.#busyUntilMs);
+    this.#busyUntilMs = startMs + (bytes / this.#bytesPerSecond) * 1000;
     return this.#busyUntilMs + this.#delayMs;
   }
 
@@ -80,7 +80,7 @@ type BufferedItem = { readonly dueMs: number } & ({ readonly bytes: Buffer } | {
 
 /** The bytes of one connection, one way: from the socket that reads to the one that writes. */
 export class Flow {
-  readonly #held: BufferedItem[] = [];
+  readonly #heldItems: BufferedItem[] = [];
   #heldBytes = 0;
   #timer: Timer | undefined;
   #isDone = false;
@@ -108,7 +108,7 @@ export class Flow {
     this.#timer?.cancel();
     this.#timer = undefined;
     while (!this.#isDone && !this.link.isCut) {
-      const [next] = this.#held;
+      const [next] = this.#heldItems;
       if (next === undefined) break;
       const waitMs = next.dueMs - this.time.clock.monotonic();
       if (waitMs > 0) {
@@ -116,7 +116,7 @@ export class Flow {
         break;
       }
       if ('bytes' in next && this.to.writableNeedDrain) return;
-      this.#held.shift();
+      this.#heldItems.shift();
       this.#pass(next);
     }
     if (this.#heldBytes < MAX_HELD_BYTES && this.from.isPaused()) this.from.resume();
@@ -125,14 +125,14 @@ export class Flow {
   stop(): void {
     this.#isDone = true;
     this.#timer?.cancel();
-    this.#held.length = 0;
+    this.#heldItems.length = 0;
     this.#heldBytes = 0;
     this.link.remove(this);
   }
 
   #take(held: BufferedItem): void {
     if (this.#isDone) return;
-    this.#held.push(held);
+    this.#heldItems.push(held);
     if ('bytes' in held) this.#heldBytes += held.bytes.length;
     if (this.#heldBytes >= MAX_HELD_BYTES) this.from.pause();
     this.pump();

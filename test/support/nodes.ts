@@ -74,12 +74,14 @@ export async function readAll(client: BarnabasClient, topic: string, partitions:
     const all = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
     const ends = new Map((await consumer.endOffsets(all)).map(({ partition, offset }) => [partition, offset]));
     await consumer.assign(all.map((item) => ({ ...item, position: 'earliest' as const })));
-    const left = new Set(all.map(({ partition }) => partition).filter((partition) => ends.get(partition) !== 0));
-    if (left.size === 0) return results;
+    const remainingPartitions = new Set(
+      all.map(({ partition }) => partition).filter((partition) => ends.get(partition) !== 0),
+    );
+    if (remainingPartitions.size === 0) return results;
     for await (const { partition, offset, key, value } of consumer) {
       results.push({ partition, offset, key: key?.toString() ?? null, value: value?.toString() ?? null });
-      if (offset === (ends.get(partition) ?? 0) - 1) left.delete(partition);
-      if (left.size === 0) break;
+      if (offset === (ends.get(partition) ?? 0) - 1) remainingPartitions.delete(partition);
+      if (remainingPartitions.size === 0) break;
     }
   } finally {
     await consumer.close();

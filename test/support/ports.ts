@@ -31,7 +31,7 @@ export async function reservePorts(count: number): Promise<readonly number[]> {
 
 /** Reserves `count` consecutive ports and returns the first. */
 export async function reserveRange(count: number): Promise<number> {
-  for (let tried = 0; tried < PORT_COUNT; tried += count) {
+  for (let attemptCount = 0; attemptCount < PORT_COUNT; attemptCount += count) {
     if (cursor + count > PORT_COUNT) cursor = 0;
     const first = FIRST_PORT + cursor;
     cursor += count;

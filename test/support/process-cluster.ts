@@ -98,12 +98,12 @@ export class ProcessCluster {
   private constructor(options: ClusterOptions) {
     const { shape } = options;
     this.#options = options;
-    const many = (role: Role, count: number) =>
+    const nodesOf = (role: Role, count: number) =>
       Array.from({ length: count }, (_, index) => new ClusterNode(role, index + 1));
     this.nodes = [
-      ...many('controller', shape.controllers),
-      ...many('broker', shape.brokers),
-      ...many('gateway', shape.gateways),
+      ...nodesOf('controller', shape.controllers),
+      ...nodesOf('broker', shape.brokers),
+      ...nodesOf('gateway', shape.gateways),
     ];
     this.network = new FaultyNetwork({
       clock: systemClock,

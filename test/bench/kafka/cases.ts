@@ -148,12 +148,12 @@ async function checkEnd(server: Server, topic: string, records: number): Promise
 
 async function nodeClient<Result>(run: Run, plan: ClientPlan): Promise<Result> {
   const program = path.join(__dirname, 'client.js');
-  const out = await runClient(
+  const output = await runClient(
     process.execPath,
     [program, JSON.stringify(plan)],
     path.join(run.directory, 'clients.log'),
   );
-  return JSON.parse(out.trim().split('\n').at(-1) ?? '') as Result;
+  return JSON.parse(output.trim().split('\n').at(-1) ?? '') as Result;
 }
 
 const javaTool = (run: Run, tool: string, args: readonly string[]): Promise<string> =>
@@ -212,7 +212,7 @@ async function write(run: Run, server: Server, writing: Writing): Promise<number
     payload,
   ];
   const settings = ['--command-property', 'acks=all', `batch.size=${batchBytes}`];
-  const out = await javaTool(run, 'ProducerPerformance', [
+  const output = await javaTool(run, 'ProducerPerformance', [
     '--bootstrap-server',
     kafkaBootstrap,
     '--topic',
@@ -220,7 +220,7 @@ async function write(run: Run, server: Server, writing: Writing): Promise<number
     ...amount,
     ...settings,
   ]);
-  const [, sent, rate] = /^(\d+) steady state records sent, ([\d.]+) records\/sec/m.exec(out) ?? [];
+  const [, sent, rate] = /^(\d+) steady state records sent, ([\d.]+) records\/sec/m.exec(output) ?? [];
   if (Number(sent) !== records - warmUp)
     throw new Error(`ProducerPerformance sent ${sent} of ${records - warmUp} records`);
   return (records - warmUp) / Number(rate);
@@ -282,8 +282,8 @@ async function read(
   records: number,
 ): Promise<Consumed> {
   if (client === 'go') {
-    const out = await runClient(goReader, [bootstrap, topic, `${records}`], path.join(run.directory, 'clients.log'));
-    return JSON.parse(out) as Consumed;
+    const output = await runClient(goReader, [bootstrap, topic, `${records}`], path.join(run.directory, 'clients.log'));
+    return JSON.parse(output) as Consumed;
   }
   if (client !== 'java') return nodeClient(run, { mode: 'consume', driver: client, bootstrap, topic, records });
   const amount = ['--num-records', `${records}`, '--hide-header', '--timeout', '30000'];
@@ -362,7 +362,7 @@ async function latencyCase(run: Run, name: string): Promise<void> {
     kafka('kafkajs', 'kafkajs', false),
     kafka('kafkajs', 'kafkajs', true),
   ];
-  const pace = { rate: 1000, seconds: run.isQuick ? 2 : 15, warmUpSeconds: run.isQuick ? 1 : 3 };
+  const loadOptions = { rate: 1000, seconds: run.isQuick ? 2 : 15, warmUpSeconds: run.isQuick ? 1 : 3 };
   const servers = makeServers(run, name);
   let topics = 0;
   await withServers(Object.values(servers), () =>
@@ -371,10 +371,10 @@ async function latencyCase(run: Run, name: string): Promise<void> {
       const topic = `${name}-${topics++}`;
       await server.createTopic(topic, isSynced);
       await settle(run, servers);
-      const plan = { mode: 'latency', ...pace, driver, bootstrap: server.bootstrap, topic } as const;
+      const plan = { mode: 'latency', ...loadOptions, driver, bootstrap: server.bootstrap, topic } as const;
       const { records, p50, p99, max } = await nodeClient<Latency>(run, plan);
-      if (records !== pace.rate * pace.seconds)
-        throw new Error(`measured ${records} records, not ${pace.rate * pace.seconds}`);
+      if (records !== loadOptions.rate * loadOptions.seconds)
+        throw new Error(`measured ${records} records, not ${loadOptions.rate * loadOptions.seconds}`);
       await server.deleteTopic(topic);
       const figures = [
         { what: 'p50', value: p50, unit: 'ms' },

@@ -85,12 +85,12 @@ export class ServerProcess {
 
   async stop(): Promise<void> {
     if (!this.hasEnded) this.#child.kill('SIGTERM');
-    const late = setTimeout(() => {
+    const killTimer = setTimeout(() => {
       console.error(`process ${this.pid} did not stop in 60 s: SIGKILL`);
       this.#child.kill('SIGKILL');
     }, 60_000);
     await this.#exited;
-    clearTimeout(late);
+    clearTimeout(killTimer);
   }
 }
 
@@ -99,20 +99,22 @@ export function runClient(command: string, args: readonly string[], log: string,
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     alive.add(child);
-    let out = '';
+    let output = '';
     let err = '';
-    child.stdout.on('data', (data: Buffer) => (out += data.toString()));
+    child.stdout.on('data', (data: Buffer) => (output += data.toString()));
     child.stderr.on('data', (data: Buffer) => (err += data.toString()));
-    const late = setTimeout(() => child.kill('SIGKILL'), timeoutMs);
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), timeoutMs);
     child.once('error', reject);
     child.once('close', (code, signal) => {
-      clearTimeout(late);
+      clearTimeout(killTimer);
       alive.delete(child);
-      fs.appendFileSync(log, `$ ${command} ${args.join(' ')}\n${out}${err}\n`);
-      if (code === 0) resolve(out);
+      fs.appendFileSync(log, `$ ${command} ${args.join(' ')}\n${output}${err}\n`);
+      if (code === 0) resolve(output);
       else
         reject(
-          new Error(`a client ended with ${code ?? signal}: ${(err.trim() || out.trim()).slice(0, 400)} … see ${log}`),
+          new Error(
+            `a client ended with ${code ?? signal}: ${(err.trim() || output.trim()).slice(0, 400)} … see ${log}`,
+          ),
         );
     });
   });

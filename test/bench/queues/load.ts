@@ -87,7 +87,7 @@ class Load {
   async #send(capacity: () => number, isDone: (passedSeconds: number) => boolean): Promise<void> {
     const fromMs = performance.now();
     while (!isDone((performance.now() - fromMs) / 1_000)) {
-      for (let left = capacity(); left > 0; left--) this.#sendOne();
+      for (let remaining = capacity(); remaining > 0; remaining--) this.#sendOne();
       await sleep(TICK_MS);
       if (this.#failure !== undefined) throw this.#failure;
     }

@@ -31,14 +31,14 @@ export class RabbitMq implements Subject {
   ) {}
 
   static async start(directory: string): Promise<RabbitMq> {
-    const home = path.join(directory, 'rabbitmq');
-    fs.mkdirSync(home, { recursive: true });
+    const homeDirectory = path.join(directory, 'rabbitmq');
+    fs.mkdirSync(homeDirectory, { recursive: true });
     const [port = 0, distribution = 0, mapper = 0] = await reservePorts(3);
-    const file = (name: string): string => path.join(home, name);
+    const file = (name: string): string => path.join(homeDirectory, name);
     fs.writeFileSync(file('rabbitmq.conf'), `listeners.tcp.1 = 127.0.0.1:${port}\nlog.file.level = warning\n`);
     fs.writeFileSync(file('plugins'), '[].\n');
     const environment = {
-      HOME: home,
+      HOME: homeDirectory,
       ERL_EPMD_ADDRESS: '127.0.0.1',
       ERL_EPMD_PORT: String(mapper),
       RABBITMQ_NODENAME: `bench-${process.pid}@localhost`,

@@ -17,12 +17,12 @@ const POLL_MS = 20;
 
 export function topologyOf(kind: Kind, output: string): Topology {
   const builder = new StreamsBuilder();
-  const left = builder.stream('left');
-  if (kind === 'map') left.mapValues((value) => value.toUpperCase()).to(output);
+  const leftStream = builder.stream('left');
+  if (kind === 'map') leftStream.mapValues((value) => value.toUpperCase()).to(output);
   else if (kind === 'count') {
-    left.groupByKey().count().toStream().to(output, { key: Serdes.string, value: Serdes.long });
+    leftStream.groupByKey().count().toStream().to(output, { key: Serdes.string, value: Serdes.long });
   } else {
-    left
+    leftStream
       .join(builder.stream('right'), (a, b) => a + b, JoinWindows.ofTimeDifferenceAndGrace(500, 500))
       .to(output, { key: Serdes.string, value: Serdes.string });
   }

@@ -174,8 +174,8 @@ test.each(['retriable', 'final'])(
 );
 
 test('a failed source resumes after the last record that it wrote', async () => {
-  const more = { 'exactly.once.source.support': 'disabled', 'offset.flush.interval.ms': '3600000' };
-  const { operations } = await start(createConnector(), false, more);
+  const extraSettings = { 'exactly.once.source.support': 'disabled', 'offset.flush.interval.ms': '3600000' };
+  const { operations } = await start(createConnector(), false, extraSettings);
   await operations.create('brittle', { 'connector.class': 'BrittleSource', topic: 'brittle', limit: '3' });
   expect([...(await committedLines('brittle', 3))]).toEqual([['0', [1, 2, 3]]]);
 }, 240_000);

@@ -258,12 +258,12 @@ export class Move {
   async #readKafka(topic: string, isolation: string): Promise<readonly string[]> {
     const columns = ['partition', 'offset', 'timestamp', 'headers', 'key'].map((name) => `print.${name}=true`);
     const formatter = [...columns, 'null.literal=NULL'].flatMap((property) => ['--formatter-property', property]);
-    const out = await this.#java('org.apache.kafka.tools.consumer.ConsoleConsumer', [
+    const output = await this.#java('org.apache.kafka.tools.consumer.ConsoleConsumer', [
       ...['--bootstrap-server', this.#kafka.bootstrap, '--topic', topic, '--from-beginning', '--timeout-ms', '6000'],
       ...['--isolation-level', isolation, ...formatter],
     ]);
     const form = /^(?:CreateTime|LogAppendTime):(\d+)\tPartition:(\d+)\tOffset:(\d+)\t(.*)$/;
-    const lines = out.split('\n').flatMap((line) => {
+    const lines = output.split('\n').flatMap((line) => {
       const match = form.exec(line);
       return match === null
         ? []
@@ -273,10 +273,10 @@ export class Move {
   }
 
   async #readBarnabas(topic: string, isolation: string): Promise<readonly string[]> {
-    const out = await this.#barnabas(
+    const output = await this.#barnabas(
       ...['consume', topic, '--from-beginning', '--exit-at-end', '--isolation-level', isolation, '--format', 'json'],
     );
-    const records = out.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as PrintedRecord]));
+    const records = output.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as PrintedRecord]));
     return sorted(
       records.map(({ partition, offset, timestamp, headers = [], key, value }) => {
         const displayed = headers.map((header) => `${header.key}:${header.value}`).join(',');

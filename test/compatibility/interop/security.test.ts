@@ -124,8 +124,8 @@ async function readsAs(what: string, one: Program, bootstrap: string): Promise<v
       onUnexpectedLine: (line) => hasRead(line),
     },
   });
-  const early = member.exited.then(({ code }) => `it has ended with ${code}`);
-  const result = await Promise.race([value, early]);
+  const earlyExit = member.exited.then(({ code }) => `it has ended with ${code}`);
+  const result = await Promise.race([value, earlyExit]);
   member.signal('SIGTERM');
   expect([result, await member.exited]).toEqual(['hello', { code: 0, signal: null }]);
 }

@@ -86,8 +86,8 @@ export class JavaProgram {
 
   /** Resolves when the program prints a matching line. Rejects if it exits first. */
   async waitForLine(wanted: string | RegExp): Promise<void> {
-    const isWanted = (line: string) => (typeof wanted === 'string' ? line === wanted : wanted.test(line));
-    while (!this.lines.some(isWanted)) {
+    const matchesLine = (line: string) => (typeof wanted === 'string' ? line === wanted : wanted.test(line));
+    while (!this.lines.some(matchesLine)) {
       if (!running.has(this.#child)) throw new Error(`the program exited before it printed ${String(wanted)}`);
       await new Promise<void>((resolve) => (this.#onOutput = resolve));
     }

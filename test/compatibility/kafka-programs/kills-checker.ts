@@ -47,8 +47,10 @@ export function checkKills({ acknowledged, original, copy, stretches }: History)
     stalled(stretches),
   ];
   return kinds.flatMap((found) => {
-    const more = found.length - MAX_PROBLEMS_PER_KIND;
-    return more > 0 ? [...found.slice(0, MAX_PROBLEMS_PER_KIND), `and ${more} more of this kind`] : found;
+    const omittedCount = found.length - MAX_PROBLEMS_PER_KIND;
+    return omittedCount > 0
+      ? [...found.slice(0, MAX_PROBLEMS_PER_KIND), `and ${omittedCount} more of this kind`]
+      : found;
   });
 }
 

@@ -69,11 +69,11 @@ export const librdkafka: Suite = {
     const conf = path.join(place, 'test.conf');
     // Scales the tests' timeouts, because the machine also runs three brokers.
     fs.writeFileSync(conf, `bootstrap.servers=${kafka}\ntest.timeout.multiplier=3\n`);
-    const left = only?.split(',') ?? [...numbersOfTests()];
+    const remaining = only?.split(',') ?? [...numbersOfTests()];
     const outcomes: Outcome[] = [];
     // Each test runs in its own process, so that a crash does not affect the others.
     const work = async (): Promise<void> => {
-      for (let number = left.shift(); number !== undefined; number = left.shift()) {
+      for (let number = remaining.shift(); number !== undefined; number = remaining.shift()) {
         const log = path.join(place, `${number}.log`);
         const env = { TESTS: number, TEST_KAFKA_VERSION: '4.4.0', RDKAFKA_TEST_CONF: conf, LD_LIBRARY_PATH: LIBRARIES };
         // Line-buffered, because buffered output is lost when a failure aborts the process.

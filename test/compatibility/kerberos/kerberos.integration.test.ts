@@ -48,7 +48,7 @@ afterEach(async () => {
 async function startKdc(): Promise<void> {
   const [port = 0] = await reservePorts(1);
   const file = (name: string) => path.join(directory, name);
-  const here = `127.0.0.1:${port}`;
+  const localAddress = `127.0.0.1:${port}`;
   writeFileSync(
     file('krb5.conf'),
     `[libdefaults]
@@ -59,15 +59,15 @@ async function startKdc(): Promise<void> {
  rdns = false
 [realms]
  ${REALM} = {
-  kdc = ${here}
+  kdc = ${localAddress}
  }
 `,
   );
   writeFileSync(
     file('kdc.conf'),
     `[kdcdefaults]
- kdc_listen = ${here}
- kdc_tcp_listen = ${here}
+ kdc_listen = ${localAddress}
+ kdc_tcp_listen = ${localAddress}
 [realms]
  ${REALM} = {
   database_name = ${file('principal')}

@@ -28,34 +28,39 @@ export class RandomQueries {
 
   /** Rows of random values, some of them NULL. */
   row(id: number): Readonly<Record<keyof typeof COLUMNS, unknown>> {
-    const maybe = (value: unknown): unknown => (this.#below(8) === 0 ? null : value);
+    const maybe = (value: unknown): unknown => (this.#randomBelow(8) === 0 ? null : value);
     const word = (): string =>
-      Array.from({ length: this.#below(4) }, () => this.#pick(['a', 'b', 'B', '€', '%', '_', ' '])).join('');
+      Array.from({ length: this.#randomBelow(4) }, () => this.#pick(['a', 'b', 'B', '€', '%', '_', ' '])).join('');
     return {
       id,
-      a: maybe(this.#below(7) - 3),
-      b: maybe(this.#below(1_000) * 10 ** this.#below(4)),
-      x: maybe((this.#below(2_000) - 1_000) / 4),
+      a: maybe(this.#randomBelow(7) - 3),
+      b: maybe(this.#randomBelow(1_000) * 10 ** this.#randomBelow(4)),
+      x: maybe((this.#randomBelow(2_000) - 1_000) / 4),
       s: maybe(word()),
       t: maybe(word()),
-      f: maybe(this.#below(2) === 0),
+      f: maybe(this.#randomBelow(2) === 0),
       at: maybe(new Date(this.#time()).toISOString()),
       j: maybe(this.#json(word)),
-      l: maybe(Array.from({ length: this.#below(4) }, () => maybe(word()))),
+      l: maybe(Array.from({ length: this.#randomBelow(4) }, () => maybe(word()))),
     };
   }
 
   /** Half of the times are within hours of a change to or from daylight saving time, or a day away from one. */
   #time(): number {
-    if (this.#below(2) === 0) return LATEST - this.#below(2_000) * DAY_MS - this.#below(DAY_MS);
-    return Date.parse(this.#pick(OFFSET_CHANGES)) + (this.#below(3) - 1) * DAY_MS + (this.#below(13) - 6) * 1_800_000;
+    if (this.#randomBelow(2) === 0) return LATEST - this.#randomBelow(2_000) * DAY_MS - this.#randomBelow(DAY_MS);
+    return (
+      Date.parse(this.#pick(OFFSET_CHANGES)) +
+      (this.#randomBelow(3) - 1) * DAY_MS +
+      (this.#randomBelow(13) - 6) * 1_800_000
+    );
   }
 
   /** Numbers of which only the oldest few may have fractions, so that the newest records suggest integers. */
   mixedRows(): readonly { readonly id: number; readonly v: number; readonly l: readonly number[] }[] {
-    const fractions = 1 + this.#below(40);
-    const number = (id: number): number => this.#below(9) - 4 + (id < fractions ? (1 + this.#below(3)) / 4 : 0);
-    return Array.from({ length: 300 + this.#below(700) }, (_, id) => ({ id, v: number(id), l: [number(id), 1] }));
+    const fractions = 1 + this.#randomBelow(40);
+    const number = (id: number): number =>
+      this.#randomBelow(9) - 4 + (id < fractions ? (1 + this.#randomBelow(3)) / 4 : 0);
+    return Array.from({ length: 300 + this.#randomBelow(700) }, (_, id) => ({ id, v: number(id), l: [number(id), 1] }));
   }
 
   /** Each form that depends on a time zone. */
@@ -66,8 +71,9 @@ export class RandomQueries {
   }
 
   #json(word: () => string): unknown {
-    const member = (): unknown => this.#pick([this.#below(10), word(), true, { c: word() }, [1, this.#below(3)]]);
-    return this.#pick([{ a: this.#below(9), b: member() }, { a: member() }, [this.#below(3), word()]]);
+    const member = (): unknown =>
+      this.#pick([this.#randomBelow(10), word(), true, { c: word() }, [1, this.#randomBelow(3)]]);
+    return this.#pick([{ a: this.#randomBelow(9), b: member() }, { a: member() }, [this.#randomBelow(3), word()]]);
   }
 
   /** Each form by itself, over all rows. */
@@ -88,7 +94,7 @@ export class RandomQueries {
       () => this.#joined(),
       () => this.#nested(),
       () => this.#union(),
-      () => this.#over(),
+      () => this.#overClause(),
       () => this.#first(),
       () => this.#shaped(),
     ];
@@ -97,34 +103,34 @@ export class RandomQueries {
 
   #plain(): string {
     const items = Array.from(
-      { length: 1 + this.#below(3) },
+      { length: 1 + this.#randomBelow(3) },
       (_, index) => `${this.expression(this.#pick(KINDS), 2)} AS c${index}`,
     );
-    return `SELECT ${items.join(', ')} FROM facts${this.#where()}`;
+    return `SELECT ${items.join(', ')} FROM facts${this.#whereClause()}`;
   }
 
   #grouped(): string {
     const by = this.expression(this.#pick(PLAIN), 1);
     const items = Array.from(
-      { length: 1 + this.#below(3) },
+      { length: 1 + this.#randomBelow(3) },
       (_, index) => `${this.#filled(this.#pick(AGGREGATES), 1)} AS x${index}`,
     );
-    const having = this.#below(3) === 0 ? ` HAVING count(*) > ${this.#below(4)}` : '';
-    const isWhole = this.#below(4) === 0;
-    if (isWhole) return `SELECT ${items.join(', ')} FROM facts${this.#where()}${having}`;
-    return `SELECT ${by} AS g, ${items.join(', ')} FROM facts${this.#where()} GROUP BY ${by}${having}`;
+    const having = this.#randomBelow(3) === 0 ? ` HAVING count(*) > ${this.#randomBelow(4)}` : '';
+    const isWhole = this.#randomBelow(4) === 0;
+    if (isWhole) return `SELECT ${items.join(', ')} FROM facts${this.#whereClause()}${having}`;
+    return `SELECT ${by} AS g, ${items.join(', ')} FROM facts${this.#whereClause()} GROUP BY ${by}${having}`;
   }
 
   #joined(): string {
     const kind = this.#pick(['JOIN', 'LEFT JOIN', 'RIGHT JOIN', 'FULL JOIN']);
-    const on = this.#pick(['f1.a = n.id', 'f1.a = n.a', 'f1.s = n.s', 'f1.a = n.id AND f1.b > 100']);
-    const where = this.#pick(['', ' WHERE n.id IS NULL', ' WHERE f1.id IS NULL', ' WHERE f1.a > 0 OR n.f']);
-    return `SELECT f1.id AS i, f1.s AS s, n.id AS m, n.s AS n FROM facts f1 ${kind} names n ON ${on}${where}`;
+    const joinCondition = this.#pick(['f1.a = n.id', 'f1.a = n.a', 'f1.s = n.s', 'f1.a = n.id AND f1.b > 100']);
+    const whereClause = this.#pick(['', ' WHERE n.id IS NULL', ' WHERE f1.id IS NULL', ' WHERE f1.a > 0 OR n.f']);
+    return `SELECT f1.id AS i, f1.s AS s, n.id AS m, n.s AS n FROM facts f1 ${kind} names n ON ${joinCondition}${whereClause}`;
   }
 
   #nested(): string {
-    const where = this.#pick([
-      `a ${this.#pick(['', 'NOT '])}IN (SELECT id FROM names${this.#below(2) === 0 ? ' WHERE s IS NOT NULL' : ''})`,
+    const whereClause = this.#pick([
+      `a ${this.#pick(['', 'NOT '])}IN (SELECT id FROM names${this.#randomBelow(2) === 0 ? ' WHERE s IS NOT NULL' : ''})`,
       `s ${this.#pick(['', 'NOT '])}IN (SELECT s FROM names)`,
       `${this.#pick(['', 'NOT '])}EXISTS (SELECT 1 FROM names n WHERE n.id = facts.a)`,
       `b ${this.#pick(['>', '<='])} (SELECT avg(b) FROM facts)`,
@@ -136,35 +142,35 @@ export class RandomQueries {
       '(SELECT count(*) FROM facts o WHERE o.a = facts.a)',
       's',
     ]);
-    if (this.#below(3) > 0) return `SELECT id, ${item} AS v FROM facts WHERE ${where}`;
-    const inner = `SELECT ${this.expression('text', 1)} AS g, count(*) AS n, max(id) AS m FROM facts${this.#where()} GROUP BY 1`;
+    if (this.#randomBelow(3) > 0) return `SELECT id, ${item} AS v FROM facts WHERE ${whereClause}`;
+    const inner = `SELECT ${this.expression('text', 1)} AS g, count(*) AS n, max(id) AS m FROM facts${this.#whereClause()} GROUP BY 1`;
     return `SELECT n, min(g) AS g, max(m) AS m, count(*) AS c FROM (${inner}) AS found GROUP BY n`;
   }
 
   /** Templates of typical whole queries. */
   #shaped(): string {
-    const where = this.expression('boolean', 1);
+    const whereClause = this.expression('boolean', 1);
     return this.#pick([
-      `WITH few AS (SELECT a, count(*) AS n FROM facts WHERE ${where} GROUP BY a), more AS (SELECT * FROM few WHERE n > 1)
+      `WITH few AS (SELECT a, count(*) AS n FROM facts WHERE ${whereClause} GROUP BY a), more AS (SELECT * FROM few WHERE n > 1)
         SELECT f.a, f.n, m.n AS m FROM few f LEFT JOIN more m ON m.a = f.a`,
       `WITH RECURSIVE up (i, n) AS (SELECT 1, id FROM names WHERE id = 0 UNION ALL SELECT up.i + 1, f.id FROM up JOIN facts f ON f.id = up.n + 1 WHERE up.i < 5)
         SELECT * FROM up`,
-      `SELECT f.id, v.w FROM facts f JOIN (VALUES (1, 'one'), (2, 'two')) v (k, w) ON v.k = f.a WHERE ${where}`,
+      `SELECT f.id, v.w FROM facts f JOIN (VALUES (1, 'one'), (2, 'two')) v (k, w) ON v.k = f.a WHERE ${whereClause}`,
       `SELECT n.id, x.b FROM names n, LATERAL (SELECT b FROM facts f WHERE f.a = n.id ORDER BY b DESC, f.id LIMIT 2) x`,
       `SELECT n.id, x.c FROM names n LEFT JOIN LATERAL (SELECT count(*) AS c FROM facts f WHERE f.a = n.id AND f.b > 50) x ON TRUE`,
       'SELECT id, n.s AS s FROM facts f JOIN names n USING (id)',
       'SELECT f.id, n.id AS n, m.id AS m FROM facts f JOIN names n ON n.id = f.a LEFT JOIN names m ON m.id = n.id + 1',
       `SELECT count(*) AS c FROM facts f CROSS JOIN names n WHERE f.b < n.b OR f.s = n.s`,
-      `SELECT upper(s) AS s, count(*) AS n FROM facts WHERE ${where} GROUP BY s`,
+      `SELECT upper(s) AS s, count(*) AS n FROM facts WHERE ${whereClause} GROUP BY s`,
       `SELECT a AS g, f AS h, sum(b) AS n FROM facts GROUP BY 1, 2 HAVING sum(b) > 100 ORDER BY 3 DESC, 1, 2 FETCH FIRST 5 ROWS ONLY`,
-      `SELECT a % 2 AS g, max(CASE WHEN ${where} THEN b END) AS m FROM facts GROUP BY a % 2`,
-      `SELECT id, unnest(l) AS e FROM facts WHERE ${where}`,
+      `SELECT a % 2 AS g, max(CASE WHEN ${whereClause} THEN b END) AS m FROM facts GROUP BY a % 2`,
+      `SELECT id, unnest(l) AS e FROM facts WHERE ${whereClause}`,
       `SELECT id, e FROM facts, unnest(l) AS e WHERE e <> 'a'`,
       `SELECT id, v FROM facts, jsonb_array_elements(CASE jsonb_typeof(j) WHEN 'array' THEN j ELSE '[]' END) v`,
       `SELECT g, count(f.id) AS n FROM generate_series(-3, 3) g LEFT JOIN facts f ON f.a = g GROUP BY g`,
-      `SELECT DISTINCT a, f FROM facts WHERE ${where}`,
+      `SELECT DISTINCT a, f FROM facts WHERE ${whereClause}`,
       `SELECT (SELECT count(*) FROM facts WHERE a = n.id) AS c, EXISTS (SELECT 1 FROM facts WHERE a = n.id AND f) AS e FROM names n`,
-      `SELECT id FROM facts WHERE a = (SELECT max(id) FROM names) AND ${where}`,
+      `SELECT id FROM facts WHERE a = (SELECT max(id) FROM names) AND ${whereClause}`,
       `SELECT date_trunc('year', at) AS y, count(*) AS n, avg(x) AS m FROM facts GROUP BY y`,
       `SELECT id, b, b - lag(b) OVER (ORDER BY id) AS d, round(avg(b) OVER (PARTITION BY f), 3) AS m FROM facts`,
     ]);
@@ -172,21 +178,21 @@ export class RandomQueries {
 
   /** Queries with the same columns, which have the same types in both systems. */
   #union(): string {
-    const kinds = Array.from({ length: 1 + this.#below(2) }, () => this.#pick(PLAIN));
+    const kinds = Array.from({ length: 1 + this.#randomBelow(2) }, () => this.#pick(PLAIN));
     const part = (): string => {
       const items = kinds.map((kind, index) => `${this.expression(kind, 1)} AS c${index}`);
-      return `SELECT ${items.join(', ')} FROM facts${this.#where()}`;
+      return `SELECT ${items.join(', ')} FROM facts${this.#whereClause()}`;
     };
     let sql = part();
-    for (let more = 1 + this.#below(2); more > 0; more--) {
-      const next = this.#below(4) === 0 ? `(${part()} UNION ${part()})` : part();
+    for (let remaining = 1 + this.#randomBelow(2); remaining > 0; remaining--) {
+      const next = this.#randomBelow(4) === 0 ? `(${part()} UNION ${part()})` : part();
       sql += ` ${this.#pick(['UNION', 'UNION', 'INTERSECT', 'EXCEPT'])} ${this.#pick(['', 'ALL '])}${next}`;
     }
-    return this.#below(3) > 0 ? sql : `SELECT c0 AS g, count(*) AS n FROM (${sql}) AS found GROUP BY c0`;
+    return this.#randomBelow(3) > 0 ? sql : `SELECT c0 AS g, count(*) AS n FROM (${sql}) AS found GROUP BY c0`;
   }
 
-  #over(): string {
-    const partition = this.#below(2) === 0 ? '' : 'PARTITION BY a ';
+  #overClause(): string {
+    const partition = this.#randomBelow(2) === 0 ? '' : 'PARTITION BY a ';
     const functions = [
       'row_number()',
       'rank()',
@@ -203,24 +209,24 @@ export class RandomQueries {
 
   /** Selects the first rows under a total order. */
   #first(): string {
-    const by = this.#pick(['a', 's', 'f', 'b DESC', 'at DESC NULLS LAST', 's NULLS FIRST', 'x DESC']);
-    const distinct = this.#below(4) === 0;
-    if (distinct) return `SELECT DISTINCT a, f FROM facts ORDER BY a DESC, f LIMIT ${this.#below(9)}`;
-    return `SELECT id, a, s FROM facts${this.#where()} ORDER BY ${by}, id LIMIT ${this.#below(20)} OFFSET ${this.#below(5)}`;
+    const orderBy = this.#pick(['a', 's', 'f', 'b DESC', 'at DESC NULLS LAST', 's NULLS FIRST', 'x DESC']);
+    const distinct = this.#randomBelow(4) === 0;
+    if (distinct) return `SELECT DISTINCT a, f FROM facts ORDER BY a DESC, f LIMIT ${this.#randomBelow(9)}`;
+    return `SELECT id, a, s FROM facts${this.#whereClause()} ORDER BY ${orderBy}, id LIMIT ${this.#randomBelow(20)} OFFSET ${this.#randomBelow(5)}`;
   }
 
-  #where(): string {
-    return this.#below(2) === 0 ? '' : ` WHERE ${this.expression('boolean', 2)}`;
+  #whereClause(): string {
+    return this.#randomBelow(2) === 0 ? '' : ` WHERE ${this.expression('boolean', 2)}`;
   }
 
   expression(kind: Kind, depth: number): string {
-    if (depth === 0 || this.#below(4) === 0) return this.#leaf(kind);
+    if (depth === 0 || this.#randomBelow(4) === 0) return this.#leaf(kind);
     return this.#filled(this.#pick(FORMS[kind]), depth - 1);
   }
 
   #filled(form: string, depth: number): string {
     return form.replace(/\{(\w+)\}/g, (whole, name: string) => {
-      if (name === 'n') return `${this.#below(4)}`;
+      if (name === 'n') return `${this.#randomBelow(4)}`;
       if (name === 'key') return this.#pick(KEYS);
       return (KINDS as readonly string[]).includes(name) ? this.expression(name as Kind, depth) : whole;
     });
@@ -228,14 +234,14 @@ export class RandomQueries {
 
   #leaf(kind: Kind): string {
     const columns = Object.entries(COLUMNS).flatMap(([name, column]) => (column.kind === kind ? [name] : []));
-    return this.#pick(columns.length === 0 || this.#below(4) === 0 ? LITERALS[kind] : columns);
+    return this.#pick(columns.length === 0 || this.#randomBelow(4) === 0 ? LITERALS[kind] : columns);
   }
 
-  #below(limit: number): number {
+  #randomBelow(limit: number): number {
     return this.#random.below(limit);
   }
 
   #pick<T>(among: readonly T[]): T {
-    return among[this.#below(among.length)] as T;
+    return among[this.#randomBelow(among.length)] as T;
   }
 }

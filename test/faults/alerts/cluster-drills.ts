@@ -21,7 +21,7 @@ async function create(
 const restart = (drillCluster: DrillCluster, names: readonly NodeName[]) =>
   Promise.all(names.map((name) => drillCluster.start(name)));
 
-let down: readonly NodeName[] = [];
+let downNodes: readonly NodeName[] = [];
 let endElections: () => Promise<void> = () => Promise.resolve();
 
 /** Repeatedly kills the active controller. */
@@ -47,12 +47,12 @@ export const clusterDrills: readonly Drill[] = [
     fault: 'one of three controllers is killed',
     inject: async (drillCluster) => {
       const active = await drillCluster.activeController();
-      down = CONTROLLERS.filter((name) => name !== active).slice(0, 1);
-      await drillCluster.kill(...down);
+      downNodes = CONTROLLERS.filter((name) => name !== active).slice(0, 1);
+      await drillCluster.kill(...downNodes);
     },
     remedy: async (drillCluster, runbook) => {
       await runbook.run('barnabas quorum describe --replication');
-      await restart(drillCluster, down);
+      await restart(drillCluster, downNodes);
     },
   },
   {
@@ -73,12 +73,12 @@ export const clusterDrills: readonly Drill[] = [
     fault: 'two of three controllers are killed',
     inject: async (drillCluster) => {
       const active = await drillCluster.activeController();
-      down = [active, ...CONTROLLERS.filter((name) => name !== active).slice(0, 1)];
-      await drillCluster.kill(...down);
+      downNodes = [active, ...CONTROLLERS.filter((name) => name !== active).slice(0, 1)];
+      await drillCluster.kill(...downNodes);
     },
     remedy: async (drillCluster, runbook) => {
       await runbook.run('barnabas quorum describe', {}, true);
-      await restart(drillCluster, down);
+      await restart(drillCluster, downNodes);
       await runbook.run('barnabas quorum describe');
     },
   },

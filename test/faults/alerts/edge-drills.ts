@@ -63,8 +63,8 @@ export const edgeDrills: readonly Drill[] = [
     inject: async (drillCluster) => {
       await drillCluster.restart('g2', { set: { 'max.connections.per.ip': MAX_CONNECTIONS } });
       const open = () => connect(drillCluster.grpcPort('g2'), '127.0.0.1').on('error', () => {});
-      const held = Array.from({ length: MAX_CONNECTIONS }, open);
-      drillCluster.afterwards(() => held.forEach((socket) => socket.destroy()));
+      const connections = Array.from({ length: MAX_CONNECTIONS }, open);
+      drillCluster.afterwards(() => connections.forEach((socket) => socket.destroy()));
       repeatUntilDone(drillCluster, async () => {
         const firstMember = open();
         firstMember.setTimeout(EVERY_MS, () => firstMember.destroy());

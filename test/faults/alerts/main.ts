@@ -45,10 +45,12 @@ async function main(): Promise<number> {
     return 0;
   }
   const all = [...clusterDrills, ...diskDrills, ...clientDrills, ...edgeDrills, ...processDrills];
-  const only = values.only?.split(',');
-  const unknown = only?.filter((name) => !alertNames.includes(name)) ?? [];
+  const selectedNames = values.only?.split(',');
+  const unknown = selectedNames?.filter((name) => !alertNames.includes(name)) ?? [];
   if (unknown.length > 0) throw new Error(`there is no alert ${unknown.join(', ')}`);
-  const drills = all.filter(({ alerts }) => only === undefined || alerts.some((alert) => only.includes(alert)));
+  const drills = all.filter(
+    ({ alerts }) => selectedNames === undefined || alerts.some((alert) => selectedNames.includes(alert)),
+  );
   const directory = mkdtempSync(path.join(os.tmpdir(), 'barnabas-alerts-'));
   const [port = 0] = await reservePorts(1);
   let drillCluster: DrillCluster | undefined;
@@ -91,7 +93,9 @@ async function main(): Promise<number> {
     await close();
   }
   const missing = alertNames.filter((name) => !seen.has(name));
-  console.log(`${seen.size} of ${alertNames.length} alerts fired and ended${tail(only === undefined ? missing : [])}`);
+  console.log(
+    `${seen.size} of ${alertNames.length} alerts fired and ended${tail(selectedNames === undefined ? missing : [])}`,
+  );
   if (failures === 0) rmSync(directory, { recursive: true, force: true });
   else console.log(`logs are in ${directory}`);
   return failures === 0 ? 0 : 1;

@@ -36,7 +36,7 @@ export class FailoverLoad {
   readonly errors = new Map<string, number>();
   acknowledged = 0;
   readonly #options: LoadOptions;
-  readonly #pace: Pace;
+  readonly #pacer: Pace;
   readonly #client: BarnabasClient;
   readonly #producer: Producer;
   #measurement: Measurement | undefined;
@@ -44,19 +44,19 @@ export class FailoverLoad {
 
   constructor(options: LoadOptions) {
     this.#options = options;
-    this.#pace = new Pace(options.recordsPerSecond);
+    this.#pacer = new Pace(options.recordsPerSecond);
     this.#client = new BarnabasClient({ bootstrap: options.bootstrap, clientId: 'load' });
     this.#producer = this.#client.producer({ lingerMs: 0 });
   }
 
   stop(): void {
-    this.#pace.stop();
+    this.#pacer.stop();
   }
 
   async run(): Promise<void> {
     const { partitions } = this.#options;
-    for (let partition = 0; this.#pace.isRunning; ) {
-      for (let due = await this.#pace.next(); due > 0; due--) {
+    for (let partition = 0; this.#pacer.isRunning; ) {
+      for (let due = await this.#pacer.next(); due > 0; due--) {
         partition = (partition + 1) % partitions;
         this.#send(partition);
       }

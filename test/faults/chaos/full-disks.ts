@@ -65,10 +65,14 @@ export class SmallFileSystems implements FullDisks {
   }
 
   fill({ dataDir }: DiskOwner): void {
-    for (let left = freeBytes(dataDir); left > 0; left = Math.min(freeBytes(dataDir), Math.floor(left / 2))) {
+    for (
+      let remainingBytes = freeBytes(dataDir);
+      remainingBytes > 0;
+      remainingBytes = Math.min(freeBytes(dataDir), Math.floor(remainingBytes / 2))
+    ) {
       try {
         // The broker may have used some of the space in the meantime. If so, halve the size and retry.
-        quietly('fallocate', '-o', String(ballastSize(dataDir)), '-l', String(left), ballastOf(dataDir));
+        quietly('fallocate', '-o', String(ballastSize(dataDir)), '-l', String(remainingBytes), ballastOf(dataDir));
       } catch {
         continue;
       }

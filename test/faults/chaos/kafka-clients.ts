@@ -32,30 +32,30 @@ function kafkaOf({ name, bootstrap }: Pick<WriterOptions, 'name' | 'bootstrap'>,
 }
 
 /** kafkajs has errors of its own; those of the protocol have Kafka's names. */
-function named(thrown: unknown): BarnabasError {
+function toNamedError(thrown: unknown): BarnabasError {
   const { type = '', message } = thrown as { type?: string; message: string };
   return new BarnabasError(type in ERRORS ? (type as ErrorName) : 'NETWORK_EXCEPTION', message);
 }
 
 /** Sends one batch at a time, because a kafkajs retry can give two in-flight batches the same sequence number. */
 export class KafkaWriter implements Writer {
-  readonly #pace: Pace;
+  readonly #pacer: Pace;
   #incarnations = 1;
 
   constructor(private readonly options: WriterOptions) {
-    this.#pace = new Pace(options.recordsPerSecond);
+    this.#pacer = new Pace(options.recordsPerSecond);
   }
 
   stop(): void {
-    this.#pace.stop();
+    this.#pacer.stop();
   }
 
   async run(): Promise<void> {
     const { recorder } = this.options;
     let producer = await this.#open();
     let partition = 0;
-    while (this.#pace.isRunning) {
-      const due = await this.#pace.next();
+    while (this.#pacer.isRunning) {
+      const due = await this.#pacer.next();
       if (due === 0) continue;
       partition = (partition + 1) % recorder.partitions;
       if (await this.#write(producer, partition, due)) continue;
@@ -90,7 +90,7 @@ export class KafkaWriter implements Writer {
       recorder.acknowledge(send, Number(response?.baseOffset ?? -1));
       return true;
     } catch (error) {
-      recorder.fail(send, named(error));
+      recorder.fail(send, toNamedError(error));
       return false;
     }
   }
@@ -158,7 +158,7 @@ export class KafkaGroupReader implements Reader {
     this.#consumers.add(consumer);
     consumer.on(consumer.events.GROUP_JOIN, () => recorder.assign(name));
     consumer.on(consumer.events.CRASH, ({ payload: { error } }) => {
-      recorder.error(name, named(error));
+      recorder.error(name, toNamedError(error));
       if (this.#isDone) return;
       // Replaces the consumer, like a restarted service.
       this.#consumers.delete(consumer);

@@ -102,8 +102,11 @@ async function main(): Promise<number> {
         for (const role of ['broker', 'gateway'] as const) {
           const name = `${library}-${role}s`;
           const options = { name, bootstrap: cluster.kafkaAddressesOf(role), topic: TRANSACTIONS_TOPIC };
-          const pace = { random: new SeededRandom(random.below(2 ** 31)), transactionsPerSecond: Number(values.rate) };
-          writers.push(new KafkaTransactionalWriter({ name, recorder, open: () => open(options), ...pace }));
+          const loadOptions = {
+            random: new SeededRandom(random.below(2 ** 31)),
+            transactionsPerSecond: Number(values.rate),
+          };
+          writers.push(new KafkaTransactionalWriter({ name, recorder, open: () => open(options), ...loadOptions }));
         }
       }
       return writers;

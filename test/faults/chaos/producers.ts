@@ -37,17 +37,17 @@ const DELIVERY_TIMEOUT_MS = 120_000;
 
 /** The TypeScript client, connected directly to the leaders, with many records in flight. */
 export class DirectWriter implements Writer {
-  readonly #pace: Pace;
+  readonly #pacer: Pace;
 
   constructor(
     private readonly options: WriterOptions,
     private readonly isIdempotent: boolean,
   ) {
-    this.#pace = new Pace(options.recordsPerSecond);
+    this.#pacer = new Pace(options.recordsPerSecond);
   }
 
   stop(): void {
-    this.#pace.stop();
+    this.#pacer.stop();
   }
 
   async run(): Promise<void> {
@@ -69,8 +69,8 @@ export class DirectWriter implements Writer {
       deliveryTimeoutMs: DELIVERY_TIMEOUT_MS,
     });
     let partition = 0;
-    while (this.#pace.isRunning) {
-      const next = await this.#pace.next();
+    while (this.#pacer.isRunning) {
+      const next = await this.#pacer.next();
       for (let due = isBacklogged() ? 0 : next; due > 0; due--) {
         partition = (partition + 1) % recorder.partitions;
         const send = recorder.send({ process: name, partition, mayDuplicate: !this.isIdempotent, isContiguous: true });
@@ -97,16 +97,16 @@ function thinRequest(topic: string, { partition, values }: Send): v1.ProduceRequ
 
 /** Any language with gRPC: unary Produce through a gateway, one call after another. */
 export class ThinWriter implements Writer {
-  readonly #pace: Pace;
+  readonly #pacer: Pace;
   #isRunning = true;
 
   constructor(private readonly options: WriterOptions) {
-    this.#pace = new Pace(options.recordsPerSecond / RECORDS_PER_ENTRY);
+    this.#pacer = new Pace(options.recordsPerSecond / RECORDS_PER_ENTRY);
   }
 
   stop(): void {
     this.#isRunning = false;
-    this.#pace.stop();
+    this.#pacer.stop();
   }
 
   async run(): Promise<void> {
@@ -126,7 +126,7 @@ export class ThinWriter implements Writer {
         recorder.fail(send, error);
         incarnations++;
       }
-      for (let due = 0; due === 0 && this.#isRunning; ) due = await this.#pace.next();
+      for (let due = 0; due === 0 && this.#isRunning; ) due = await this.#pacer.next();
     }
     connector.close();
   }
@@ -142,7 +142,7 @@ const MAX_STREAM_IN_FLIGHT = 16;
 
 /** Any language with gRPC: a pipelined ProduceStream through a gateway, reopened when it breaks. */
 export class ThinStreamWriter implements Writer {
-  readonly #pace: Pace;
+  readonly #pacer: Pace;
   readonly #connector: Connector;
   readonly #waiting = new Map<number, Send>();
   #stream: MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest> | undefined;
@@ -151,19 +151,19 @@ export class ThinStreamWriter implements Writer {
   #wake: () => void = () => {};
 
   constructor(private readonly options: WriterOptions) {
-    this.#pace = new Pace(options.recordsPerSecond / RECORDS_PER_ENTRY);
+    this.#pacer = new Pace(options.recordsPerSecond / RECORDS_PER_ENTRY);
     this.#connector = createConnector({ clientId: options.name });
   }
 
   stop(): void {
-    this.#pace.stop();
+    this.#pacer.stop();
   }
 
   async run(): Promise<void> {
     const { name, recorder, topic } = this.options;
     let partition = 0;
-    while (this.#pace.isRunning) {
-      for (let due = await this.#pace.next(); due > 0 && this.#waiting.size < MAX_STREAM_IN_FLIGHT; due--) {
+    while (this.#pacer.isRunning) {
+      for (let due = await this.#pacer.next(); due > 0 && this.#waiting.size < MAX_STREAM_IN_FLIGHT; due--) {
         partition = (partition + 1) % recorder.partitions;
         const stream = this.#stream ?? this.#open();
         const process = `${name}.${this.#incarnations}`;

@@ -240,14 +240,14 @@ export async function readEverything(options: Omit<ReaderOptions, 'name'>, ends:
   const isolationLevel = isolationOf(options);
   const consumer = client.consumer({ autoOffsetReset: 'none', fetchMaxWaitMs: 50, isolationLevel });
   try {
-    const left = new Set(ends.flatMap((end, partition) => (end > 0 ? [partition] : [])));
-    if (left.size === 0) return;
+    const remainingPartitions = new Set(ends.flatMap((end, partition) => (end > 0 ? [partition] : [])));
+    if (remainingPartitions.size === 0) return;
     await consumer.assign(all(topic, recorder.partitions).map((item) => ({ ...item, position: 'earliest' as const })));
     for await (const { partition, records, nextOffset } of consumer.batches()) {
       const values = records.map(({ value }) => decodeValue(value));
       recorder.poll({ process: FINAL, partition, offsets: records.map(({ offset }) => offset), values });
-      if (nextOffset >= (ends[partition] ?? 0)) left.delete(partition);
-      if (left.size === 0) return;
+      if (nextOffset >= (ends[partition] ?? 0)) remainingPartitions.delete(partition);
+      if (remainingPartitions.size === 0) return;
     }
   } finally {
     await client.close();

@@ -154,17 +154,17 @@ class Run {
       ]);
       for (const writer of writers) writer.stop();
       const outcomes = Promise.all([writing, transactions.stopWriting()]);
-      await this.#within(OUTCOMES_MS, outcomes, 'a writer has sends without an outcome');
+      await this.#withTimeout(OUTCOMES_MS, outcomes, 'a writer has sends without an outcome');
       const ends = await endOffsets(cluster.bootstrap, TOPIC, this.#options.partitions);
       for (const reader of readers) reader.drain(ends);
-      await this.#within(DRAIN_MS, readLoop, 'a reader has not reached the end');
+      await this.#withTimeout(DRAIN_MS, readLoop, 'a reader has not reached the end');
       for (const reader of readers) reader.stop();
       const { bootstrap } = cluster;
       const final = readEverything({ bootstrap, recorder: this.#recorder, topic: TOPIC }, ends);
-      await this.#within(DRAIN_MS + this.#recorder.sent / 100, final, 'the log cannot be read to its end');
+      await this.#withTimeout(DRAIN_MS + this.#recorder.sent / 100, final, 'the log cannot be read to its end');
       const committed = transactions.readToEnd();
       const timeoutMs = DRAIN_MS + transactions.recorder.sent / 100;
-      await this.#within(timeoutMs, committed, 'the committed records cannot be read to the end');
+      await this.#withTimeout(timeoutMs, committed, 'the committed records cannot be read to the end');
       transactions.stop();
       await cluster.stopAll();
     } finally {
@@ -273,12 +273,12 @@ class Run {
       );
   }
 
-  async #within(ms: number, work: Promise<unknown>, problem: string): Promise<void> {
+  async #withTimeout(ms: number, work: Promise<unknown>, problem: string): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<true>((resolve) => {
+    const timeout = new Promise<true>((resolve) => {
       timer = setTimeout(() => resolve(true), ms);
     });
-    const isLate = await Promise.race([work.then(() => false), late]);
+    const isLate = await Promise.race([work.then(() => false), timeout]);
     clearTimeout(timer);
     if (isLate) this.#recorder.problem(`${problem} after ${Math.round(ms / 1000)} s`);
   }

@@ -36,14 +36,14 @@ function record({ recorder, random }: TransactionalWriterOptions, process: strin
 
 /** The TypeScript client. */
 export class TransactionalWriter implements Writer {
-  readonly #pace: Pace;
+  readonly #pacer: Pace;
 
   constructor(private readonly options: TransactionalWriterOptions) {
-    this.#pace = new Pace((options.recordsPerSecond * 2) / MAX_RECORDS);
+    this.#pacer = new Pace((options.recordsPerSecond * 2) / MAX_RECORDS);
   }
 
   stop(): void {
-    this.#pace.stop();
+    this.#pacer.stop();
   }
 
   async run(): Promise<void> {
@@ -51,7 +51,7 @@ export class TransactionalWriter implements Writer {
     const client = new BarnabasClient({ bootstrap, clientId: name, requestTimeoutMs: REQUEST_TIMEOUT_MS });
     const open = () => client.producer({ transactionalId: name, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS });
     let producer = open();
-    for (let due = 0; this.#pace.isRunning; due = await this.#pace.next()) {
+    for (let due = 0; this.#pacer.isRunning; due = await this.#pacer.next()) {
       if (due === 0) continue;
       const next = random.float() < REPLACED ? open() : undefined;
       const error = await this.#transact(producer, () => next?.initTransactions());
@@ -72,7 +72,7 @@ export class TransactionalWriter implements Writer {
     let isCommitRequested = false;
     try {
       await producer.transaction(async (open) => {
-        for (let left = 1 + random.below(MAX_RECORDS); left > 0; left--) {
+        for (let remaining = 1 + random.below(MAX_RECORDS); remaining > 0; remaining--) {
           const one: (typeof sends)[number] = { send: record(this.options, name, transaction) };
           const { partition, values } = one.send;
           sends.push(one);
@@ -104,21 +104,21 @@ const THIN_TIMEOUT_MS = 60_000;
 
 /** Any language with gRPC: whole transactions through a gateway, one after another. */
 export class ThinTransactionalWriter implements Writer {
-  readonly #pace: Pace;
+  readonly #pacer: Pace;
 
   constructor(private readonly options: TransactionalWriterOptions) {
-    this.#pace = new Pace((options.recordsPerSecond * 2) / MAX_RECORDS);
+    this.#pacer = new Pace((options.recordsPerSecond * 2) / MAX_RECORDS);
   }
 
   stop(): void {
-    this.#pace.stop();
+    this.#pacer.stop();
   }
 
   async run(): Promise<void> {
     const { name, recorder, bootstrap } = this.options;
     const connector = createConnector({ clientId: name });
     let turn = 0;
-    for (let due = 0; this.#pace.isRunning; due = await this.#pace.next()) {
+    for (let due = 0; this.#pacer.isRunning; due = await this.#pacer.next()) {
       if (due === 0) continue;
       // An abandoned call may still arrive, and is then a separate transaction after later ones.
       const process = `${name}.${turn}`;

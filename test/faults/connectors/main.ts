@@ -81,25 +81,25 @@ async function main(): Promise<number> {
   const random = new SeededRandom(Number(values.seed));
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-connectors-'));
   const log = path.join(folder, 'workers.log');
-  const only = values.only.split(',');
-  const needs = (...names: readonly string[]): boolean => names.some((name) => only.includes(name));
-  const postgres = needs('tables', 'bucket') ? await PostgresServer.start() : undefined;
-  const mysql = needs('mysql') ? await MysqlServer.start() : undefined;
-  const mosquitto = needs('devices') ? await MosquittoServer.start() : undefined;
-  const rabbit = needs('jobs') ? await RabbitServer.start() : undefined;
-  const redis = needs('entries') ? await RedisServer.start() : undefined;
-  const store = needs('bucket') ? await S3Server.start() : undefined;
+  const selectedNames = values.only.split(',');
+  const isAnySelected = (...names: readonly string[]): boolean => names.some((name) => selectedNames.includes(name));
+  const postgres = isAnySelected('tables', 'bucket') ? await PostgresServer.start() : undefined;
+  const mysql = isAnySelected('mysql') ? await MysqlServer.start() : undefined;
+  const mosquitto = isAnySelected('devices') ? await MosquittoServer.start() : undefined;
+  const rabbit = isAnySelected('jobs') ? await RabbitServer.start() : undefined;
+  const redis = isAnySelected('entries') ? await RedisServer.start() : undefined;
+  const store = isAnySelected('bucket') ? await S3Server.start() : undefined;
   const server = await Server.start({ dataDir: path.join(folder, 'node'), set: SETTINGS });
   const scenarios: Scenario[] = [
-    ...(needs('files') ? [new FilesScenario(folder)] : []),
-    ...(postgres !== undefined && needs('tables') ? [new PostgresScenario(postgres)] : []),
+    ...(isAnySelected('files') ? [new FilesScenario(folder)] : []),
+    ...(postgres !== undefined && isAnySelected('tables') ? [new PostgresScenario(postgres)] : []),
     ...(mosquitto !== undefined ? [new MqttScenario(folder, mosquitto)] : []),
     ...(rabbit !== undefined ? [new RabbitMqScenario(folder, rabbit)] : []),
     ...(redis !== undefined ? [new RedisScenario(redis)] : []),
     ...(mysql !== undefined ? [new MysqlScenario(folder, mysql)] : []),
     ...(postgres !== undefined && store !== undefined ? [new S3Scenario(postgres, store)] : []),
-    ...(needs('lake') ? [new IcebergScenario(folder, await IcebergCatalog.start(folder))] : []),
-    ...(needs('web') ? [new HttpScenario()] : []),
+    ...(isAnySelected('lake') ? [new IcebergScenario(folder, await IcebergCatalog.start(folder))] : []),
+    ...(isAnySelected('web') ? [new HttpScenario()] : []),
   ];
   if (scenarios.length === 0)
     throw new Error('--only takes files, tables, mysql, bucket, lake, devices, jobs, entries and web');

@@ -44,7 +44,7 @@ abstract class MessageBrokerScenario implements Scenario {
   }
 
   write(random: Random): Promise<void> {
-    for (let left = random.below(20); left > 0; left--) {
+    for (let remaining = random.below(20); remaining > 0; remaining--) {
       const text = JSON.stringify({ n: this.#written.length, text: 'é'.repeat(random.below(50)) });
       this.#written.push(text);
       this.publish(text, random);

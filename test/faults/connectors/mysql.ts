@@ -81,13 +81,13 @@ export class MysqlScenario implements Scenario {
     if (this.#writes === 80)
       await this.#untilDone("ALTER TABLE orders ADD COLUMN extra varchar(9) DEFAULT 'none' AFTER id");
     const table = this.#writes > 50 && random.below(2) === 0 ? LATER : 'orders';
-    const some = `(SELECT id FROM (SELECT id FROM ${table} ORDER BY md5(concat(id, '${random.below(1e9)}')) LIMIT 3) some)`;
+    const randomIdsSql = `(SELECT id FROM (SELECT id FROM ${table} ORDER BY md5(concat(id, '${random.below(1e9)}')) LIMIT 3) some)`;
     const next = this.#next;
     this.#next += 1000;
     const changes = [
       `INSERT INTO ${table} (id, customer, price, note, paid, share) SELECT seq, 'new €', seq / 7.0, repeat('y', 10 + 3000 * (seq % 2)), seq % 3 = 0, seq / 11 FROM seq_${next}_to_${next + 1 + random.below(20)}`,
-      `UPDATE ${table} SET price = price + 0.01, at = now(6) WHERE id IN ${some}`,
-      `DELETE FROM ${table} WHERE id IN ${some}`,
+      `UPDATE ${table} SET price = price + 0.01, at = now(6) WHERE id IN ${randomIdsSql}`,
+      `DELETE FROM ${table} WHERE id IN ${randomIdsSql}`,
       `UPDATE ${table} SET id = id + 500 WHERE id < 1000000000 ORDER BY id DESC LIMIT 1`,
     ];
     if (random.below(20) === 0) {

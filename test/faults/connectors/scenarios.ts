@@ -164,13 +164,13 @@ export class PostgresScenario implements Scenario {
       await this.#query(`INSERT INTO orders VALUES (${-1000 - this.#writes}, '${REFUSED}')`).catch(() => undefined);
     }
     const table = this.#writes > 50 && random.below(2) === 0 ? LATER : 'orders';
-    const some = `(SELECT id FROM ${table} ORDER BY md5(id::text || '${random.below(1e9)}') LIMIT 3)`;
+    const randomIdsSql = `(SELECT id FROM ${table} ORDER BY md5(id::text || '${random.below(1e9)}') LIMIT 3)`;
     const next = this.#next;
     this.#next += 1000;
     const changes = [
       `INSERT INTO ${table} SELECT n, 'new', n / 7.0, repeat('y', 10 + 3000 * (n % 2)) FROM generate_series(${next}, ${next + 1 + random.below(20)}) n`,
-      `UPDATE ${table} SET price = price + 0.01, at = clock_timestamp() WHERE id IN ${some}`,
-      `DELETE FROM ${table} WHERE id IN ${some}`,
+      `UPDATE ${table} SET price = price + 0.01, at = clock_timestamp() WHERE id IN ${randomIdsSql}`,
+      `DELETE FROM ${table} WHERE id IN ${randomIdsSql}`,
       `UPDATE ${table} SET id = id + 500 WHERE id = (SELECT max(id) FROM ${table})`,
     ];
     const chosen = Array.from({ length: 1 + random.below(3) }, () => changes[random.below(changes.length)]);
@@ -379,7 +379,8 @@ export class HttpScenario implements Scenario {
   write(random: Random): Promise<void> {
     // The sink sends records one by one, and retries one in seven after a pause.
     if (this.#items.length - this.#received.size > MAX_LAG) return Promise.resolve();
-    for (let left = random.below(5); left > 0; left--) this.#items.push({ id: this.#items.length, text: `é ${left}` });
+    for (let remaining = random.below(5); remaining > 0; remaining--)
+      this.#items.push({ id: this.#items.length, text: `é ${remaining}` });
     return Promise.resolve();
   }
 

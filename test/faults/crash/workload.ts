@@ -83,8 +83,8 @@ export async function readAll({ bootstrap, topic, partitions }: WorkloadOptions)
     const assignment = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
     const ends = await consumer.endOffsets(assignment);
     await consumer.assign(assignment.map((at) => ({ ...at, position: 'earliest' as const })));
-    let left = ends.filter(({ offset }) => offset > 0).length;
-    if (left === 0) return results;
+    let remaining = ends.filter(({ offset }) => offset > 0).length;
+    if (remaining === 0) return results;
     const endOf = new Map(ends.map(({ partition, offset }) => [partition, offset]));
     for await (const record of consumer) {
       const sequence = Number(
@@ -94,7 +94,7 @@ export async function readAll({ bootstrap, topic, partitions }: WorkloadOptions)
       );
       const producer = Buffer.from(record.key ?? []).toString();
       results.push({ producer, partition: record.partition, sequence, offset: record.offset });
-      if (record.offset === (endOf.get(record.partition) ?? 0) - 1 && --left === 0) break;
+      if (record.offset === (endOf.get(record.partition) ?? 0) - 1 && --remaining === 0) break;
     }
   } finally {
     await consumer.close();

@@ -265,10 +265,12 @@ class Run {
     for (;;) {
       const open = (await admin.transactions().list({ states: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] })).length;
       const [group] = await admin.groupLag([TO]);
-      const behind = group?.partitions.filter(({ lag }) => lag !== 0).length ?? -1;
-      if (open === 0 && behind === 0) return;
+      const laggingCount = group?.partitions.filter(({ lag }) => lag !== 0).length ?? -1;
+      if (open === 0 && laggingCount === 0) return;
       if (performance.now() > deadlineMs) {
-        this.parts.inputs.problem(`${open} transactions do not end; ${behind} partitions have no offset at their end`);
+        this.parts.inputs.problem(
+          `${open} transactions do not end; ${laggingCount} partitions have no offset at their end`,
+        );
         await this.#printDiagnostics();
         return;
       }

@@ -268,12 +268,12 @@ export class GroupChecker {
     }
     valueAt[offset] = value;
     while (valueAt[partition.printedUntil] !== undefined) partition.printedUntil++;
-    const elsewhere = this.#offsetOf.get(value);
-    if (elsewhere === undefined) this.#offsetOf.set(value, [number, offset]);
+    const otherOffset = this.#offsetOf.get(value);
+    if (otherOffset === undefined) this.#offsetOf.set(value, [number, offset]);
     else
       this.#report(
         'duplicate-write',
-        `${value} is at ${positionLabel(...elsewhere)} and ${positionLabel(number, offset)}`,
+        `${value} is at ${positionLabel(...otherOffset)} and ${positionLabel(number, offset)}`,
       );
   }
 

@@ -185,10 +185,10 @@ export class Fixture {
   async stopWriting(): Promise<void> {
     for (const writer of this.#writers) writer.stop();
     let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<true>((resolve) => {
+    const timeout = new Promise<true>((resolve) => {
       timer = setTimeout(() => resolve(true), OUTCOMES_MS);
     });
-    if (await Promise.race([this.#writing.then(() => false), late])) {
+    if (await Promise.race([this.#writing.then(() => false), timeout])) {
       this.problem('a writer has sends without an outcome');
     }
     clearTimeout(timer);
@@ -227,10 +227,10 @@ export class Fixture {
     const ends = await endOffsets(this.cluster.bootstrap, TOPIC, this.#options.partitions);
     const explain = () => {
       const { committed } = this.checker;
-      const behind = ends.flatMap((end, partition) =>
+      const laggingPartitions = ends.flatMap((end, partition) =>
         (committed[partition] ?? 0) < end ? [`${partition}: ${committed[partition]} of ${end}`] : [],
       );
-      return behind.length === 0 ? undefined : `committed offsets lag in ${behind.join(', ')}`;
+      return laggingPartitions.length === 0 ? undefined : `committed offsets lag in ${laggingPartitions.join(', ')}`;
     };
     await this.until(explain, 'the group has lag');
   }

@@ -48,7 +48,7 @@ export class Observer {
   async poll(): Promise<GroupDescription> {
     const { admin, group, topic, onEvent } = this.#options;
     const offsets = await admin.listGroupOffsets(group, { timeoutMs: TIMEOUT_MS });
-    for (let left = EVENT_LOOP_TURNS; left > 0; left--) await turn();
+    for (let remaining = EVENT_LOOP_TURNS; remaining > 0; remaining--) await turn();
     const atMs = performance.now();
     for (const { topic: name, partition, offset } of offsets) {
       if (name === topic && offset >= 0) onEvent({ kind: 'committed', atMs, partition, offset });
@@ -56,7 +56,7 @@ export class Observer {
     const askedMs = performance.now();
     const [description] = await admin.describeGroups([group], { timeoutMs: TIMEOUT_MS });
     if (description === undefined) throw new Error('the group is not described');
-    for (let left = EVENT_LOOP_TURNS; left > 0; left--) await turn();
+    for (let remaining = EVENT_LOOP_TURNS; remaining > 0; remaining--) await turn();
     this.#reportOwners(description, askedMs);
     this.description = description;
     this.asked++;

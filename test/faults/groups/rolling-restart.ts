@@ -53,7 +53,7 @@ class Rolling {
   readonly #quietMembers = new Latencies();
   readonly #quietPartitions = new Latencies();
   readonly #quietWaits = new Latencies();
-  readonly #waits = new Latencies();
+  readonly #waitLatencies = new Latencies();
   readonly #waiting: Waits;
   #needlessMoves = 0;
   #moves = 0;
@@ -97,12 +97,12 @@ class Rolling {
     console.log(`  restarts: partitions of the member ${String(this.#moving)}`);
     console.log('longest time that an acknowledged record waited for its member, ms:');
     console.log(`  nothing happens: each partition   ${String(this.#quietWaits)}`);
-    console.log(`  restarts: partitions that stay    ${String(this.#waits)}`);
+    console.log(`  restarts: partitions that stay    ${String(this.#waitLatencies)}`);
     const silentMs = this.#others.percentile(1);
     if (isChecked && silentMs > ALLOWED_MS) {
       fixture.problem(`one of the others went without a record for ${Math.round(silentMs)} ms`);
     }
-    const waitedMs = this.#waits.percentile(1);
+    const waitedMs = this.#waitLatencies.percentile(1);
     if (isChecked && waitedMs > ALLOWED_MS) {
       fixture.problem(`another member received a record ${Math.round(waitedMs)} ms after it was available`);
     }
@@ -139,7 +139,7 @@ class Rolling {
     const tookMs = performance.now() - startMs;
     const moved = this.#checkMoves(before, slot.name);
     for (const ms of pauses.end()) this.#moving.add(ms);
-    const worst = gaps.end({ members: this.#others, staying: this.#staying, waits: this.#waits }, moved);
+    const worst = gaps.end({ members: this.#others, staying: this.#staying, waits: this.#waitLatencies }, moved);
     console.log(
       `${fixture.clock()} ${slot.name} left within ${Math.round(leftMs)} ms and was back with everybody reading after ${Math.round(tookMs)} ms; ${moved.size} partitions moved, longest silence of another member ${Math.round(worst)} ms`,
     );
@@ -185,9 +185,11 @@ class Rolling {
         const nowMs = performance.now();
         const memberGaps = gaps.memberGaps(nowMs);
         for (const ms of memberGaps) members.add(ms);
-        const left = [...partitions].filter((partition) => !touched.has(partition) && !moved.has(partition));
-        for (const ms of gaps.partitionGaps(left, nowMs)) staying.add(ms);
-        for (const ms of this.#waiting.of(left, nowMs)) waits.add(ms);
+        const remainingPartitions = [...partitions].filter(
+          (partition) => !touched.has(partition) && !moved.has(partition),
+        );
+        for (const ms of gaps.partitionGaps(remainingPartitions, nowMs)) staying.add(ms);
+        for (const ms of this.#waiting.of(remainingPartitions, nowMs)) waits.add(ms);
         return Math.max(...memberGaps);
       },
     };

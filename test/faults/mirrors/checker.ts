@@ -61,8 +61,8 @@ export function differences(source: readonly LoggedRecord[], mirror: readonly Lo
     (record) => record.offset < (ends.get(nameOf(record)) ?? 0) && !mirrored.has(placeOf(record)),
   );
   return [
-    ...some(others, (record) => `${placeOf(record)} is ${textOf(record)} in the mirror and not at its source`),
-    ...some(holes, (record) => `${placeOf(record)}, ${textOf(record)}, is missing in the middle of the mirror`),
+    ...summarize(others, (record) => `${placeOf(record)} is ${textOf(record)} in the mirror and not at its source`),
+    ...summarize(holes, (record) => `${placeOf(record)}, ${textOf(record)}, is missing in the middle of the mirror`),
   ];
 }
 
@@ -80,7 +80,7 @@ export function hiddenLag(sent: readonly Acknowledged[], stated: readonly Stated
     const missing = sent.filter(
       (record) => nameOf(record) === nameOf(item) && record.offset >= endOffset && record.at < completeUntil,
     );
-    return some(missing, (record) => {
+    return summarize(missing, (record) => {
       const ageMs = Math.round(item.askedAt - record.at);
       return `${placeOf(record)} was acknowledged ${ageMs} ms ago and is missing, where a lag of ${item.lagMs} ms is shown`;
     });
@@ -184,20 +184,20 @@ export function checkTruncations(
   current: readonly LoggedRecord[],
   cuts: readonly Truncation[],
 ): string[] {
-  const kept = new Set(current.map((record) => `${placeOf(record)} ${textOf(record)}`));
+  const retainedKeys = new Set(current.map((record) => `${placeOf(record)} ${textOf(record)}`));
   const cutAt = new Map(cuts.map((cut) => [nameOf(cut), cut]));
   const wrong = old.filter((record) => {
     const { fromOffset = Infinity, toOffset = Infinity } = cutAt.get(nameOf(record)) ?? {};
     const isCut = record.offset >= fromOffset && record.offset < toOffset;
-    return isCut === kept.has(`${placeOf(record)} ${textOf(record)}`);
+    return isCut === retainedKeys.has(`${placeOf(record)} ${textOf(record)}`);
   });
-  return some(wrong, (record) => {
-    const isKept = kept.has(`${placeOf(record)} ${textOf(record)}`);
+  return summarize(wrong, (record) => {
+    const isKept = retainedKeys.has(`${placeOf(record)} ${textOf(record)}`);
     return `${placeOf(record)} ${isKept ? 'is said to be cut off and is in the other cluster' : 'is gone and not reported'}`;
   });
 }
 
-function some<T>(found: readonly T[], text: (one: T) => string): string[] {
+function summarize<T>(found: readonly T[], text: (one: T) => string): string[] {
   const displayed = found.slice(0, MAX_SHOWN).map(text);
   return found.length > MAX_SHOWN ? [...displayed, `… and ${found.length - MAX_SHOWN} more`] : displayed;
 }

@@ -186,11 +186,11 @@ export class Drill {
 
   async #checkJobs(worker: Worker, jobs: readonly Job[], done: readonly Delivery[]): Promise<void> {
     const isDone = new Set(done.filter((item) => item.isDone).map(({ value }) => value));
-    const left = jobs.filter(({ value }) => !isDone.has(value)).length;
-    await waitFor('the second cluster has done the other jobs', async () => worker.deliveries.length >= left);
+    const remaining = jobs.filter(({ value }) => !isDone.has(value)).length;
+    await waitFor('the second cluster has done the other jobs', async () => worker.deliveries.length >= remaining);
     await worker.stop();
     this.#recordCheck(
-      `${isDone.size} jobs were done in the first cluster, and ${left} others in the second, at their time`,
+      `${isDone.size} jobs were done in the first cluster, and ${remaining} others in the second, at their time`,
       checkJobDeliveries(jobs, done, worker.deliveries),
     );
   }

@@ -32,14 +32,14 @@ export class Producers {
 
   /** Resolves when everything sent is acknowledged. */
   async stop(): Promise<void> {
-    for (const pace of this.#paces) pace.stop();
+    for (const pacer of this.#paces) pacer.stop();
     await this.#work;
     await this.options.site.closeClient(this.#client);
   }
 
   /** Abandons the pending sends, because their cluster is gone. */
   async abandon(): Promise<void> {
-    for (const pace of this.#paces) pace.stop();
+    for (const pacer of this.#paces) pacer.stop();
     await this.options.site.closeClient(this.#client, 0);
     await this.#work;
   }
@@ -59,7 +59,7 @@ export class Producers {
     const producer = this.#client.producer({ transactionalId: `drill-${this.options.site.name}` });
     for (let number = 1; pace?.isRunning === true; number++) {
       const transaction = await producer.transaction();
-      for (let left = TRANSACTION_RECORDS; left > 0 && pace.isRunning; left--) {
+      for (let remaining = TRANSACTION_RECORDS; remaining > 0 && pace.isRunning; remaining--) {
         for (let due = 0; due === 0 && pace.isRunning; ) due = await pace.next();
         await this.#send((record) => transaction.send(record));
       }

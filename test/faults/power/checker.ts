@@ -47,16 +47,17 @@ export const NO_HISTORY: History = { topics: [], records: [], keys: new Map(), t
 /** Returns one line for each anomaly, starting with its kind. */
 export function check(history: History, served: Served): string[] {
   const anomalies: string[] = [];
-  const where = ({ topic, partition, offset }: Place): string => `${topic}-${partition}@${offset}`;
+  const locationOf = ({ topic, partition, offset }: Place): string => `${topic}-${partition}@${offset}`;
   for (const topic of history.topics) if (!served.topics.includes(topic)) anomalies.push(`lost-topic: ${topic}`);
   const places = new Map<number, string>();
   for (const record of served.records) {
-    if (!record.isIntact) anomalies.push(`corrupt-record: ${where(record)}`);
-    if (places.has(record.id)) anomalies.push(`duplicate: record ${record.id} at ${where(record)}`);
-    places.set(record.id, where(record));
+    if (!record.isIntact) anomalies.push(`corrupt-record: ${locationOf(record)}`);
+    if (places.has(record.id)) anomalies.push(`duplicate: record ${record.id} at ${locationOf(record)}`);
+    places.set(record.id, locationOf(record));
   }
   for (const record of history.records) {
-    if (places.get(record.id) !== where(record)) anomalies.push(`lost-write: record ${record.id} at ${where(record)}`);
+    if (places.get(record.id) !== locationOf(record))
+      anomalies.push(`lost-write: record ${record.id} at ${locationOf(record)}`);
   }
   for (const [key, { id, isDeleted, mayBeDeleted }] of history.keys) {
     const found = served.keys.get(key) ?? null;

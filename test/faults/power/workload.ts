@@ -159,13 +159,13 @@ export async function readBack(client: BarnabasClient, { committedOffset, transa
   const records: Served['records'][number][] = [];
   const keys = new Map<string, number | null>();
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
-  let left = partitions.length;
-  if (left > 0) {
+  let remainingPartitions = partitions.length;
+  if (remainingPartitions > 0) {
     await consumer.assign(partitions.map((place) => ({ ...place, position: 'earliest' as const })));
     for await (const { topic, partition, offset, key, value } of consumer) {
       const bytes = Buffer.from(value ?? []);
       const [id = NaN, length = 0] = bytes.toString('latin1', 0, 24).split(' ', 2).map(Number);
-      if (String(key) === LAST) left--;
+      if (String(key) === LAST) remainingPartitions--;
       else if (topic === COMPACTED) keys.set(String(key), value === null ? null : id);
       else
         records.push({
@@ -175,7 +175,7 @@ export async function readBack(client: BarnabasClient, { committedOffset, transa
           id,
           isIntact: length === bytes.length && bytes.equals(valueOf(id, length)),
         });
-      if (left === 0) break;
+      if (remainingPartitions === 0) break;
     }
   }
   const [committed] = committedOffset < 0 ? [] : await client.consumer({ groupId: GROUP }).committed([COMMITTED]);

@@ -79,9 +79,9 @@ async function trial(client: BarnabasClient, due: number, meanwhile: () => Promi
   const deadline = from + TRIAL_MS + 30_000;
   while (arrivals.length < due && Date.now() < deadline) await new Promise((resolve) => setTimeout(resolve, 100));
   await worker.close();
-  const late = arrivals.filter(({ time, at }) => at - Math.max(time, startedAt) > LATEST_MS);
+  const lateArrivals = arrivals.filter(({ time, at }) => at - Math.max(time, startedAt) > LATEST_MS);
   const lateness = arrivals.map(({ time, at }) => at - Math.max(time, startedAt)).sort((one, other) => one - other);
-  return { lateness, lateForMs: Math.max(0, ...late.map(({ at }) => at - startedAt)) };
+  return { lateness, lateForMs: Math.max(0, ...lateArrivals.map(({ at }) => at - startedAt)) };
 }
 
 async function main(): Promise<number> {

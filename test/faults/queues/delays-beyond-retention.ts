@@ -53,8 +53,8 @@ export class Reminders {
     const isMissing = ({ isSent, isDone }: Reminder): boolean => isSent && !isDone;
     while (Date.now() < lastMs && this.#all.some(isMissing)) await sleep(200);
     const lost = this.#all.flatMap((reminder, number) => (isMissing(reminder) ? [number] : []));
-    const tried = this.#all.filter(({ timesTried }) => timesTried > 0).length;
-    console.log(`reminders: ${this.#all.length} sent, ${tried} delivered`);
+    const attemptedCount = this.#all.filter(({ timesTried }) => timesTried > 0).length;
+    console.log(`reminders: ${this.#all.length} sent, ${attemptedCount} delivered`);
     return [
       ...lost.map((number) => ({ kind: 'lost', detail: `reminder ${number}` }) as const),
       ...this.#early.map((number) => ({ kind: 'early', detail: `reminder ${number}` }) as const),

@@ -45,8 +45,8 @@ async function main(): Promise<number> {
   const faultMs = Number(values.minutes) * 60_000;
   const programs = await programsOf(values.languages.split(','));
   return withDataDirectory(values['data-dir'], 'queues', (dataDir) => {
-    const who = `${values.workers} workers (${[...programs.keys()].join(', ')})`;
-    console.log(`queues, seed ${values.seed}: ${who}, ${dataDir}`);
+    const workersText = `${values.workers} workers (${[...programs.keys()].join(', ')})`;
+    console.log(`queues, seed ${values.seed}: ${workersText}, ${dataDir}`);
     return run({
       seed: Number(values.seed),
       faultMs,

@@ -11,13 +11,15 @@ export async function* readAll(client: BarnabasClient, topic: string): AsyncGene
   const partitions = known.map((_, partition) => ({ topic, partition }));
   const consumer = client.consumer({ autoOffsetReset: 'earliest' });
   const ends = await consumer.endOffsets(partitions);
-  const left = new Map(ends.flatMap(({ partition, offset }) => (offset > 0 ? [[partition, offset] as const] : [])));
+  const remaining = new Map(
+    ends.flatMap(({ partition, offset }) => (offset > 0 ? [[partition, offset] as const] : [])),
+  );
   await consumer.assign(partitions.map((partition) => ({ ...partition, position: 'earliest' as const })));
-  if (left.size > 0) {
+  if (remaining.size > 0) {
     for await (const record of consumer) {
       yield record;
-      if (record.offset + 1 >= (left.get(record.partition) ?? Infinity)) left.delete(record.partition);
-      if (left.size === 0) break;
+      if (record.offset + 1 >= (remaining.get(record.partition) ?? Infinity)) remaining.delete(record.partition);
+      if (remaining.size === 0) break;
     }
   }
   await consumer.close();

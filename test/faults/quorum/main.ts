@@ -119,9 +119,9 @@ class Run {
     console.log(
       `until a new leader, ms (election time-out ${timeout}): min ${percentileOf(0)}, p50 ${percentileOf(0.5)}, p90 ${percentileOf(0.9)}, max ${percentileOf(1)}`,
     );
-    const late = sorted.filter((ms) => ms > 2 * timeout).length;
-    console.log(`  longer than twice the time-out: ${late} of ${sorted.length}`);
-    if (this.given.check && late > 0) this.problems.push(`a new leader took too long ${late} times`);
+    const lateCount = sorted.filter((ms) => ms > 2 * timeout).length;
+    console.log(`  longer than twice the time-out: ${lateCount} of ${sorted.length}`);
+    if (this.given.check && lateCount > 0) this.problems.push(`a new leader took too long ${lateCount} times`);
     const step = timeout / 5;
     for (let from = Math.floor((sorted[0] ?? 0) / step) * step; from <= (sorted.at(-1) ?? 0); from += step) {
       const count = sorted.filter((ms) => ms >= from && ms < from + step).length;

@@ -100,8 +100,8 @@ export class Workload {
 
   /** Resolves when N more changes have been acknowledged. */
   async progress(changes: number): Promise<void> {
-    const goal = this.#acknowledged + changes;
-    while (this.#acknowledged < goal) await sleep(5);
+    const targetCount = this.#acknowledged + changes;
+    while (this.#acknowledged < targetCount) await sleep(5);
   }
 
   /** Sends one query to one controller, and records it. Returns true if it succeeded. */

@@ -51,8 +51,8 @@ export class Load {
 
   /** Resolves when N more requests have succeeded. */
   async progress(count: number): Promise<void> {
-    const goal = this.requests + count;
-    await until(`${count} more requests`, async () => this.requests >= goal);
+    const targetCount = this.requests + count;
+    await until(`${count} more requests`, async () => this.requests >= targetCount);
   }
 
   /** Stops all clients once every written record has been read. */

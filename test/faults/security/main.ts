@@ -128,7 +128,7 @@ class Rollout {
     const authority = { certificate: file('ca.pem'), key: file('ca.key') };
     const ann = makeCertificate({ commonName: 'ann', days: 1 }, authority);
     const nodes = [`${addressOf('c1')}:7800`, `${addressOf('b1')}:7700`];
-    const plain = createConnector();
+    const plainConnector = createConnector();
     const certificates = new CertificateStore({
       name: 'ann',
       sources: { certificateChain: ann.certificate, key: ann.key, truststoreCertificates: authority.certificate },
@@ -136,7 +136,9 @@ class Rollout {
     const known = createConnector({ tls: { certificates } });
     try {
       for (const address of [...nodes, `${addressOf('b1')}:7701`, `${addressOf('g1')}:7601`]) {
-        const error = await errorOf(plain.channel(address).client(v1.MetadataServiceDefinition).describeCluster({}));
+        const error = await errorOf(
+          plainConnector.channel(address).client(v1.MetadataServiceDefinition).describeCluster({}),
+        );
         if (error !== 'NETWORK_EXCEPTION') this.problems.push(`${address} accepted a plaintext call: ${error}`);
       }
       for (const address of nodes) {
@@ -148,7 +150,7 @@ class Rollout {
         }
       }
     } finally {
-      plain.close();
+      plainConnector.close();
       known.close();
       certificates.close();
     }

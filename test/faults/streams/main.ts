@@ -106,12 +106,12 @@ async function run(directory: string): Promise<void> {
     await client.admin().createTopics([...INPUTS, ...OUTPUTS].map((name) => ({ name, partitions: PARTITIONS })));
     for (const instance of instances) instance.start(false);
     await settled(instances);
-    const pace = new Pace(Number(values.rate));
-    const writing = write(client, pace, random);
+    const pacer = new Pace(Number(values.rate));
+    const writing = write(client, pacer, random);
     await injectFaults(instances, cluster, random);
     await settled(instances);
     await restartOneByOne(instances, client);
-    pace.stop();
+    pacer.stop();
     log(`${await writing} records are written`);
     for (const { kind, detail } of await finalAnomalies(client)) problem(`${kind}: ${detail}`);
   } finally {

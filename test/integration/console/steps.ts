@@ -139,9 +139,9 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const { page } = visitor;
     await visitor.go('messages/orders?limit=20');
     await page.getByRole('button', { name: 'city' }).click();
-    const where = page.getByLabel('Fields', { exact: true });
-    assert.equal(await where.inputValue(), 'city = ');
-    await where.fill('city = PRAHA and items.sku ~ b-1');
+    const fieldsInput = page.getByLabel('Fields', { exact: true });
+    assert.equal(await fieldsInput.inputValue(), 'city = ');
+    await fieldsInput.fill('city = PRAHA and items.sku ~ b-1');
     await visitor.button('Search').click();
     await page.getByText(/^20 records;/).waitFor();
     assert.deepEqual(new Set(await page.locator('td.part:nth-child(6)').allTextContents()), new Set(['Praha']));
@@ -161,11 +161,11 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const titles = await other.page.getByRole('columnheader').allTextContents();
     assert.deepEqual(titles, ['Offset', 'Partition', 'Time (UTC)', 'Key', 'city', 'items']);
     await other.page.context().close();
-    await where.fill("(city = 'Wien' OR citty = 'Brno') AND order < 1010");
+    await fieldsInput.fill("(city = 'Wien' OR citty = 'Brno') AND order < 1010");
     await visitor.button('Search').click();
     await page.getByText(/^2 records;/).waitFor();
     await visitor.sees('None of the scanned records has the field citty.');
-    await where.fill('city');
+    await fieldsInput.fill('city');
     await visitor.button('Search').click();
     await page.getByRole('alert').getByText('is not a condition').waitFor();
   },

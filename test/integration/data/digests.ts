@@ -56,9 +56,9 @@ export class KeyedDigest implements Digest {
       this.#pending.push(chunk);
       return;
     }
-    const whole = Buffer.concat([...this.#pending, chunk.subarray(0, end)]);
+    const buffer = Buffer.concat([...this.#pending, chunk.subarray(0, end)]);
     this.#pending = end === chunk.length ? [] : [chunk.subarray(end)];
-    for (const line of linesOf(whole)) this.#line(line);
+    for (const line of linesOf(buffer)) this.#line(line);
   }
 
   finish(): Digests {

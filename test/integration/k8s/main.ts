@@ -134,17 +134,17 @@ async function main(): Promise<number> {
       }
     }
     if (earlier !== '') {
-      const more = ['operator.enabled=true', 'operator.customResources=false', 'connect.enabled=true'];
+      const extraSettings = ['operator.enabled=true', 'operator.customResources=false', 'connect.enabled=true'];
       await cluster.namespace('earlier');
       for (const chart of [chartOf(earlier, directory), undefined]) {
-        const manifests = render('earlier', more, chart === undefined ? {} : { chart });
+        const manifests = render('earlier', extraSettings, chart === undefined ? {} : { chart });
         const rejected = await cluster.apply('earlier', manifests);
         console.log(
           `${chart === undefined ? 'today' : earlier}: ${manifests.length} objects, ${rejected.length} refused`,
         );
         problems.push(...rejected.map((item) => `from ${earlier}: ${item}`));
       }
-      const left = await cluster.remove('earlier', render('earlier', more));
+      const left = await cluster.remove('earlier', render('earlier', extraSettings));
       console.log(`uninstalled: ${left.length} refused`);
       problems.push(...left);
     }

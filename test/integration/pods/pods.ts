@@ -94,8 +94,8 @@ export class Pods {
   /** Runs the init containers, then starts the main container. The volume persists between runs. */
   async start(name: string, pod: PodSpec, configMaps: ReadonlyMap<string, Manifest>): Promise<void> {
     if (this.#isClosed) throw new Error('the run is over');
-    const home = this.home(name);
-    for (const where of [
+    const homeDirectory = this.home(name);
+    for (const directory of [
       'etc/barnabas',
       'etc/barnabas-tls',
       'var/lib/barnabas',
@@ -103,15 +103,15 @@ export class Pods {
       'run/kubernetes',
       'tmp',
     ])
-      fs.mkdirSync(path.join(home, where), { recursive: true });
+      fs.mkdirSync(path.join(homeDirectory, directory), { recursive: true });
     for (const { configMap } of pod.volumes ?? []) {
       const files = configMaps.get(configMap?.name ?? '')?.data ?? {};
       for (const [file, text] of Object.entries(files))
-        fs.writeFileSync(path.join(home, 'etc/barnabas', file), this.#placed(text, name));
+        fs.writeFileSync(path.join(homeDirectory, 'etc/barnabas', file), this.#placed(text, name));
     }
     for (const [file, text] of Object.entries(this.options.secrets['tls'] ?? {}))
-      fs.writeFileSync(path.join(home, 'etc/barnabas-tls', file), text);
-    fs.writeFileSync(path.join(home, 'run/kubernetes/token'), 'token of the pod');
+      fs.writeFileSync(path.join(homeDirectory, 'etc/barnabas-tls', file), text);
+    fs.writeFileSync(path.join(homeDirectory, 'run/kubernetes/token'), 'token of the pod');
     for (const container of pod.initContainers ?? []) await waitForExit(name, this.#spawn(name, container));
     const [main] = pod.containers;
     if (main === undefined) throw new Error(`${name} has no container`);
@@ -218,11 +218,11 @@ export class Pods {
 
   /** Default paths in the scripts. */
   #mounted(name: string): Record<string, string> {
-    const home = this.home(name);
+    const homeDirectory = this.home(name);
     return {
-      TOKEN_DIR: path.join(home, 'run/kubernetes'),
-      OUT: path.join(home, 'run/barnabas/rack'),
-      PROFILE_DIR: path.join(home, 'tmp'),
+      TOKEN_DIR: path.join(homeDirectory, 'run/kubernetes'),
+      OUT: path.join(homeDirectory, 'run/barnabas/rack'),
+      PROFILE_DIR: path.join(homeDirectory, 'tmp'),
     };
   }
 
@@ -248,7 +248,7 @@ export class Pods {
 
   /** Translates the pod's host names and paths to local ones. */
   #placed(text: string, pod: string): string {
-    const home = this.home(pod);
+    const homeDirectory = this.home(pod);
     return text
       .replaceAll(/\[::\]:(\d+)/g, (_, port: string) => `127.0.0.1:${this.#port(pod, port)}`)
       .replaceAll(
@@ -259,7 +259,7 @@ export class Pods {
         /([\w-]+-(?:gateway|connect))\.[\w.-]+:(\d+)/g,
         (_, of: string, port: string) => `127.0.0.1:${this.#port(`${of}-0`, port)}`,
       )
-      .replaceAll(/\/(etc\/barnabas|var\/lib\/barnabas|run\/barnabas|run\/kubernetes)/g, `${home}/$1`);
+      .replaceAll(/\/(etc\/barnabas|var\/lib\/barnabas|run\/barnabas|run\/kubernetes)/g, `${homeDirectory}/$1`);
   }
 
   #port(pod: string, port: string): number {

@@ -19,7 +19,7 @@ async function step(name: string, work: () => Promise<void>): Promise<void> {
 
 async function main(): Promise<void> {
   const [httpPort = 0, providerPort = 0] = await reservePorts(2);
-  const home = `http://127.0.0.1:${httpPort}/console/`;
+  const consoleUrl = `http://127.0.0.1:${httpPort}/console/`;
   const config = {
     'gateway.listeners': 'GATE://127.0.0.1:0',
     'listener.security.protocol.map': 'GATE:SASL_PLAINTEXT',
@@ -30,7 +30,7 @@ async function main(): Promise<void> {
     'console.oidc.issuer.url': `http://localhost:${providerPort}`,
     'console.oidc.client.id': CLIENT.id,
     'console.oidc.client.secret': CLIENT.secret,
-    'console.oidc.redirect.url': `${home}oidc/callback`,
+    'console.oidc.redirect.url': `${consoleUrl}oidc/callback`,
     'console.oidc.scopes': 'openid,email,groups',
     'console.oidc.sub.claim.name': 'email',
     'console.oidc.session.secret': 'a test secret of thirty-two characters',
@@ -61,8 +61,8 @@ async function main(): Promise<void> {
     const problems: string[] = [];
     page.on('pageerror', (error) => problems.push(error.message));
     const cookies = async (): Promise<string> =>
-      (await context.cookies(home)).map(({ name, value }) => `${name}=${value}`).join('; ');
-    const call = async (name: string, cookie: string, body?: object, url = home, more = {}): Promise<number> => {
+      (await context.cookies(consoleUrl)).map(({ name, value }) => `${name}=${value}`).join('; ');
+    const call = async (name: string, cookie: string, body?: object, url = consoleUrl, more = {}): Promise<number> => {
       const headers = { cookie, 'content-type': 'application/json', 'x-barnabas-console': '1', ...more };
       const response = await fetch(`${url}api/${name}`, {
         headers,
@@ -73,12 +73,12 @@ async function main(): Promise<void> {
     };
 
     await step('a gateway runs while its provider is down, and says so at sign-in', async () => {
-      const response = await fetch(`${home}oidc/login`, { redirect: 'manual' });
+      const response = await fetch(`${consoleUrl}oidc/login`, { redirect: 'manual' });
       assert.equal(response.status, 503);
       assert.match(await response.text(), /Cannot load the metadata of the OpenID provider/);
       assert.equal(await call('me', ''), 401);
     });
-    const provider = await startProvider(providerPort, `${home}oidc/callback`);
+    const provider = await startProvider(providerPort, `${consoleUrl}oidc/callback`);
     closeProvider = () => provider.close();
     // As many groups as Microsoft Entra ID puts in a token.
     const others = Array.from({ length: 199 }, () => crypto.randomUUID());
@@ -87,10 +87,10 @@ async function main(): Promise<void> {
     let callback = '';
     page.on('request', (request) => void (request.url().includes('/oidc/callback?') && (callback = request.url())));
     await step('a user signs in, returns to the requested page, and sees the topics of its group', async () => {
-      await page.goto(`${home}#/topics`);
+      await page.goto(`${consoleUrl}#/topics`);
       await signIn(page, 'ann');
       await page.getByRole('link', { name: 'orders', exact: true }).waitFor();
-      assert.equal(page.url(), `${home}#/topics`);
+      assert.equal(page.url(), `${consoleUrl}#/topics`);
       await page.locator('#who').getByText('ann@example.org').waitFor();
       assert.equal(await page.getByText('salaries').count(), 0);
       assert.equal(await page.evaluate('document.cookie'), '');
@@ -103,9 +103,13 @@ async function main(): Promise<void> {
         assert.equal(await call('sql', cookie, { sql: 'SELECT * FROM orders' }), 200);
         assert.equal(await call('delete-topic', cookie, { name: 'orders' }), 403);
         assert.equal(await call('create-topic', cookie, { name: 'notes' }), 200);
-        assert.equal(await call('delete-topic', cookie, { name: 'notes' }, home, { origin: provider.issuer }), 403);
+        assert.equal(
+          await call('delete-topic', cookie, { name: 'notes' }, consoleUrl, { origin: provider.issuer }),
+          403,
+        );
         const headers = { authorization: `Basic ${btoa('admin:admin-secret')}` };
-        const log = () => fetch(new URL('/v1/topics/__audit_log/records', home), { headers }).then((one) => one.text());
+        const log = () =>
+          fetch(new URL('/v1/topics/__audit_log/records', consoleUrl), { headers }).then((one) => one.text());
         await until(async () => /CreateTopics.*success.*User:ann@example.org.*console.*notes/.test(await log()));
       },
     );
@@ -123,7 +127,7 @@ async function main(): Promise<void> {
 
     await step("the provider's response cannot be replayed, in this browser or another", async () => {
       assert.equal((await fetch(callback, { redirect: 'manual' })).status, 403);
-      const started = await fetch(`${home}oidc/login`, { redirect: 'manual' });
+      const started = await fetch(`${consoleUrl}oidc/login`, { redirect: 'manual' });
       const cookie = started.headers
         .getSetCookie()
         .map((line) => line.split(';')[0])
@@ -164,7 +168,7 @@ async function main(): Promise<void> {
       await page.reload();
       await signIn(page, 'unverified');
       await page.getByText('has not verified this email address').waitFor();
-      await page.goto(`${home}#/topics`);
+      await page.goto(`${consoleUrl}#/topics`);
       await page.getByLabel('User', { exact: true }).fill('admin');
       await page.getByLabel('Password', { exact: true }).fill('admin-secret');
       await page.getByRole('button', { name: 'Sign in', exact: true }).click();

@@ -83,11 +83,12 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
   }
   const columns = namesOf(givenNames ?? usedCells(header?.cells ?? [], data), notes);
   const styles = stylesOf(columns, data, { ...options, delimiter }, notes);
-  const short = data.filter(({ cells }) => cells.length > 1 && cells.length < columns.length);
-  const hasShortRows = short.length >= MIN_SHORT_ROWS && short.length * 4 >= data.length && short.length < data.length;
+  const shortRows = data.filter(({ cells }) => cells.length > 1 && cells.length < columns.length);
+  const hasShortRows =
+    shortRows.length >= MIN_SHORT_ROWS && shortRows.length * 4 >= data.length && shortRows.length < data.length;
   if (hasShortRows) {
     notes.push(
-      `many rows have fewer fields than the header, first on line ${(short[0]?.first ?? 0) + 1}; their last columns are null`,
+      `many rows have fewer fields than the header, first on line ${(shortRows[0]?.first ?? 0) + 1}; their last columns are null`,
     );
   }
   const dataStart = header === undefined ? skipped : header.last + 1;

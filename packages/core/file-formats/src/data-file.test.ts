@@ -103,9 +103,9 @@ test.each([
 ])('parses the CSV %j', (input, record) => expect(read(input).records).toEqual([record]));
 
 test('reports bad rows by line number without affecting other rows', () => {
-  const long = 'x'.repeat(1_001);
+  const longText = 'x'.repeat(1_001);
   const start = `a,b\n${'0,ok\n'.repeat(1_000)}`;
-  const { records, bad } = read(`${start}1,"x\ny"\n2\n3,x,y\n4,"open\n5,ok\n6,"x"y\n7,${long}\n8,ok\n9,"end`);
+  const { records, bad } = read(`${start}1,"x\ny"\n2\n3,x,y\n4,"open\n5,ok\n6,"x"y\n7,${longText}\n8,ok\n9,"end`);
   expect(records.slice(1_000)).toEqual(['{"a":1,"b":"x\\ny"}', '{"a":5,"b":"ok"}', '{"a":8,"b":"ok"}']);
   expect(bad).toEqual(
     [

@@ -292,7 +292,7 @@ export class KafkaReader {
 
   /** Skips tagged fields, none of which this reader interprets. */
   tags(): void {
-    for (let left = this.unsigned(); left > 0; left--) {
+    for (let remaining = this.unsigned(); remaining > 0; remaining--) {
       this.unsigned();
       this.raw(this.unsigned());
     }

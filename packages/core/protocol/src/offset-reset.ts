@@ -15,14 +15,14 @@ export function resetDurationOf(reset: string): number | undefined {
 
 /** Formats a duration as a reset policy, such as `by_duration:PT1H30M`. */
 export function byDuration(ms: number): `by_duration:${string}` {
-  let left = ms;
+  let remainingMs = ms;
   const [days, hours, minutes] = UNITS.slice(0, -1).map((unit) => {
-    const count = Math.floor(left / unit);
-    left -= count * unit;
+    const count = Math.floor(remainingMs / unit);
+    remainingMs -= count * unit;
     return count;
   }) as [number, number, number];
   const part = (count: number, letter: string) => (count === 0 ? '' : `${count}${letter}`);
-  const time = part(hours, 'H') + part(minutes, 'M') + part(left / 1_000, 'S');
+  const time = part(hours, 'H') + part(minutes, 'M') + part(remainingMs / 1_000, 'S');
   if (days === 0 && time === '') return 'by_duration:PT0S';
   return `by_duration:P${part(days, 'D')}${time === '' ? '' : `T${time}`}`;
 }

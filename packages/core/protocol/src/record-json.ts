@@ -154,9 +154,9 @@ export interface PlacedRecord {
 }
 
 export function toJsonRecord({ topic, partition, offset, timestamp, key, value, headers }: PlacedRecord): object {
-  const named = headers.map((header) => ({ key: header.key, ...jsonBytes('value', header.value) }));
+  const namedHeaders = headers.map((header) => ({ key: header.key, ...jsonBytes('value', header.value) }));
   const place = { topic, partition, offset, timestamp };
-  return { ...place, ...jsonBytes('key', key), ...jsonBytes('value', value), headers: named };
+  return { ...place, ...jsonBytes('key', key), ...jsonBytes('value', value), headers: namedHeaders };
 }
 
 export function shortenedJson(value: unknown): string {

@@ -43,8 +43,8 @@ export class TopicPattern {
 
 /** RE2 reads the operators in `[a-z&&[^x]]` and `[a[x]]` as characters, so it would match other names than Java does. */
 function hasJavaClass(source: string): boolean {
-  const plain = source.replace(/\\Q[^]*?(?:\\E|$)|\\[^]|\[:\^?\w+:\]/g, 'x');
-  return /\[[^\]]*(?:&&|\[[^\]]+\][^[]*\])/.test(plain);
+  const simplifiedSource = source.replace(/\\Q[^]*?(?:\\E|$)|\\[^]|\[:\^?\w+:\]/g, 'x');
+  return /\[[^\]]*(?:&&|\[[^\]]+\][^[]*\])/.test(simplifiedSource);
 }
 
 /** The part of re2js's lazy DFA that is used here. Its version is pinned, and the tests fail if this changes. */

@@ -80,15 +80,15 @@ function respondInOrder(
   response: (request: Uint8Array) => Promise<Uint8Array>,
 ): void {
   let turn: Promise<void> = Promise.resolve();
-  const then = (step: () => Promise<void> | void) => {
+  const enqueue = (step: () => Promise<void> | void) => {
     turn = turn.then(step).catch((error: unknown) => stream.end(toBarnabasError(error)));
   };
   stream.handle({
     onMessage: (request) =>
-      then(async () => {
+      enqueue(async () => {
         stream.write(await response(request));
       }),
-    onEnd: () => then(() => stream.end()),
+    onEnd: () => enqueue(() => stream.end()),
     onClose() {},
   });
 }

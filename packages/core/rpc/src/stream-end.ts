@@ -16,7 +16,7 @@ export type Classify = (error: unknown) => BarnabasError;
 
 export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   #listener: StreamListener<In> | undefined;
-  #over = false;
+  #isFinished = false;
   /** Only `onClose` remains to be delivered. */
   #eventsSuppressed = false;
   /** Set if the stream ended before it had a listener. */
@@ -46,12 +46,12 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
 
   /** Nothing more is delivered. */
   protected get over(): boolean {
-    return this.#over;
+    return this.#isFinished;
   }
 
   /** For code that tracks open streams. */
   get isOver(): boolean {
-    return this.#over;
+    return this.#isFinished;
   }
 
   get handled(): boolean {
@@ -85,7 +85,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   }
 
   protected receive(message: In): void {
-    if (this.#over || this.#eventsSuppressed) return;
+    if (this.#isFinished || this.#eventsSuppressed) return;
     try {
       this.#listener?.onMessage(message);
     } catch (error) {
@@ -94,7 +94,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   }
 
   protected receiveEnd(): void {
-    if (this.#over || this.#eventsSuppressed) return;
+    if (this.#isFinished || this.#eventsSuppressed) return;
     try {
       this.#listener?.onEnd?.();
     } catch (error) {
@@ -103,7 +103,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   }
 
   protected receiveDrain(): void {
-    if (this.#over || this.#eventsSuppressed) return;
+    if (this.#isFinished || this.#eventsSuppressed) return;
     try {
       this.#listener?.onDrain?.();
     } catch (error) {
@@ -112,8 +112,8 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   }
 
   protected finish(error: BarnabasError | undefined): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isFinished) return;
+    this.#isFinished = true;
     if (this.#listener === undefined) this.#pendingClose = { error };
     else this.#notifyClose(this.#listener, error);
   }

@@ -96,10 +96,10 @@ function proxyError(httpStatus: number, code: Status, kind: 'unary' | 'stream'):
       httpStatus,
     });
   if (httpStatus === 413) {
-    const advice =
+    const remedy =
       'the request exceeds its size limit; raise client_max_body_size (nginx) or proxy-body-size (ingress-nginx)';
     // On a stream the limit applies to the sum of all requests, so a new stream helps.
-    return error(kind === 'stream' ? 'NETWORK_EXCEPTION' : 'MESSAGE_TOO_LARGE', advice);
+    return error(kind === 'stream' ? 'NETWORK_EXCEPTION' : 'MESSAGE_TOO_LARGE', remedy);
   }
   if (httpStatus === 408 || httpStatus === 429 || httpStatus >= 500) {
     return error('NETWORK_EXCEPTION', 'the call timed out or reached no gateway; check the gateways and retry');

@@ -74,13 +74,13 @@ function credentialsOf(options: S3Options, config: S3ClientConfig): NonNullable<
 
 /** A text that changes whenever the credentials file or the config file appears, changes or is replaced. */
 async function versionOfProfileFiles(): Promise<string> {
-  const home = process.env['HOME'] || homedir();
+  const homeDirectory = process.env['HOME'] || homedir();
   const files = [
     process.env['AWS_SHARED_CREDENTIALS_FILE'] || '~/.aws/credentials',
     process.env['AWS_CONFIG_FILE'] || '~/.aws/config',
   ];
   const versions = files.map((file) =>
-    stat(file.startsWith('~/') ? path.join(home, file.slice(2)) : file).then(
+    stat(file.startsWith('~/') ? path.join(homeDirectory, file.slice(2)) : file).then(
       ({ ino, size, ctimeMs }) => `${ino}:${size}:${ctimeMs}`,
       () => 'missing',
     ),

@@ -114,10 +114,10 @@ function slowest({ shown, behind, all }) {
       element('b', {}, count(lag)),
     ),
   );
-  const more = behind - shown.length;
+  const omittedCount = behind - shown.length;
   return [
     element('ol', { class: 'rows' }, rows),
-    more > 0 && mutedText(link(`${pluralize(more, 'more group')} with lag`, 'groups')),
+    omittedCount > 0 && mutedText(link(`${pluralize(omittedCount, 'more group')} with lag`, 'groups')),
   ];
 }
 

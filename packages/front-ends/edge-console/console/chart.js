@@ -22,7 +22,7 @@ export function timeChart(title, format) {
   const tip = element('div', { class: 'tip', hidden: true, 'aria-live': 'polite' });
   const canvas = svg('svg', { height: HEIGHT, tabindex: 0, role: 'img' });
   const container = element('div', { class: 'plot' }, canvas, tip);
-  const whole = element(
+  const figure = element(
     'figure',
     { class: 'chart' },
     element('figcaption', {}, element('h2', {}, title), legend),
@@ -163,7 +163,7 @@ export function timeChart(title, format) {
   });
   new ResizeObserver(render).observe(container);
   return {
-    element: whole,
+    element: figure,
     draw(newData) {
       data = newData;
       render();

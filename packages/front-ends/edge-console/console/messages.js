@@ -21,7 +21,7 @@ export async function messagesPage([topic], { signal, query }) {
   const status = element('div', { class: 'status', role: 'status' });
   const stop = button('Stop', () => running?.abort());
   const live = button('Live', () => follow());
-  const more = button('Load more', () => read(next));
+  const loadMoreButton = button('Load more', () => read(next));
   const form = searchForm(partitions.length, query, [element('button', { class: 'main' }, 'Search'), stop, live]);
   const columnsOf = (text) => text?.split(',').map(decodeURIComponent);
   let columns = columnsOf(query.get('columns') ?? undefined);
@@ -75,7 +75,7 @@ export async function messagesPage([topic], { signal, query }) {
     const controller = new AbortController();
     running = controller;
     stop.disabled = false;
-    more.hidden = true;
+    loadMoreButton.hidden = true;
     empty.hidden = true;
     try {
       await task(controller.signal);
@@ -117,8 +117,8 @@ export async function messagesPage([topic], { signal, query }) {
           if (from === undefined) newer = event.end.newer;
         }
       }
-      more.hidden = Object.keys(next).length === 0;
-      status.replaceChildren(statusText(), more.hidden ? ' Search complete.' : '');
+      loadMoreButton.hidden = Object.keys(next).length === 0;
+      status.replaceChildren(statusText(), loadMoreButton.hidden ? ' Search complete.' : '');
       if (missingFields.length > 0) {
         status.append(notice('warn', `None of the scanned records has the field ${missingFields.join(' or ')}.`));
       }
@@ -173,7 +173,7 @@ export async function messagesPage([topic], { signal, query }) {
         ]),
       ),
     ),
-    element('div', { class: 'panel' }, records.element, empty, more),
+    element('div', { class: 'panel' }, records.element, empty, loadMoreButton),
   ];
 }
 

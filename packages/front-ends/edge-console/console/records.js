@@ -118,10 +118,10 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
       row.after(details);
       opener.setAttribute('aria-expanded', 'true');
       try {
-        const whole = await fetchJson('record', { topic, partition, offset });
+        const fullRecord = await fetchJson('record', { topic, partition, offset });
         const readersView = element('p', { class: 'soft' });
         container.replaceChildren(
-          recordDetails(whole, () => void produceDialog(topic, partitions, whole), readersView),
+          recordDetails(fullRecord, () => void produceDialog(topic, partitions, fullRecord), readersView),
         );
         readersView.append(...(await readers(partition, offset)));
       } catch (error) {

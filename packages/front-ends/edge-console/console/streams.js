@@ -30,6 +30,6 @@ export async function streamsPage(_, { signal }) {
       'No instances are running.',
     ),
   ]);
-  const none = element('p', { class: 'empty' }, 'There are no stateful streams applications in this cluster.');
-  return [heading('Streams applications'), parts.length === 0 ? none : parts];
+  const emptyNotice = element('p', { class: 'empty' }, 'There are no stateful streams applications in this cluster.');
+  return [heading('Streams applications'), parts.length === 0 ? emptyNotice : parts];
 }

@@ -189,9 +189,9 @@ test('returns HTML as text and binary data as hexadecimal, and truncates long va
     { key: null, value: { size: 2, hex: '00ff' } },
     { key: cell, value: cell, headers: [[HTML, cell]] },
   ]);
-  const whole = await get(`api/record?topic=open&partition=1&offset=${found[0]?.offset}`);
-  expect(JSON.parse(whole.text).value).toEqual({ size: 10_000, text: 'ä'.repeat(5_000) });
-  expect([whole.headers['content-type'], whole.headers['x-content-type-options']]).toEqual([
+  const fullRecord = await get(`api/record?topic=open&partition=1&offset=${found[0]?.offset}`);
+  expect(JSON.parse(fullRecord.text).value).toEqual({ size: 10_000, text: 'ä'.repeat(5_000) });
+  expect([fullRecord.headers['content-type'], fullRecord.headers['x-content-type-options']]).toEqual([
     'application/json; charset=utf-8',
     'nosniff',
   ]);

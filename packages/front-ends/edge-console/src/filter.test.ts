@@ -124,8 +124,8 @@ test('flattens nested JSON into a limited number of columns, without losing nume
     ['customer.home.town', 'New York'],
     ['items', '[{"sku":"B-1"},{"sku":"B-2"}]'],
   ]);
-  const many = Object.fromEntries(Array.from({ length: 100 }, (_, index) => [`f${index}`, 'x'.repeat(300)]));
-  expect([fieldsOf(many).length, fieldsOf(many)[0]?.[1].length, fieldsOf([1]), fieldsOf('a')]).toEqual([
+  const manyFields = Object.fromEntries(Array.from({ length: 100 }, (_, index) => [`f${index}`, 'x'.repeat(300)]));
+  expect([fieldsOf(manyFields).length, fieldsOf(manyFields)[0]?.[1].length, fieldsOf([1]), fieldsOf('a')]).toEqual([
     40,
     201,
     [],

@@ -3,7 +3,7 @@ import { matcherOf, withFields } from './matcher.js';
 import type { Filters } from './matcher.js';
 import { PREVIEW, showRecord } from './record-json.js';
 
-const none = () => undefined;
+const noop = () => undefined;
 
 function record(value: string | Buffer, key = 'Ann-1', headers: Readonly<Record<string, string>> = {}) {
   return v1.ConsumedRecord.create({
@@ -14,7 +14,7 @@ function record(value: string | Buffer, key = 'Ann-1', headers: Readonly<Record<
 }
 
 const matches = (filters: Partial<Filters>, consumed: v1.ConsumedRecord) =>
-  matcherOf({ key: undefined, text: undefined, where: undefined, ...filters }, none, 0).matches(consumed);
+  matcherOf({ key: undefined, text: undefined, where: undefined, ...filters }, noop, 0).matches(consumed);
 
 test.each([
   ['PRAHA', 'in praha'],

@@ -101,7 +101,7 @@ function fieldsIn(record: v1.ConsumedRecord, decode: Decode): Fields {
     if (scope.toLowerCase() === 'key') {
       return path === '' && record.key !== undefined ? [record.key.toString()] : valuesAt(jsonOf(record.key), path);
     }
-    const named = record.headers.filter((header) => header.key.toLowerCase() === path.toLowerCase());
-    return named.map((header) => header.value?.toString() ?? null);
+    const namedHeaders = record.headers.filter((header) => header.key.toLowerCase() === path.toLowerCase());
+    return namedHeaders.map((header) => header.value?.toString() ?? null);
   };
 }

@@ -39,9 +39,9 @@ export class Merge {
    * records.
    */
   take(count: number, inOrder = true): ShownRecord[] {
-    const taken: ShownRecord[] = [];
+    const takenRecords: ShownRecord[] = [];
     this.#countTies();
-    while (taken.length < count) {
+    while (takenRecords.length < count) {
       const cursor = this.#next();
       const record = cursor?.found[0];
       if (cursor === undefined || record === undefined) break;
@@ -53,9 +53,9 @@ export class Merge {
       }
       cursor.turns += 1;
       cursor.found.shift();
-      taken.push(record);
+      takenRecords.push(record);
     }
-    return taken;
+    return takenRecords;
   }
 
   /** The cursors that must be read further before more records can be emitted. */

@@ -238,8 +238,8 @@ function startOf(input: Parameters, isFollowing: boolean): NonNullable<v1.StartP
 }
 
 function toLine({ key, value, headers, timestampMs: timestamp, ...route }: v1.ConsumedRecord): string {
-  const named = headers.map((header) => ({ key: header.key, value: header.value ?? null }));
-  const record = { ...route, timestamp, key: key ?? null, value: value ?? null, headers: named };
+  const namedHeaders = headers.map((header) => ({ key: header.key, value: header.value ?? null }));
+  const record = { ...route, timestamp, key: key ?? null, value: value ?? null, headers: namedHeaders };
   return `${JSON.stringify(toJsonRecord(record))}\n`;
 }
 
@@ -293,8 +293,13 @@ function recordsOf(
     if (text.trim() === '') return [];
     try {
       const { key, value, headers = [], partition, timestamp } = readJsonRecord(Buffer.from(text));
-      const named = headers.map((header) => ({ key: header.key, value: header.value ?? undefined }));
-      const fields = { key: key ?? defaultKey, value: value ?? undefined, timestampMs: timestamp, headers: named };
+      const namedHeaders = headers.map((header) => ({ key: header.key, value: header.value ?? undefined }));
+      const fields = {
+        key: key ?? defaultKey,
+        value: value ?? undefined,
+        timestampMs: timestamp,
+        headers: namedHeaders,
+      };
       return [{ partition, record: v1.Record.create(fields) }];
     } catch (error) {
       if (!(error instanceof RecordInputError)) throw error;

@@ -137,7 +137,7 @@ export class SqlSite {
     context: CallContext,
   ): Promise<void> {
     const finished = new AbortController();
-    const out = new ResultStream(stream, () => finished.abort());
+    const output = new ResultStream(stream, () => finished.abort());
     this.#executing.add(finished);
     try {
       const session = await this.open({ ...context.caller, identity: undefined, clientId: CLIENT_ID }, context.caller);
@@ -145,15 +145,15 @@ export class SqlSite {
       try {
         const { fromBeginning } = request;
         for await (const result of session.engine.execute(request.sql, caller, { fromBeginning })) {
-          await out.write(result, session.module);
+          await output.write(result, session.module);
           if (finished.signal.aborted) break;
         }
-        out.end();
+        output.end();
       } finally {
         await session.close();
       }
     } catch (error) {
-      out.end(toBarnabasError(error));
+      output.end(toBarnabasError(error));
     } finally {
       this.#executing.delete(finished);
     }

@@ -41,7 +41,7 @@ export class KafkaFetchStream {
   readonly #busyLeaders = new Set<number>();
   #credit = 0;
   #isBlocked = false;
-  #isOver = false;
+  #isFinished = false;
 
   constructor(
     private readonly cluster: KafkaCluster,
@@ -63,7 +63,7 @@ export class KafkaFetchStream {
       },
       onEnd: () => stream.end(),
       onClose: () => {
-        this.#isOver = true;
+        this.#isFinished = true;
       },
     });
   }
@@ -110,7 +110,7 @@ export class KafkaFetchStream {
 
   /** While there is credit, sends a request to each leader that has none in flight. */
   #pump(): void {
-    if (this.#isOver || this.#isBlocked || this.#credit <= 0) return;
+    if (this.#isFinished || this.#isBlocked || this.#credit <= 0) return;
     this.#guard(this.#fetchFromLeaders());
   }
 
@@ -192,7 +192,7 @@ export class KafkaFetchStream {
   }
 
   #write(subscriptionId: number, fields: Partial<v1.FetchResponse>): void {
-    if (this.#isOver) return;
+    if (this.#isFinished) return;
     const message = v1.FetchResponse.create({ subscriptionId, highWatermark: -1, logStartOffset: -1, nextOffset: -1 });
     if (!this.stream.write({ ...message, ...fields })) this.#isBlocked = true;
   }

@@ -18,18 +18,18 @@ const APIS = (Object.values(requests) as unknown[])
 test.each(APIS.map((api) => [api.name, api] as const))(
   'decodes a corrupted %s response or rejects it with CORRUPT_MESSAGE',
   (name, { decode, isFlexible }) => {
-    const whole = Buffer.from(RESPONSES[name] ?? '', 'hex');
+    const buffer = Buffer.from(RESPONSES[name] ?? '', 'hex');
     const random = new SeededRandom(7);
     const read = (bytes: Buffer): void => {
       const reader = new KafkaReader(bytes);
       if (isFlexible) reader.tags();
       decode(reader);
     };
-    expect(() => read(whole)).not.toThrow();
-    expect(() => read(whole.subarray(0, Math.floor(whole.length / 4)))).toThrow(BarnabasError);
+    expect(() => read(buffer)).not.toThrow();
+    expect(() => read(buffer.subarray(0, Math.floor(buffer.length / 4)))).toThrow(BarnabasError);
     for (let round = 0; round < runs(300); round++) {
-      const damaged = Buffer.from(whole);
-      for (let left = 1 + random.below(4); left > 0; left--) {
+      const damaged = Buffer.from(buffer);
+      for (let remaining = 1 + random.below(4); remaining > 0; remaining--) {
         damaged[random.below(damaged.length)] = random.below(256);
       }
       try {

@@ -295,8 +295,8 @@ test('treats a year or a month as its first day when comparing it with a timesta
 });
 
 test('parses a string that is compared with a timestamp as PostgreSQL does', async () => {
-  const later = (time: string) => run(`SELECT user FROM clicks WHERE rowtime > ${time}`, CLICKS);
-  const expectedRows = await later("'1970-01-01T00:00:01Z'");
+  const rowsAfter = (time: string) => run(`SELECT user FROM clicks WHERE rowtime > ${time}`, CLICKS);
+  const expectedRows = await rowsAfter("'1970-01-01T00:00:01Z'");
   expect(expectedRows.length).toBeGreaterThan(0);
   expect(expectedRows.length).toBeLessThan(CLICKS.length);
   for (const time of [
@@ -305,8 +305,8 @@ test('parses a string that is compared with a timestamp as PostgreSQL does', asy
     '01/01/1970 01:00:01+01',
     '1 Jan 1970 00:00:01',
   ]) {
-    expect(await later(`'${time}'`)).toEqual(expectedRows);
-    expect(await later(`'${time}'::timestamp`)).toEqual(expectedRows);
+    expect(await rowsAfter(`'${time}'`)).toEqual(expectedRows);
+    expect(await rowsAfter(`'${time}'::timestamp`)).toEqual(expectedRows);
   }
 });
 

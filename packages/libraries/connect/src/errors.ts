@@ -32,8 +32,8 @@ const MAX_TRACE_LENGTH = 20_000;
 /** Formats the `trace` field of a status: the stack traces of the error and its causes. */
 export function traceOf(error: Error): string {
   const stackText = error.stack ?? `${error.name}: ${error.message}`;
-  const whole = error.cause instanceof Error ? `${stackText}\nCaused by: ${traceOf(error.cause)}` : stackText;
-  return whole.slice(0, MAX_TRACE_LENGTH);
+  const fullTrace = error.cause instanceof Error ? `${stackText}\nCaused by: ${traceOf(error.cause)}` : stackText;
+  return fullTrace.slice(0, MAX_TRACE_LENGTH);
 }
 
 /** Returns the error and its causes with their text rewritten by `reword`. */

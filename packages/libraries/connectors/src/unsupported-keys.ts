@@ -25,7 +25,7 @@ const sameAs =
   (value, config) =>
     choiceOf(value) === choiceOf(config[key] ?? fallback);
 /** The key matters only together with another one, which is not set. */
-const without =
+const isUnset =
   (key: string): Condition =>
   (_, config) =>
     choiceOf(config[key] ?? '') === '';
@@ -258,7 +258,7 @@ export const CDC_SOURCE: Table = [
 export const ELASTICSEARCH_SINK: Table = [
   ...keyStores('elastic.https.'),
   reject('kerberos.*', 'Use connection.username and connection.password, or connection.api.key'),
-  reject('proxy.*', 'Connect to the cluster directly', without('proxy.host')),
+  reject('proxy.*', 'Connect to the cluster directly', isUnset('proxy.host')),
   reject(
     'topic.index.map topic.to.external.resource.mapping',
     'Choose the index by renaming the topic with the RegexRouter transformation',
@@ -279,7 +279,7 @@ const http: Table = [
   reject(
     'oauth2.token.property oauth2.client.auth.mode oauth2.client.scope',
     'Set the Authorization header with http.authorization',
-    without('oauth2.token.url'),
+    isUnset('oauth2.token.url'),
   ),
   reject(
     'connection.user connection.password bearer.token oauth2.*',
@@ -289,7 +289,7 @@ const http: Table = [
     'https.ssl.* ssl.*',
     'To trust a private CA, set NODE_EXTRA_CA_CERTS on the worker. Client certificates cannot be used',
   ),
-  reject('http.proxy.*', 'Connect to the server directly', without('http.proxy.host')),
+  reject('http.proxy.*', 'Connect to the server directly', isUnset('http.proxy.host')),
   reject('headers http.request.headers', 'Use http.headers.additional'),
 ];
 

@@ -20,7 +20,7 @@ async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
   for await (const item of items) list.push(item);
   return list;
 }
-const long = { key: text, value: Serdes.long };
+const longSerdes = { key: text, value: Serdes.long };
 
 test('counts words', () => {
   const builder = new StreamsBuilder();
@@ -30,10 +30,10 @@ test('counts words', () => {
     .groupBy((_key, word) => word, { key: text, value: text })
     .count({ name: 'counts' })
     .toStream()
-    .to('words', long);
+    .to('words', longSerdes);
   const driver = new TopologyTestDriver(builder.build());
   const lines = driver.createInputTopic('lines');
-  const words = driver.createOutputTopic('words', long);
+  const words = driver.createOutputTopic('words', longSerdes);
   lines.pipeInput(null, 'to be or not');
   lines.pipeInput(null, 'To be');
   expect(words.readKeyValuesToList()).toEqual([
@@ -49,8 +49,10 @@ test('counts words', () => {
 
 test('joins streams within a window', () => {
   const builder = new StreamsBuilder();
-  const left = builder.stream('left');
-  left.leftJoin(builder.stream('right'), (a, b) => `${a}+${b}`, JoinWindows.ofTimeDifferenceWithNoGrace(10)).to('out');
+  const leftStream = builder.stream('left');
+  leftStream
+    .leftJoin(builder.stream('right'), (a, b) => `${a}+${b}`, JoinWindows.ofTimeDifferenceWithNoGrace(10))
+    .to('out');
   const driver = new TopologyTestDriver(builder.build());
   const [l, r] = [driver.createInputTopic('left'), driver.createInputTopic('right')];
   l.pipeInput('k', 'a', 0);
@@ -85,11 +87,11 @@ test('asynchronous steps keep the order of each key', async () => {
   input.pipeInput('b', 'other');
   await Promise.resolve().then(() => undefined);
   await new Promise(setImmediate);
-  const out = driver.createOutputTopic('out');
-  expect(out.readKeyValuesToList()).toEqual([['b', 'other!']]);
+  const outputTopic = driver.createOutputTopic('out');
+  expect(outputTopic.readKeyValuesToList()).toEqual([['b', 'other!']]);
   waits[0]?.();
   await driver.settled();
-  expect(out.readKeyValuesToList()).toEqual([
+  expect(outputTopic.readKeyValuesToList()).toEqual([
     ['a', 'slow!'],
     ['a', 'next!'],
   ]);
@@ -103,25 +105,25 @@ test('emits the final results of time windows and sessions', () => {
     .count()
     .suppress(Suppressed.untilWindowCloses())
     .toStream((w) => w.toString())
-    .to('windows', long);
+    .to('windows', longSerdes);
   grouped
     .windowedBy(SessionWindows.ofInactivityGapWithNoGrace(5))
     .count()
     .toStream((w) => w.toString())
-    .to('sessions', long);
+    .to('sessions', longSerdes);
   grouped
     .windowedBy(SlidingWindows.ofTimeDifferenceWithNoGrace(5))
     .count()
     .toStream((w) => w.toString())
-    .to('sliding', long);
+    .to('sliding', longSerdes);
   const driver = new TopologyTestDriver(builder.build());
   const input = driver.createInputTopic('in');
   for (const timestamp of [1, 3, 9, 12, 30]) input.pipeInput('k', 'v', timestamp);
-  expect(driver.createOutputTopic('windows', long).readKeyValuesToList()).toEqual([
+  expect(driver.createOutputTopic('windows', longSerdes).readKeyValuesToList()).toEqual([
     ['[k@0/10]', 3],
     ['[k@10/20]', 1],
   ]);
-  expect(driver.createOutputTopic('sessions', long).readKeyValuesToList()).toMatchInlineSnapshot(`
+  expect(driver.createOutputTopic('sessions', longSerdes).readKeyValuesToList()).toMatchInlineSnapshot(`
 [
   [
     "[k@1/1]",
@@ -347,12 +349,12 @@ test('an unlimited window includes all records from its start time', () => {
   windowed
     .count()
     .toStream((w) => w.toString())
-    .to('out', long);
+    .to('out', longSerdes);
   const driver = new TopologyTestDriver(builder.build());
   const input = driver.createInputTopic('in');
   for (const timestamp of [9, 10, 4e12, 11]) input.pipeInput('k', 'v', timestamp);
   const name = '[k@10/8640000000000000]';
-  expect(driver.createOutputTopic('out', long).readKeyValuesToList()).toEqual([
+  expect(driver.createOutputTopic('out', longSerdes).readKeyValuesToList()).toEqual([
     [name, 1],
     [name, 2],
     [name, 3],
@@ -368,21 +370,21 @@ test('session and sliding windows emit one result when they close', () => {
     .emitStrategy('on-window-close')
     .count()
     .toStream((w) => w.toString())
-    .to('sessions', long);
+    .to('sessions', longSerdes);
   grouped
     .windowedBy(SlidingWindows.ofTimeDifferenceWithNoGrace(5))
     .emitStrategy('on-window-close')
     .count()
     .toStream((w) => w.toString())
-    .to('sliding', long);
+    .to('sliding', longSerdes);
   const driver = new TopologyTestDriver(builder.build());
   const input = driver.createInputTopic('in');
   for (const timestamp of [10, 13, 20, 17, 28, 1_000]) input.pipeInput('k', 'v', timestamp);
-  expect(driver.createOutputTopic('sessions', long).readKeyValuesToList()).toEqual([
+  expect(driver.createOutputTopic('sessions', longSerdes).readKeyValuesToList()).toEqual([
     ['[k@10/20]', 4],
     ['[k@28/28]', 1],
   ]);
-  const sliding = driver.createOutputTopic('sliding', long).readRecordsToList();
+  const sliding = driver.createOutputTopic('sliding', longSerdes).readRecordsToList();
   expect(sliding.map(({ key, value, timestamp }) => [key, value, timestamp])).toMatchInlineSnapshot(`
 [
   [
@@ -476,22 +478,22 @@ test('a cached table emits only the latest update of each key at the next commit
   const build = (caching?: boolean) => {
     const builder = new StreamsBuilder();
     const counts = builder.stream('in').groupByKey().count({ name: 'counts', caching });
-    counts.toStream().to('out', long);
+    counts.toStream().to('out', longSerdes);
     // Retracts the value that it received earlier.
     const byCount = counts.groupBy((key, count) => [String(count), key]).count({ caching });
-    byCount.toStream().to('of-count', long);
+    byCount.toStream().to('of-count', longSerdes);
     return builder.build();
   };
   const run = (topology: Topology, statestoreCacheMaxBytes: number) => {
     const driver = new TopologyTestDriver(topology, { statestoreCacheMaxBytes, commitsEachRecord: false });
     const input = driver.createInputTopic('in');
     for (const key of ['a', 'b', 'a', 'a', 'c']) input.pipeInput(key, 'v');
-    const out = driver.createOutputTopic('out', long);
-    const early = out.readKeyValuesToList();
+    const outputTopic = driver.createOutputTopic('out', longSerdes);
+    const early = outputTopic.readKeyValuesToList();
     const stored = driver.getKeyValueStore<string, number>('counts').get('a');
     driver.commit();
-    const countRecords = driver.createOutputTopic('of-count', long).readKeyValuesToMap();
-    return { early, late: out.readKeyValuesToList(), stored, ofCount: Object.fromEntries(countRecords) };
+    const countRecords = driver.createOutputTopic('of-count', longSerdes).readKeyValuesToMap();
+    return { early, late: outputTopic.readKeyValuesToList(), stored, ofCount: Object.fromEntries(countRecords) };
   };
   const waitForLatest = [
     ['b', 1],

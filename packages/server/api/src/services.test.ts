@@ -202,10 +202,13 @@ describe('administration', () => {
 
   test('describeConfigs reports a separate error for each resource', async () => {
     const client = brokerOne();
-    const down = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'down'));
+    const failWithNetworkError = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'down'));
     network.serve(
       'broker-2:7701',
-      service(v1.AdminServiceDefinition, { ...rejectAll(v1.AdminServiceDefinition), describeConfigs: down }),
+      service(v1.AdminServiceDefinition, {
+        ...rejectAll(v1.AdminServiceDefinition),
+        describeConfigs: failWithNetworkError,
+      }),
     );
     const kinds = ConfigResourceType;
     const resources = [

@@ -111,10 +111,10 @@ function bitFor(hash: number, shift: number): number {
 
 /** The index in the children array of the position `bit`. */
 function indexOf(bitmap: number, bit: number): number {
-  let below = bitmap & (bit - 1);
-  below -= (below >>> 1) & 0x55555555;
-  below = (below & 0x33333333) + ((below >>> 2) & 0x33333333);
-  return Math.imul((below + (below >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;
+  let lowerBits = bitmap & (bit - 1);
+  lowerBits -= (lowerBits >>> 1) & 0x55555555;
+  lowerBits = (lowerBits & 0x33333333) + ((lowerBits >>> 2) & 0x33333333);
+  return Math.imul((lowerBits + (lowerBits >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;
 }
 
 function find<K, V>(root: Node<K, V> | undefined, hash: number, key: K): Leaf<K, V> | undefined {

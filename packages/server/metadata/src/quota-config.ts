@@ -94,11 +94,11 @@ export function describeClientQuotas(
   { configs }: Pick<MetadataImage, 'configs'>,
   request: v1.DescribeClientQuotasRequest,
 ): v1.DescribeClientQuotasResponse {
-  const isWanted = filterOf(request);
+  const matchesFilter = filterOf(request);
   const quotas: v1.ClientQuota[] = [];
   for (const [path, entries] of configs.quotas) {
     const entity = parseQuotaPath(path);
-    if (!isWanted(entity)) continue;
+    if (!matchesFilter(entity)) continue;
     const values = Object.fromEntries([...entries].map(([key, value]) => [key, Number(value)]));
     quotas.push({ entity: toEntityParts(entity), values });
   }

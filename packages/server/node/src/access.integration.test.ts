@@ -26,7 +26,7 @@ afterAll(async () => {
   await node.stop(2_000);
 });
 
-function as(user: string, password: string): BarnabasClient {
+function clientAs(user: string, password: string): BarnabasClient {
   const security = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.username': user, 'sasl.password': password } as const;
   const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '', route: 'bootstrap', security });
   clients.push(client);
@@ -48,7 +48,7 @@ function rule(admin: BarnabasClient, given: Partial<AccessRule>, op: Partial<Alt
 }
 
 test('a principal can see and do only what its ACLs allow, and loses access when they are removed', async () => {
-  const [admin, ann, bob] = [as('admin', 'a'), as('ann', 'b'), as('bob', 'c')];
+  const [admin, ann, bob] = [clientAs('admin', 'a'), clientAs('ann', 'b'), clientAs('bob', 'c')];
   await admin.admin().createTopics([{ name: 'open' }, { name: 'secret' }]);
   await rule(admin, { operation: 'WRITE' });
 
@@ -73,7 +73,7 @@ test('a principal can see and do only what its ACLs allow, and loses access when
 });
 
 test('a group member needs READ on the group and its topics, and stops reading when it is revoked', async () => {
-  const [admin, ann] = [as('admin', 'a'), as('ann', 'b')];
+  const [admin, ann] = [clientAs('admin', 'a'), clientAs('ann', 'b')];
   await admin.admin().createTopics([{ name: 'letters' }]);
   const letters = { resourceName: 'letters' };
   await rule(admin, letters);
@@ -91,7 +91,7 @@ test('a group member needs READ on the group and its topics, and stops reading w
 });
 
 test('creates ACLs, and finds and deletes them by filter', async () => {
-  const acls = as('admin', 'a').admin().acls();
+  const acls = clientAs('admin', 'a').admin().acls();
   const read = { resourceType: 'TOPIC', principal: 'User:eve', operation: 'READ' } as const;
   const team = { ...read, resourceName: 'team-', patternType: 'PREFIXED' } as const;
   const denied = { ...read, resourceName: 'team-secret', permission: 'DENY' } as const;
@@ -107,9 +107,9 @@ test('creates ACLs, and finds and deletes them by filter', async () => {
       permission: 'ALLOW',
     },
   ]);
-  const about = (resourceName: string) => acls.describe({ ...read, resourceName, patternType: 'MATCH' });
-  expect(await about('team-secret')).toHaveLength(2);
-  expect(await about('team-news')).toMatchObject([team]);
+  const describeAcls = (resourceName: string) => acls.describe({ ...read, resourceName, patternType: 'MATCH' });
+  expect(await describeAcls('team-secret')).toHaveLength(2);
+  expect(await describeAcls('team-news')).toMatchObject([team]);
   await expect(acls.create([{ ...team, principal: 'eve' }])).rejects.toMatchObject({ errorName: 'INVALID_CONFIG' });
   expect(await acls.delete([{ ...read, permission: 'DENY' }])).toMatchObject([denied]);
   expect(await acls.delete([{ principal: 'User:eve' }, { principal: 'User:nobody' }])).toHaveLength(2);

@@ -79,8 +79,8 @@ function acquireLock(root: string): ProcessLock {
     return lockDirectory(root);
   } catch (error) {
     if (error instanceof DirectoryInUseError) {
-      const advice = 'Stop that process, or choose another directory with --data-dir.';
-      throw new CliError(`Data directory ${root} is in use by process ${error.owner.pid}. ${advice}`);
+      const remedy = 'Stop that process, or choose another directory with --data-dir.';
+      throw new CliError(`Data directory ${root} is in use by process ${error.owner.pid}. ${remedy}`);
     }
     const { code = 'failed' } = error as NodeJS.ErrnoException;
     throw new CliError(`Cannot write to data directory ${root} (${code}). Choose another directory with --data-dir.`);

@@ -128,10 +128,10 @@ export class NodeEncryption {
   async #renewLogs(timers: Timers, pause: () => Promise<void>): Promise<void> {
     const renewed = new Set<string>();
     for (;;) {
-      const left = (await this.#databases()).filter(({ location }) => !renewed.has(location));
-      if (left.length === 0) return;
-      for (const { location, stores } of left) if (await stores.renew(location, pause)) renewed.add(location);
-      if (!left.some(({ location }) => renewed.has(location))) await this.#pause(timers, COPIES_PAUSE_MS);
+      const remaining = (await this.#databases()).filter(({ location }) => !renewed.has(location));
+      if (remaining.length === 0) return;
+      for (const { location, stores } of remaining) if (await stores.renew(location, pause)) renewed.add(location);
+      if (!remaining.some(({ location }) => renewed.has(location))) await this.#pause(timers, COPIES_PAUSE_MS);
     }
   }
 

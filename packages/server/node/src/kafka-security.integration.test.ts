@@ -73,13 +73,15 @@ async function topicsSeenBy(kafka: Kafka): Promise<readonly string[]> {
   }
 }
 
-const plain = (username: string, password: string) => ({ mechanism: 'plain' as const, username, password });
+const plainCredentials = (username: string, password: string) => ({ mechanism: 'plain' as const, username, password });
 
 test('accepts passwords over TLS, and rejects unauthenticated clients', async () => {
-  expect(await topicsSeenBy(clientOf({ sasl: plain('ann', 'b') }))).toEqual([]);
-  await expect(topicsSeenBy(clientOf({ sasl: plain('ann', 'c') }))).rejects.toThrow(/credentials are not valid/);
+  expect(await topicsSeenBy(clientOf({ sasl: plainCredentials('ann', 'b') }))).toEqual([]);
+  await expect(topicsSeenBy(clientOf({ sasl: plainCredentials('ann', 'c') }))).rejects.toThrow(
+    /credentials are not valid/,
+  );
   await expect(topicsSeenBy(clientOf({}))).rejects.toThrow();
-  await expect(topicsSeenBy(clientOf({ ssl: false, sasl: plain('ann', 'b') }))).rejects.toThrow();
+  await expect(topicsSeenBy(clientOf({ ssl: false, sasl: plainCredentials('ann', 'b') }))).rejects.toThrow();
 });
 
 test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('%s authenticates the users of the cluster', async (name) => {
@@ -89,9 +91,11 @@ test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('%s authenticates the use
   const value = formatScramCredential(await makeScramCredential(name, 'secret'));
   await admin.incrementalAlterConfigs([{ resource, ops: [{ key: name, value }] }]);
   const login = (username: string, password: string) => {
-    const who = { username, password };
+    const credentials = { username, password };
     const is256 = name === 'SCRAM-SHA-256';
-    return clientOf({ sasl: is256 ? { mechanism: 'scram-sha-256', ...who } : { mechanism: 'scram-sha-512', ...who } });
+    return clientOf({
+      sasl: is256 ? { mechanism: 'scram-sha-256', ...credentials } : { mechanism: 'scram-sha-512', ...credentials },
+    });
   };
   const kafka = login('sue', 'secret').admin();
   await kafka.connect();

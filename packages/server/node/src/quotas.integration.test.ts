@@ -58,7 +58,7 @@ async function startGateway(
   });
 }
 
-function as(user: string, password: string): BarnabasClient {
+function clientAs(user: string, password: string): BarnabasClient {
   const security = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.username': user, 'sasl.password': password } as const;
   const client = new BarnabasClient({ bootstrap: gateway.bootstrap ?? '', route: 'bootstrap', security });
   clients.push(client);
@@ -79,7 +79,7 @@ async function holds(quota: string, metrics = gatewayMetrics): Promise<void> {
 }
 
 test('throttles a tenant until its quota is raised, without affecting another tenant', async () => {
-  const [ann, bob] = [as('ann', 'a'), as('bob', 'b')];
+  const [ann, bob] = [clientAs('ann', 'a'), clientAs('bob', 'b')];
   const admin = bob.admin();
   const setQuotas = (user: string | null, rate: number) =>
     admin.alterClientQuotas([{ entity: { user }, quotas: { producer_byte_rate: rate, consumer_byte_rate: rate } }]);
@@ -99,7 +99,7 @@ test('throttles a tenant until its quota is raised, without affecting another te
     return throttleTimeMs;
   };
   expect(await produce(ann)).toBe(0);
-  const late = produce(ann);
+  const lateProduce = produce(ann);
   await holds('users/ann producer_byte_rate');
   expect([await produce(bob), await produce(bob)]).toEqual([0, 0]);
 
@@ -109,7 +109,7 @@ test('throttles a tenant until its quota is raised, without affecting another te
   expect((await records.next()).value).toMatchObject({ offset: 0 });
   await holds('users/ann consumer_byte_rate');
   await setQuotas('ann', 1e9);
-  expect(await late).toBeGreaterThan(0);
+  expect(await lateProduce).toBeGreaterThan(0);
   for (let offset = 1; offset < 4; offset++) expect((await records.next()).value).toMatchObject({ offset });
   await consumer.close();
 
@@ -121,27 +121,27 @@ test('throttles a client that claims to be a node like any other', async () => {
   const open = await startGateway(metrics, {});
   const connector = createConnector({ interceptors: [{ headers: () => NODE_HEADERS }] });
   const log = connector.channel(open.bootstrap ?? '').client(v1.LogServiceDefinition);
-  const admin = as('bob', 'b').admin();
+  const admin = clientAs('bob', 'b').admin();
   const setQuota = (rate: number) =>
     admin.alterClientQuotas([{ entity: { user: 'ANONYMOUS' }, quotas: { producer_byte_rate: rate } }]);
   await setQuota(1_000);
   const records = { records: [v1.Record.create({ value: Buffer.alloc(20_000) })] };
   const request = v1.ProduceRequest.create({ entries: [{ topic: 'own', payload: { $case: 'records', records } }] });
   await log.produce(request);
-  const late = log.produce(request);
+  const lateProduce = log.produce(request);
   await holds('users/ANONYMOUS producer_byte_rate', metrics);
   await setQuota(1e9);
-  expect((await late).throttleTimeMs).toBeGreaterThan(0);
+  expect((await lateProduce).throttleTimeMs).toBeGreaterThan(0);
   connector.close();
   await open.stop(2_000);
 });
 
 test('reads over another protocol count against the same quota', async () => {
-  const admin = as('ann', 'a').admin();
+  const admin = clientAs('ann', 'a').admin();
   const setQuota = (rate: number) =>
     admin.alterClientQuotas([{ entity: { user: 'bob' }, quotas: { consumer_byte_rate: rate } }]);
   await admin.createTopics([{ name: 'told', partitions: 1 }]);
-  const producer = as('ann', 'a').producer();
+  const producer = clientAs('ann', 'a').producer();
   const value = JSON.stringify({ text: 'x'.repeat(20_000) });
   for (let count = 0; count < 3; count++) await producer.send({ topic: 'told', value });
   await setQuota(1_000);

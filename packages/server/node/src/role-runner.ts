@@ -108,7 +108,7 @@ export class RoleRunner {
       for (const bound of this.#roles) {
         const { role, address, listeners } = bound;
         await Promise.race([role.start({ ...address(), listeners }), this.failed, aborted]);
-        this.#serves(bound);
+        this.#startServing(bound);
       }
     } catch (error) {
       await this.stop(0);
@@ -139,7 +139,7 @@ export class RoleRunner {
     return this.#serving.size === this.#options.setups.length ? undefined : 'starting';
   }
 
-  #serves(bound: BoundRole): void {
+  #startServing(bound: BoundRole): void {
     const { role } = bound;
     setServicesServing(bound, true);
     const isReady = (): void => {
@@ -192,7 +192,7 @@ export class RoleRunner {
 
   async #stopAll(graceMs: number): Promise<void> {
     const deadline = this.#options.clock.monotonic() + graceMs;
-    const left = () => Math.max(0, deadline - this.#options.clock.monotonic());
+    const remainingMs = () => Math.max(0, deadline - this.#options.clock.monotonic());
     for (const bound of this.#roles.toReversed()) {
       setNodeServing(bound, false);
       setServicesServing(bound, false);
@@ -200,12 +200,12 @@ export class RoleRunner {
         this.#attempt(
           'Failed to stop a server cleanly',
           bound,
-          async () => void (await Promise.all(bound.servers.map(({ server }) => server.stop(left())))),
+          async () => void (await Promise.all(bound.servers.map(({ server }) => server.stop(remainingMs())))),
         );
       // A drained gateway receives no new connections. Ask its clients to reconnect first, so that their next calls go
       // to another gateway instead of being rejected here.
       const early = this.#isDraining && bound.role.name === 'gateway' ? stopServers() : undefined;
-      await this.#attempt('Failed to stop a role cleanly', bound, () => bound.role.stop(left()));
+      await this.#attempt('Failed to stop a role cleanly', bound, () => bound.role.stop(remainingMs()));
       await (early ?? stopServers());
       for (const address of bound.localAddresses) this.#options.local.unregister(address);
     }

@@ -510,7 +510,7 @@ function controllerSetup(parts: NodeParts): RoleSetup {
 function brokerSetup(parts: NodeParts): RoleSetup {
   const { config, environment, connector, controllers, encryption, onMetadata, kafka, made } = parts;
   const roleConfig = present(config.broker, 'the configuration of a broker');
-  const named = config.node['inter.broker.listener.name'] ?? undefined;
+  const listenerName = config.node['inter.broker.listener.name'] ?? undefined;
   return {
     name: 'broker',
     listen: secured(roleConfig.listeners, 'broker', parts),
@@ -521,7 +521,7 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         environment,
         connector,
         controllers,
-        interBrokerListener: named,
+        interBrokerListener: listenerName,
         onMetadata,
         onAutoCreated: parts.security.audit.autoCreated,
         openLogs: (options) => openLogDisks({ ...options, encrypt: encryption.encrypt }),

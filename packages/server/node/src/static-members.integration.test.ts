@@ -142,8 +142,14 @@ test('a restarted static member gets its partitions back immediately, without a 
   expect([await next.beat(), await bob.beat()]).toEqual([0, 0]);
 
   // An administrator removes a member that does not return.
-  const left = await new Line().sendRequest(13, 3, (body) => body.int32(1).string('').string('bob'));
-  left.int32();
-  expect([left.int16(), left.int32(), left.string(), left.string(), left.int16()]).toEqual([0, 1, '', 'bob', 0]);
+  const leaveResponse = await new Line().sendRequest(13, 3, (body) => body.int32(1).string('').string('bob'));
+  leaveResponse.int32();
+  expect([
+    leaveResponse.int16(),
+    leaveResponse.int32(),
+    leaveResponse.string(),
+    leaveResponse.string(),
+    leaveResponse.int16(),
+  ]).toEqual([0, 1, '', 'bob', 0]);
   await next.has(2);
 });

@@ -7,13 +7,13 @@ import { KAFKA_TOOLS } from './kafka-tools.js';
 import { createProgram } from './program.js';
 import { run } from './test-kit/captured-terminal.js';
 
-const nothing = () => undefined;
+const noop = () => undefined;
 const program = createProgram({
   version: '',
   json: false,
   run: () => () => Promise.resolve(),
-  writeOut: nothing,
-  writeError: nothing,
+  writeOut: noop,
+  writeError: noop,
 });
 
 function commandOf(words: string): Command | undefined {

@@ -57,8 +57,8 @@ export class ClientsCa {
     const [certificate, key] = [text('tls.crt'), text('tls.key')];
     if (certificate === '' || key === '') throw new Error(`Secret ${secret} must have tls.crt and tls.key`);
     const ownCertificate = new X509Certificate(certificate);
-    const isOwn = secretData.metadata.labels?.['app.kubernetes.io/managed-by'] === 'barnabas';
-    if (isOwn && Date.parse(ownCertificate.validTo) - now() < RENEW_BEFORE_EXPIRY_DAYS * DAY_MS) {
+    const isManagedSecret = secretData.metadata.labels?.['app.kubernetes.io/managed-by'] === 'barnabas';
+    if (isManagedSecret && Date.parse(ownCertificate.validTo) - now() < RENEW_BEFORE_EXPIRY_DAYS * DAY_MS) {
       const notBefore = new Date(now() - DAY_MS);
       const renewed = makeAuthority({ commonName: COMMON_NAME, days: DAYS, notBefore }, { certificate, key });
       await api.send('PATCH', `${folder}/${secret}`, { body: { data: dataOf(renewed) } });

@@ -68,8 +68,10 @@ export async function reconcileResource(
       if (!isHeld) return UNCHANGED;
       // Delete the object that was created, regardless of later changes to the spec.
       const isKnown = made !== undefined || problems.length === 0;
-      const isWanted = policy === 'Delete' && duplicates.length === 0 && isKnown;
-      const removed = isWanted ? await remove({ ...declaration, name: made ?? declaration.name }, options) : UNCHANGED;
+      const shouldDelete = policy === 'Delete' && duplicates.length === 0 && isKnown;
+      const removed = shouldDelete
+        ? await remove({ ...declaration, name: made ?? declaration.name }, options)
+        : UNCHANGED;
       if (removed.readiness !== undefined) return await writeStatus(removed);
       await hold(others);
       return removed;
@@ -108,10 +110,10 @@ async function applyDeclaration(
   const { target, passwords } = options;
   const { authentication, password } = declaration.spec as Readonly<Record<string, { readonly type?: string }>>;
   const isExternal = authentication?.type === 'tls-external';
-  const isOwn = declaration.kind === 'User' && password === undefined && !isExternal;
-  const secret = isOwn ? { secret: secretNameOf(resource) } : {};
+  const ownsPassword = declaration.kind === 'User' && password === undefined && !isExternal;
+  const secret = ownsPassword ? { secret: secretNameOf(resource) } : {};
   try {
-    if (isOwn && isCertified(declaration.spec)) await ensureCertificate(declaration.name, resource, options);
+    if (ownsPassword && isCertified(declaration.spec)) await ensureCertificate(declaration.name, resource, options);
     const resolved = await resolveSources(declaration, sourcesOf(resource, options));
     const { value } = (resolved.spec['password'] ?? {}) as { readonly value?: string };
     const resetPasswords = value !== undefined && passwords.get(declaration.name) !== value;

@@ -4,7 +4,7 @@ import { followResources } from './watch-resources.js';
 import { KubernetesError } from './kubernetes-api.js';
 import type { KubernetesApi, WatchEvent } from './kubernetes-api.js';
 
-const named = (name: string, resourceVersion: string) => ({ metadata: { name, resourceVersion } });
+const resourceNamed = (name: string, resourceVersion: string) => ({ metadata: { name, resourceVersion } });
 
 /** Serves the given lists and watches in order. The last watch stays open until the test ends. */
 async function follow(
@@ -19,7 +19,10 @@ async function follow(
     send: <T>() => {
       const names = lists[listed++] ?? [];
       reported.push(`list ${listed}`);
-      const list = { metadata: { resourceVersion: `${listed}00` }, items: names.map((name) => named(name, '1')) };
+      const list = {
+        metadata: { resourceVersion: `${listed}00` },
+        items: names.map((name) => resourceNamed(name, '1')),
+      };
       return Promise.resolve(list as T);
     },
     async *watch(_path, version) {
@@ -47,8 +50,8 @@ async function follow(
 
 test('a closed watch resumes from the last resource version, which bookmarks advance', async () => {
   const events: readonly WatchEvent[] = [
-    { type: 'ADDED', object: named('b', '101') },
-    { type: 'DELETED', object: named('a', '102') },
+    { type: 'ADDED', object: resourceNamed('b', '101') },
+    { type: 'DELETED', object: resourceNamed('a', '102') },
     { type: 'BOOKMARK', object: { metadata: { resourceVersion: '150' } } },
   ];
   expect(await follow([['a']], [events, []])).toEqual([

@@ -34,7 +34,7 @@ function taskOf(jobs: Record<string, (job: Job) => Promise<Outcome>>): Partition
 }
 
 async function advance(ms: number): Promise<void> {
-  for (let left = ms; left > 0; left -= 1000) {
+  for (let remainingMs = ms; remainingMs > 0; remainingMs -= 1000) {
     time.advance(1000);
     await new Promise((resolve) => setImmediate(resolve));
   }

@@ -47,7 +47,7 @@ function setUp(config: Partial<LogConfig>, { isLeader = true, hasRemote = true, 
   } as unknown as TieringOptions);
   tiering.task.start();
   const run = async (times = 1): Promise<string[]> => {
-    for (let left = times; left > 0; left--) {
+    for (let remaining = times; remaining > 0; remaining--) {
       time.advance(1000);
       await new Promise((resolve) => setImmediate(resolve));
     }

@@ -24,28 +24,28 @@ export interface CommitWaitsOptions {
 }
 
 export class CommitWaits {
-  readonly #waits = new Fifo<Wait>();
+  readonly #waitQueue = new Fifo<Wait>();
   #timer: Timer | undefined;
 
   constructor(private readonly options: CommitWaitsOptions) {}
 
   get size(): number {
-    return this.#waits.length;
+    return this.#waitQueue.length;
   }
 
   /** Resolves when the high watermark reaches the offset. On timeout, rejects with the error from `timeoutError`. */
   reached(endOffset: number, timeoutError: () => BarnabasError): Promise<void> {
     const { timeoutMs, clock } = this.options;
     const wait = { endOffset, timeoutError, deadline: clock.monotonic() + timeoutMs, done: deferred<void>() };
-    this.#waits.push(wait);
+    this.#waitQueue.push(wait);
     this.#wake();
     return wait.done.promise;
   }
 
   advance(highWatermark: number): void {
-    for (let first = this.#waits.peek(); first !== undefined; first = this.#waits.peek()) {
+    for (let first = this.#waitQueue.peek(); first !== undefined; first = this.#waitQueue.peek()) {
       if (first.endOffset > highWatermark) return;
-      this.#waits.shift();
+      this.#waitQueue.shift();
       first.done.resolve();
     }
     this.#timer?.cancel();
@@ -56,11 +56,11 @@ export class CommitWaits {
   fail(error: BarnabasError): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    for (const { done } of this.#waits.drain()) done.reject(error);
+    for (const { done } of this.#waitQueue.drain()) done.reject(error);
   }
 
   #wake(): void {
-    const first = this.#waits.peek();
+    const first = this.#waitQueue.peek();
     if (this.#timer !== undefined || first === undefined) return;
     const { clock, timers } = this.options;
     this.#timer = timers.after(Math.max(0, first.deadline - clock.monotonic()), () => {
@@ -71,8 +71,12 @@ export class CommitWaits {
 
   #expire(): void {
     const now = this.options.clock.monotonic();
-    for (let first = this.#waits.peek(); first !== undefined && first.deadline <= now; first = this.#waits.peek()) {
-      this.#waits.shift();
+    for (
+      let first = this.#waitQueue.peek();
+      first !== undefined && first.deadline <= now;
+      first = this.#waitQueue.peek()
+    ) {
+      this.#waitQueue.shift();
       first.done.reject(first.timeoutError());
     }
     this.#wake();

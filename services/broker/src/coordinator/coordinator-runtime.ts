@@ -60,7 +60,7 @@ const SCRATCH_BYTES = 4_096;
 const RETRY_MS = 500;
 
 export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra = unknown> {
-  readonly #waits: CommitWaits;
+  readonly #commitWaits: CommitWaits;
   readonly #leadership: LeadershipCheck;
   /** Reused across decisions (COL3 in coordinator-log.ts) to avoid garbage collection pressure. */
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
@@ -71,7 +71,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
 
   constructor(private readonly options: CoordinatorRuntimeOptions<C, R, Extra>) {
     const { commitTimeoutMs, clock, timers } = options;
-    this.#waits = new CommitWaits({ timeoutMs: commitTimeoutMs, clock, timers });
+    this.#commitWaits = new CommitWaits({ timeoutMs: commitTimeoutMs, clock, timers });
     this.#leadership = new LeadershipCheck(options);
   }
 
@@ -81,7 +81,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
 
   /** Number of responses waiting for the high watermark. */
   get waiting(): number {
-    return this.#waits.size;
+    return this.#commitWaits.size;
   }
 
   get stopped(): BarnabasError | undefined {
@@ -115,7 +115,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
 
   /** Called when the high watermark advances. It runs inside the log's turn, so it must not make decisions. */
   advance(): void {
-    this.#waits.advance(this.options.log.highWatermark);
+    this.#commitWaits.advance(this.options.log.highWatermark);
   }
 
   /** Fails all waiting requests with the error. Their records may still be committed. */
@@ -123,7 +123,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     if (this.#stopped !== undefined) return;
     this.#stopped = error;
     this.#tick?.timer.cancel();
-    this.#waits.fail(error);
+    this.#commitWaits.fail(error);
     this.#leadership.fail(error);
   }
 
@@ -192,7 +192,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     const { endOffset } = outcome;
     const wrote = outcome.kind === 'response' && outcome.wrote;
     while (this.options.log.highWatermark < endOffset) {
-      await this.#waits.reached(endOffset, wrote ? outcomeUnknown : notCommitted).catch((error: unknown) => {
+      await this.#commitWaits.reached(endOffset, wrote ? outcomeUnknown : notCommitted).catch((error: unknown) => {
         if (!canWait || this.#stopped !== undefined) throw error;
       });
     }

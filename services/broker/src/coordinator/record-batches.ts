@@ -68,7 +68,7 @@ export function* decodeDecisions<R>(batches: readonly Buffer[], codec: RecordCod
 function* decodeBatch<R>(bytes: Buffer, position: number, codec: RecordCodec<R>): Generator<R> {
   const reader = new RecordReader(bytes, position, {});
   if (reader.header.isControl) return;
-  for (let left = reader.header.recordCount; left > 0; left--) {
+  for (let remaining = reader.header.recordCount; remaining > 0; remaining--) {
     const { key, value } = reader.read();
     if (key === null) throw new BarnabasError('CORRUPT_MESSAGE', `A record in ${codec.topic} has no key`);
     yield codec.decode({ key, value });

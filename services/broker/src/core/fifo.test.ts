@@ -10,11 +10,11 @@ it('Fifo behaves like an array queue, and counts the elements removed from its h
     fc.property(fc.array(operation, { maxLength: 500 }), (operations) => {
       const fifo = new Fifo<number>();
       const model: number[] = [];
-      let left = 0;
+      let remaining = 0;
       for (const next of operations) {
         if (next === 'shift') {
           const expected = model.shift();
-          if (expected !== undefined) left += 1;
+          if (expected !== undefined) remaining += 1;
           expect(fifo.shift()).toBe(expected);
         } else {
           model.push(next);
@@ -22,12 +22,12 @@ it('Fifo behaves like an array queue, and counts the elements removed from its h
         }
         expect([fifo.length, fifo.headSequence, fifo.peek(), fifo.last()]).toEqual([
           model.length,
-          left,
+          remaining,
           model[0],
           model.at(-1),
         ]);
       }
-      expect(model.map((_, index) => fifo.at(left + index))).toEqual(model);
+      expect(model.map((_, index) => fifo.at(remaining + index))).toEqual(model);
       expect(fifo.drain()).toEqual(model);
     }),
     { numRuns: 50 },

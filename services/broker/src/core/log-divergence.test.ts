@@ -116,13 +116,13 @@ const history = fc.array(fc.record({ leader: fc.nat(2), appended: fc.nat(4), oth
 function logsAfter(steps: readonly { leader: number; appended: number; other: number; copied: number }[]): Log[] {
   const logs: Log[] = [[], [], []];
   for (const [epoch, { leader, appended, other, copied }] of steps.entries()) {
-    const led = logs[leader] ?? [];
-    for (let n = 0; n < appended; n++) led.push(epoch);
+    const leaderLog = logs[leader] ?? [];
+    for (let n = 0; n < appended; n++) leaderLog.push(epoch);
     // Find the common prefix. The logs diverge where their epochs differ, because each epoch has one leader.
     const before = logs[other] ?? [];
     let common = 0;
-    while (common < Math.min(led.length, before.length) && led[common] === before[common]) common += 1;
-    if (other !== leader) logs[other] = led.slice(0, Math.max(common, Math.min(copied, led.length)));
+    while (common < Math.min(leaderLog.length, before.length) && leaderLog[common] === before[common]) common += 1;
+    if (other !== leader) logs[other] = leaderLog.slice(0, Math.max(common, Math.min(copied, leaderLog.length)));
   }
   return logs;
 }

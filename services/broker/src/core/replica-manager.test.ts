@@ -54,13 +54,13 @@ describe('a leader that is the only in-sync replica', () => {
   it('times out the request with the earliest deadline first, even if it arrived later', () => {
     const harness = new Harness();
     const partition = harness.online();
-    const late = harness.produce(partition, 'all', 30_000);
-    const early = harness.produce(partition, 'all', 50);
+    const lateProduce = harness.produce(partition, 'all', 30_000);
+    const earlyProduce = harness.produce(partition, 'all', 50);
     harness.advance(80);
-    expect(rejectedWith(early)).toBe('REQUEST_TIMED_OUT');
-    expect(late.outcome).toBeUndefined();
+    expect(rejectedWith(earlyProduce)).toBe('REQUEST_TIMED_OUT');
+    expect(lateProduce.outcome).toBeUndefined();
     harness.advance(30_000);
-    expect(rejectedWith(late)).toBe('REQUEST_TIMED_OUT');
+    expect(rejectedWith(lateProduce)).toBe('REQUEST_TIMED_OUT');
   });
 
   it('does not append a request that timed out while the log was opening', () => {
@@ -129,11 +129,11 @@ describe('a leader with followers', () => {
         failsAppends: true,
         appendError: new BarnabasError('APPEND_CONFLICT', 'the log ends at 10'),
       });
-      const late = harness.produce(partition, 'all');
+      const lateProduce = harness.produce(partition, 'all');
       disk.failsAppends = false;
       harness.stable(partition);
-      expect(late.outcome).toBeUndefined();
-      return late;
+      expect(lateProduce.outcome).toBeUndefined();
+      return lateProduce;
     };
     const [first, sink] = [produceConflict(), harness.follow(partition, 2)];
     harness.acknowledge(partition, 2, sink, 10);

@@ -146,12 +146,12 @@ describe('coordinator responses', () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     cluster.partition.commits = false;
     const leaving = watch(heartbeatAfter('one', firstMember, { memberEpoch: -1 }));
-    const late = watch(heartbeatAfter('one', firstMember));
+    const lateHeartbeat = watch(heartbeatAfter('one', firstMember));
     await cluster.settle();
-    expect([leaving.isSettled, late.isSettled]).toEqual([false, false]);
+    expect([leaving.isSettled, lateHeartbeat.isSettled]).toEqual([false, false]);
     // The leader fails and loses the leave record, so the next coordinator still has the member.
     await cluster.move(2, { lost: true });
-    expect([leaving.error, late.error]).toEqual(['NOT_COORDINATOR', 'NOT_COORDINATOR']);
+    expect([leaving.error, lateHeartbeat.error]).toEqual(['NOT_COORDINATOR', 'NOT_COORDINATOR']);
     cluster.partition.commits = true;
     expect(await sendHeartbeat(heartbeatAfter('one', firstMember))).toMatchObject({ memberEpoch: 1 });
   });
@@ -239,11 +239,11 @@ describe('coordinator failover and loading', () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     cluster.partition.commits = false;
     const waiting = [watch(heartbeatAfter('one', firstMember, { memberEpoch: -1 })), new TrackedPromise(committed())];
-    const held = watch(heartbeatAfter('one', firstMember), 5_000);
+    const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.settle();
     await cluster.move(2, { lost: true });
     cluster.partition.commits = true;
-    for (const { error, facts } of [...waiting, held]) {
+    for (const { error, facts } of [...waiting, heldHeartbeat]) {
       expect([error, facts]).toMatchObject(['NOT_COORDINATOR', { leader: 2, leaderEpoch: 1 }]);
     }
     await expect(cluster.coordinator(1).runnerFor('g')).rejects.toMatchObject({
@@ -358,17 +358,17 @@ describe('coordinator failover and loading', () => {
 describe('timers', () => {
   test('removes a member whose session expires, and notifies the other members at once', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
-    let two = await sendHeartbeat(joinRequest('two'));
+    let secondMember = await sendHeartbeat(joinRequest('two'));
     const revoking = await sendHeartbeat(heartbeatAfter('one', firstMember));
     await sendHeartbeat(heartbeatAfter('one', revoking));
-    two = await sendHeartbeat(heartbeatAfter('two', two));
-    expect(numbers(two.assignment?.partitions)).toHaveLength(2);
+    secondMember = await sendHeartbeat(heartbeatAfter('two', secondMember));
+    expect(numbers(secondMember.assignment?.partitions)).toHaveLength(2);
     // Member two keeps sending heartbeats, and member one stops.
     await cluster.advance(30_000);
-    await sendHeartbeat(heartbeatAfter('two', two));
-    const held = watch(heartbeatAfter('two', two), 20_000);
+    await sendHeartbeat(heartbeatAfter('two', secondMember));
+    const heldHeartbeat = watch(heartbeatAfter('two', secondMember), 20_000);
     await cluster.advance(15_100);
-    expect(numbers(held.value?.assignment?.partitions)).toEqual([0, 1, 2, 3]);
+    expect(numbers(heldHeartbeat.value?.assignment?.partitions)).toEqual([0, 1, 2, 3]);
   });
 
   test('retries a member’s removal if the append fails', async () => {
@@ -401,11 +401,11 @@ describe('timers', () => {
 describe('metadata changes', () => {
   test('assigns new partitions of a topic, and completes a waiting heartbeat with them', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
-    const held = watch(heartbeatAfter('one', firstMember), 5_000);
+    const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.settle();
     cluster.publish(cluster.metadata.grow('orders', 6));
     await cluster.settle();
-    expect(numbers(held.value?.assignment?.partitions)).toEqual([0, 1, 2, 3, 4, 5]);
+    expect(numbers(heldHeartbeat.value?.assignment?.partitions)).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
   test('retries the effects of a topic deletion if the append fails', async () => {
@@ -445,22 +445,22 @@ describe('long-polling heartbeats', () => {
   test('a waiting heartbeat completes at its timeout without writing anything', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     const { appends } = cluster.partition;
-    const held = watch(heartbeatAfter('one', firstMember), 5_000);
+    const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.advance(4_999);
-    expect(held.isSettled).toBe(false);
+    expect(heldHeartbeat.isSettled).toBe(false);
     await cluster.advance(1);
-    expect(held.value).toMatchObject({ memberEpoch: 1, assignment: undefined });
+    expect(heldHeartbeat.value).toMatchObject({ memberEpoch: 1, assignment: undefined });
     expect(cluster.partition.appends).toBe(appends);
   });
 
   test('a heartbeat returns at once if there is an assignment or an error to report', async () => {
     expect(await sendHeartbeat(joinRequest('one'), 5_000)).toMatchObject({ memberEpoch: 1 });
-    const two = await sendHeartbeat(joinRequest('two'), 5_000);
-    expect(two).toMatchObject({ memberEpoch: 2, assignment: { partitions: [] } });
-    await expect(sendHeartbeat(heartbeatAfter('three', two), 5_000)).rejects.toMatchObject({
+    const secondMember = await sendHeartbeat(joinRequest('two'), 5_000);
+    expect(secondMember).toMatchObject({ memberEpoch: 2, assignment: { partitions: [] } });
+    await expect(sendHeartbeat(heartbeatAfter('three', secondMember), 5_000)).rejects.toMatchObject({
       errorName: 'UNKNOWN_MEMBER_ID',
     });
-    expect(await sendHeartbeat(heartbeatAfter('two', two, { memberEpoch: -1 }), 5_000)).toMatchObject({
+    expect(await sendHeartbeat(heartbeatAfter('two', secondMember, { memberEpoch: -1 }), 5_000)).toMatchObject({
       memberEpoch: -1,
     });
   });
@@ -468,13 +468,13 @@ describe('long-polling heartbeats', () => {
   test('discards a waiting heartbeat when its caller cancels', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     const abort = new AbortController();
-    const held = watch(heartbeatAfter('one', firstMember), 5_000, abort.signal);
+    const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000, abort.signal);
     await cluster.settle();
     const runner = await cluster.coordinator().runnerFor('g');
     expect(runner.held).toBe(1);
     abort.abort();
     await cluster.settle();
-    expect([runner.held, held.error]).toEqual([0, 'NETWORK_EXCEPTION']);
+    expect([runner.held, heldHeartbeat.error]).toEqual([0, 'NETWORK_EXCEPTION']);
     await expect(sendHeartbeat(heartbeatAfter('one', firstMember), 5_000, abort.signal)).rejects.toMatchObject({
       errorName: 'NETWORK_EXCEPTION',
     });
@@ -484,40 +484,46 @@ describe('long-polling heartbeats', () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     await sendHeartbeat(joinRequest('two'));
     const revoking = await sendHeartbeat(heartbeatAfter('one', firstMember));
-    const held = watch(heartbeatAfter('one', revoking, { owned: firstMember.assignment?.partitions ?? [] }), 5_000);
+    const heldHeartbeat = watch(
+      heartbeatAfter('one', revoking, { owned: firstMember.assignment?.partitions ?? [] }),
+      5_000,
+    );
     await cluster.settle();
-    expect(held.isSettled).toBe(false);
+    expect(heldHeartbeat.isSettled).toBe(false);
     // The member advances its epoch. The waiting request has the old epoch and owns too many partitions.
     const moved = await sendHeartbeat(heartbeatAfter('one', revoking));
     await cluster.settle();
     expect(moved.memberEpoch).toBe(2);
-    expect([held.value, held.error]).toEqual([moved, undefined]);
+    expect([heldHeartbeat.value, heldHeartbeat.error]).toEqual([moved, undefined]);
   });
 
   test('fences a waiting heartbeat when its member sends one on a newer stream', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
-    const held = watch(heartbeatAfter('one', firstMember), 5_000);
+    const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.settle();
     await sendHeartbeat(heartbeatAfter('one', firstMember, { incarnation: 2 }));
     await cluster.settle();
-    expect(held.error).toBe('FENCED_MEMBER_EPOCH');
-    const later = watch(heartbeatAfter('one', firstMember, { incarnation: 2 }), 5_000);
+    expect(heldHeartbeat.error).toBe('FENCED_MEMBER_EPOCH');
+    const lateHeartbeat = watch(heartbeatAfter('one', firstMember, { incarnation: 2 }), 5_000);
     await expect(sendHeartbeat(heartbeatAfter('one', firstMember))).rejects.toMatchObject({
       errorName: 'FENCED_MEMBER_EPOCH',
     });
     await cluster.settle();
-    expect(later.isSettled).toBe(false);
+    expect(lateHeartbeat.isSettled).toBe(false);
     await cluster.advance(5_000);
-    expect(later.value).toMatchObject({ memberEpoch: 1 });
+    expect(lateHeartbeat.value).toMatchObject({ memberEpoch: 1 });
   });
 
   test('fails a waiting heartbeat when its member is removed at the rebalance timeout', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one', { rebalanceTimeoutMs: 2_000 }));
     await sendHeartbeat(joinRequest('two'));
     const revoking = await sendHeartbeat(heartbeatAfter('one', firstMember));
-    const held = watch(heartbeatAfter('one', revoking, { owned: firstMember.assignment?.partitions ?? [] }), 5_000);
+    const heldHeartbeat = watch(
+      heartbeatAfter('one', revoking, { owned: firstMember.assignment?.partitions ?? [] }),
+      5_000,
+    );
     await cluster.advance(2_100);
-    expect(held.error).toBe('UNKNOWN_MEMBER_ID');
+    expect(heldHeartbeat.error).toBe('UNKNOWN_MEMBER_ID');
   });
 
   test('completes a rebalance without waiting for a heartbeat interval', async () => {

@@ -88,8 +88,8 @@ export async function groupLags(
   times: TimestampCache = new Map(),
 ): Promise<readonly Lag[]> {
   const commits = commitsOf(groups);
-  const behind = await recordsBehind(router, commits);
-  const waiting = behind.filter(({ records }) => records > 0);
+  const recordLags = await recordsBehind(router, commits);
+  const waiting = recordLags.filter(({ records }) => records > 0);
   const now = router.environment.clock.now();
   await lookUp(
     router,
@@ -98,7 +98,7 @@ export async function groupLags(
     now,
   );
   const lags = new Map<string, Lag>();
-  for (const { commit, records } of behind) {
+  for (const { commit, records } of recordLags) {
     const { group, topic } = commit;
     const key = `${topic}/${group}`;
     const lag = lags.get(key) ?? { group, topic, records: 0, ms: 0 };
@@ -122,12 +122,12 @@ export interface GroupProgress {
 /** Omits timestamps, which need disk reads. A group is omitted while any of its partitions' leaders is unresponsive. */
 export async function groupProgress({ groups, router }: GroupLagParts): Promise<readonly GroupProgress[]> {
   const commits = commitsOf(groups);
-  const behind = new Map((await recordsBehind(router, commits)).map(({ commit, records }) => [commit, records]));
+  const recordLags = new Map((await recordsBehind(router, commits)).map(({ commit, records }) => [commit, records]));
   const all = new Map<string, GroupProgress>();
   for (const commit of commits) {
     const { group, offset } = commit;
     const progress = all.get(group) ?? { group, lag: 0, committed: 0 };
-    progress.lag += behind.get(commit) ?? Number.NaN;
+    progress.lag += recordLags.get(commit) ?? Number.NaN;
     progress.committed += offset;
     all.set(group, progress);
   }

@@ -69,7 +69,7 @@ const HEARTBEAT = { acceptsLease: true };
 
 export class GroupRunner implements Runner {
   readonly #runtime: CoordinatorRuntime<GroupShard, GroupRecord, Wakeups>;
-  readonly #held: LongPollRequests<HeartbeatRequest, HeartbeatResponse>;
+  readonly #heldHeartbeats: LongPollRequests<HeartbeatRequest, HeartbeatResponse>;
   readonly #pendingRequests: LongPollRequests<PendingClassicRequest, unknown>;
   /** Waiting members that may have an update and must be re-evaluated. */
   readonly #due: { readonly groupId: string; readonly memberId: string }[] = [];
@@ -78,7 +78,7 @@ export class GroupRunner implements Runner {
 
   constructor(private readonly options: GroupRunnerOptions) {
     const { shard, settings, metrics, ...rest } = options;
-    this.#held = new LongPollRequests(options.timers);
+    this.#heldHeartbeats = new LongPollRequests(options.timers);
     this.#pendingRequests = new LongPollRequests(options.timers);
     this.#runtime = new CoordinatorRuntime({
       ...rest,
@@ -111,7 +111,7 @@ export class GroupRunner implements Runner {
 
   /** Number of heartbeats waiting for an update. */
   get held(): number {
-    return this.#held.size;
+    return this.#heldHeartbeats.size;
   }
 
   start(removed: ReadonlyMap<string, TopicImage>): void {
@@ -133,7 +133,7 @@ export class GroupRunner implements Runner {
     const { clock, metrics } = this.options;
     const { groupId, memberId, incarnation } = request;
     const startedAt = clock.monotonic();
-    const earlier = this.#held.find(groupId, memberId)?.request;
+    const earlier = this.#heldHeartbeats.find(groupId, memberId)?.request;
     const outcome = this.#handleHeartbeat(request);
     // A join, even a rejected one, may shorten the session of another member.
     if (request.memberEpoch === 0) this.#runtime.updateInMemory(() => undefined);
@@ -149,7 +149,7 @@ export class GroupRunner implements Runner {
         return await this.#runtime.committed(outcome, HEARTBEAT);
       }
       const heldAt = clock.monotonic();
-      const heldOutcome = await this.#held.hold({ request, outcome }, longPoll.waitMs, longPoll.signal?.());
+      const heldOutcome = await this.#heldHeartbeats.hold({ request, outcome }, longPoll.waitMs, longPoll.signal?.());
       waitedMs = clock.monotonic() - heldAt;
       return await this.#runtime.committed(heldOutcome, HEARTBEAT);
     } finally {
@@ -195,7 +195,7 @@ export class GroupRunner implements Runner {
     this.#notifyTimer?.cancel();
     this.#due.length = 0;
     this.#runtime.stop(error);
-    this.#held.settleAll({ kind: 'failed', error });
+    this.#heldHeartbeats.settleAll({ kind: 'failed', error });
     this.#pendingRequests.settleAll({ kind: 'failed', error });
   }
 
@@ -204,17 +204,17 @@ export class GroupRunner implements Runner {
   }
 
   #settle({ groupId, memberId }: HeartbeatRequest, outcome: Outcome<HeartbeatResponse>): void {
-    this.#held.settle(groupId, memberId, outcome);
+    this.#heldHeartbeats.settle(groupId, memberId, outcome);
   }
 
   #onWakeups(wakeups: readonly Wakeup[]): void {
-    if (this.#held.size + this.#pendingRequests.size === 0) return;
+    if (this.#heldHeartbeats.size + this.#pendingRequests.size === 0) return;
     for (const { groupId, memberIds } of wakeups)
       for (const memberId of memberIds) this.#onMemberContact(groupId, memberId);
   }
 
   #onMemberContact(groupId: string, memberId: string): void {
-    const waits = this.#held.find(groupId, memberId) ?? this.#pendingRequests.find(groupId, memberId);
+    const waits = this.#heldHeartbeats.find(groupId, memberId) ?? this.#pendingRequests.find(groupId, memberId);
     if (waits !== undefined) this.#due.push({ groupId, memberId });
   }
 
@@ -239,7 +239,7 @@ export class GroupRunner implements Runner {
         const next = this.#due.shift();
         if (next === undefined) return;
         this.#reevaluate(next);
-        const request = this.#held.find(next.groupId, next.memberId)?.request;
+        const request = this.#heldHeartbeats.find(next.groupId, next.memberId)?.request;
         if (request === undefined) continue;
         const outcome = this.#handleHeartbeat(request);
         if (outcome.kind !== 'response' || hasUpdate(request, outcome.response)) this.#settle(request, outcome);

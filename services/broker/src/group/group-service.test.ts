@@ -51,13 +51,15 @@ test('the first heartbeat creates __consumer_offsets, then members share partiti
     heartbeatIntervalMs: 5_000,
   });
   expect(firstMember.partitions).toEqual([0, 1, 2, 3]);
-  const two = member('g', 'two');
-  await settle(firstMember, two);
-  expect([firstMember.partitions.length, two.partitions.length]).toEqual([2, 2]);
+  const secondMember = member('g', 'two');
+  await settle(firstMember, secondMember);
+  expect([firstMember.partitions.length, secondMember.partitions.length]).toEqual([2, 2]);
 
   expect(await firstMember.commit(5)).toEqual([undefined, undefined]);
   expect(
-    await firstMember.commit(6, { offsets: two.owned.map((partition) => v1.OffsetToCommit.create({ partition })) }),
+    await firstMember.commit(6, {
+      offsets: secondMember.owned.map((partition) => v1.OffsetToCommit.create({ partition })),
+    }),
   ).toEqual(['STALE_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH']);
   const [a = -1, b = -1] = firstMember.partitions;
   expect(await committed(broker.groups, 'g')).toEqual({ [a]: 5, [b]: 5 });
@@ -281,8 +283,8 @@ test('rejects invalid group requests with the matching error code', async () => 
 
   const commit = v1.CommitOffsetsRequest.create({ groupId: 'g' });
   expect(errorCodeOf((await groups.commitOffsets(commit)).error)).toBe('INVALID_REQUEST');
-  const many = Array.from({ length: 10_001 }, (_, index) => `g${index}`);
-  for (const groupIds of [[], many]) {
+  const tooManyGroups = Array.from({ length: 10_001 }, (_, index) => `g${index}`);
+  for (const groupIds of [[], tooManyGroups]) {
     const rejected = { errorName: 'INVALID_REQUEST' };
     await expect(groups.describeGroups({ groupIds })).rejects.toMatchObject(rejected);
     await expect(groups.deleteGroups({ groupIds })).rejects.toMatchObject(rejected);

@@ -71,15 +71,17 @@ test('a member joins, reads, acknowledges, disconnects, resumes and leaves over 
   const { memberId = '', incarnation = 0 } = firstMember.joined ?? {};
   firstMember.stream.cancel();
   const owned = [...firstMember.owned.values()];
-  const two = new Member({ resume: { memberId, memberEpoch: firstMember.epoch, incarnation: incarnation + 1, owned } });
-  await until(() => two.owned.size === 2, 'two.owned.size === 2');
-  expect(two.joined).toMatchObject({ memberId, incarnation: 2 });
+  const secondMember = new Member({
+    resume: { memberId, memberEpoch: firstMember.epoch, incarnation: incarnation + 1, owned },
+  });
+  await until(() => secondMember.owned.size === 2, 'two.owned.size === 2');
+  expect(secondMember.joined).toMatchObject({ memberId, incarnation: 2 });
   await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['d']), 0)]));
-  await until(() => two.values.length === 1, 'two.values.length === 1');
-  expect(two.values).toEqual(['d']);
-  two.stream.end();
-  await until(() => two.closed !== undefined, 'two.closed !== undefined');
-  expect(two.closed?.error).toBeUndefined();
+  await until(() => secondMember.values.length === 1, 'two.values.length === 1');
+  expect(secondMember.values).toEqual(['d']);
+  secondMember.stream.end();
+  await until(() => secondMember.closed !== undefined, 'two.closed !== undefined');
+  expect(secondMember.closed?.error).toBeUndefined();
   expect(await committed(broker.groups, 'g')).toEqual({ 0: 3, 1: 1 });
   const { groups } = await broker.groups.describeGroups({ groupIds: ['g'] });
   expect(groups[0]).toMatchObject({ state: v1.GroupState.EMPTY, members: [] });
@@ -90,17 +92,17 @@ test('a client that resumes several epochs behind keeps its current partitions',
   await until(() => firstMember.owned.size === 2, 'one.owned.size === 2');
   const { memberId = '' } = firstMember.joined ?? {};
   const [memberEpoch, owned] = [firstMember.epoch, [...firstMember.owned.values()]];
-  const two = new Member();
-  await until(() => two.owned.size === 1, 'two.owned.size === 1');
-  const three = new Member();
+  const secondMember = new Member();
+  await until(() => secondMember.owned.size === 1, 'two.owned.size === 1');
+  const thirdMember = new Member();
   await until(() => firstMember.epoch >= memberEpoch + 2, 'two epochs later');
   firstMember.stream.cancel();
   const rejoined = new Member({ resume: { memberId, memberEpoch, incarnation: 2, owned } });
   await until(() => rejoined.owned.size === 1, 'again.owned.size === 1');
   expect(rejoined.joined).toMatchObject({ memberId, incarnation: 2 });
-  expect([...rejoined.owned.keys(), ...two.owned.keys()].sort()).toEqual([0, 1]);
+  expect([...rejoined.owned.keys(), ...secondMember.owned.keys()].sort()).toEqual([0, 1]);
   expect(rejoined.epoch).toBe(firstMember.epoch);
-  for (const { stream } of [rejoined, two, three]) stream.end();
+  for (const { stream } of [rejoined, secondMember, thirdMember]) stream.end();
   await until(() => rejoined.closed !== undefined, 'again.closed !== undefined');
 });
 

@@ -70,8 +70,8 @@ async function whenDeletedEverywhere(
   { driver, timers }: DeletionAccess,
 ): Promise<void> {
   const isDone = (): boolean => {
-    const serves = (id: number): boolean => driver.broker(id)?.serves === true;
-    return (partition.leading?.lowWatermark(partition.logStartOffset, serves) ?? -1) >= offset;
+    const isServing = (id: number): boolean => driver.broker(id)?.serves === true;
+    return (partition.leading?.lowWatermark(partition.logStartOffset, isServing) ?? -1) >= offset;
   };
   if (isDone()) return;
   const rejection = partition.leaderError();

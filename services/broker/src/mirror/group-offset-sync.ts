@@ -64,10 +64,10 @@ export class GroupOffsetSync {
       },
     );
     await this.#commit(groupId, wanted, new Map(copies.map((item) => [keyOf(item.topicId, item.partition), item])));
-    const kept = new Set(wanted.map(({ mirror, partition }) => keyOf(mirror.id, partition)));
+    const retainedKeys = new Set(wanted.map(({ mirror, partition }) => keyOf(mirror.id, partition)));
     await this.#forget(
       groupId,
-      copies.filter(({ topicId, partition }) => !kept.has(keyOf(topicId, partition))),
+      copies.filter(({ topicId, partition }) => !retainedKeys.has(keyOf(topicId, partition))),
     );
   }
 

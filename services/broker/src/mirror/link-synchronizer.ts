@@ -102,9 +102,9 @@ export class LinkSynchronizer {
     if ((await source.clusterId()) === clusterId)
       throw new BarnabasError('INVALID_REQUEST', 'The link points to this cluster itself');
     const startedAt = clock.monotonic();
-    const isWanted = chosen(config.topics, config['topics.exclude']);
+    const isIncluded = chosen(config.topics, config['topics.exclude']);
     const [topics, mirrors] = await Promise.all([source.admin.listTopics(), source.mirrors()]);
-    const selectedTopics = topics.filter(({ name }) => isWanted(name));
+    const selectedTopics = topics.filter(({ name }) => isIncluded(name));
     const remote = new Map(mirrors.topics.map((topic) => [topic.topicId, topic]));
     // A failure in one step, such as a missing permission, does not block the others.
     await this.#attempt(problems, () => this.#createMissing(selectedTopics, remote, problems));

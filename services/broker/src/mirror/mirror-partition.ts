@@ -301,9 +301,9 @@ export class MirrorPartition {
   }
 
   async #learnEpochs(epochs: readonly SourceEpochImage[]): Promise<void> {
-    const kept = epochs.slice(-MAX_EPOCHS);
-    await this.#updateController({ sourceEpochs: kept.map((epoch) => ({ ...epoch })) });
-    this.#epochs = kept;
+    const recentEpochs = epochs.slice(-MAX_EPOCHS);
+    await this.#updateController({ sourceEpochs: recentEpochs.map((epoch) => ({ ...epoch })) });
+    this.#epochs = recentEpochs;
   }
 
   #updateController(update: Partial<Parameters<UpdateController>[0]>): Promise<void> {

@@ -51,7 +51,7 @@ export class Mirrors {
   readonly #partitions = new Map<ReplicaPartition, MirrorPartition>();
   /** Serializes the aborts of transactions that promotions have left open. */
   #endings = Promise.resolve();
-  #serves = false;
+  #isServing = false;
 
   constructor(options: MirrorsOptions) {
     this.#options = options;
@@ -59,13 +59,13 @@ export class Mirrors {
   }
 
   begin(): void {
-    this.#serves = true;
+    this.#isServing = true;
     this.#linksChanged();
     for (const topic of this.#options.image().topics.values()) this.#topicChanged(topic, undefined);
   }
 
   metadataChanged({ base, changedTopics, removedTopics, changedBrokers }: ImageChanges): void {
-    if (!this.#serves) return;
+    if (!this.#isServing) return;
     const image = this.#options.image();
     const haveLinksChanged = base.configs.mirrors !== image.configs.mirrors;
     if (haveLinksChanged || changedBrokers.size > 0) this.#linksChanged();
@@ -75,7 +75,7 @@ export class Mirrors {
   }
 
   stop(): void {
-    this.#serves = false;
+    this.#isServing = false;
     this.#stopWhere(() => true);
     for (const synchronizer of this.#synchronizers.values()) synchronizer.stop();
     this.#synchronizers.clear();
@@ -256,7 +256,7 @@ export class Mirrors {
     const { leaderEpoch, mirror: { promotedLeaderEpoch = -1 } = {} } = topic.partitions[number] ?? {};
     this.#endings = this.#endings
       .then(async () => {
-        if (promotedLeaderEpoch < 0 || !this.#serves) return;
+        if (promotedLeaderEpoch < 0 || !this.#isServing) return;
         const log = await driver.openLog(partition);
         const promotedAt = log.endOffsetForEpoch(promotedLeaderEpoch - 1)?.endOffset ?? 0;
         for (const { producerId, producerEpoch, transactionStart } of log.producers()) {

@@ -40,12 +40,12 @@ export class ShareStateSync {
     const wanted = await this.#clampToLogEnds(remote === undefined ? [] : asMirrored(remote, pairs));
     const names = new Set(pairs.map(({ mirror }) => mirror.name));
     const known = new Map((local?.partitions ?? []).map((item) => [keyOf(item), item]));
-    const kept = new Set(wanted.map(keyOf));
+    const retainedKeys = new Set(wanted.map(keyOf));
     const removed = [...known.values()].filter(
       (item) =>
         local?.mirrored === true &&
         names.has(item.topic) &&
-        !kept.has(keyOf(item)) &&
+        !retainedKeys.has(keyOf(item)) &&
         this.#missing.isDeleted(`${keyOf(item)}/${groupId}`),
     );
     // Kafka reports a deleted group as having no state, not as missing.

@@ -134,8 +134,8 @@ describe('Produce request validation', () => {
 
   it('rejects a request with no entries, too many entries or a negative timeout', async () => {
     await expect(call(produceRequest([]))).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
-    const many = Array.from({ length: 10_001 }, () => recordsEntry('orders', []));
-    await expect(call(produceRequest(many))).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
+    const tooManyEntries = Array.from({ length: 10_001 }, () => recordsEntry('orders', []));
+    await expect(call(produceRequest(tooManyEntries))).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
     const negative = produceRequest([recordsEntry('orders', ['a'])], v1.Acks.ALL, -1);
     await expect(call(negative)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   });

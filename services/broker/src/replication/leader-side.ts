@@ -107,7 +107,7 @@ class ServedStream {
   #session: LeaderSession | undefined;
   #lastReceivedAt: number;
   #timer: Timer | undefined;
-  #over = false;
+  #isFinished = false;
 
   constructor(
     private readonly stream: FollowerStream,
@@ -186,14 +186,14 @@ class ServedStream {
   }
 
   readonly #end = (error: BarnabasError | undefined): void => {
-    if (this.#over) return;
+    if (this.#isFinished) return;
     this.#close();
     this.stream.end(error);
   };
 
   #close(): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isFinished) return;
+    this.#isFinished = true;
     this.#timer?.cancel();
     this.registry.delete(this.#end);
     this.#session?.close();

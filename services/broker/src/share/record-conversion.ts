@@ -64,9 +64,9 @@ export function toWaiting(
     [GROUP_HEADER, groupId],
     [DELIVERIES_HEADER, deliveries],
   ] as const;
-  const kept = record.headers.filter(({ key }) => added.every(([name]) => name !== key));
+  const retainedHeaders = record.headers.filter(({ key }) => added.every(([name]) => name !== key));
   const headers = added.map(([key, value]) => ({ key, value: Buffer.from(String(value)) }));
-  return { ...record, headers: [...kept, ...headers] };
+  return { ...record, headers: [...retainedHeaders, ...headers] };
 }
 
 /** Parses a time or count header. An invalid value is ignored, so that it cannot cause the record to be lost. */

@@ -66,10 +66,10 @@ export function participantNotifier({ router, image, timeoutMs }: ParticipantsOp
         }));
       },
     });
-    const left = entries.filter((_, index) => outcomes[index] instanceof BarnabasError || outcomes[index]?.error);
-    if (left.length === 0) return { left: undefined, kept, keptGroups };
-    const groups = left.flatMap(({ groupId }) => (groupId === undefined ? [] : [groupId]));
-    return { left: { ...ending, partitions: partitionsOf(left), groups }, kept, keptGroups };
+    const remaining = entries.filter((_, index) => outcomes[index] instanceof BarnabasError || outcomes[index]?.error);
+    if (remaining.length === 0) return { left: undefined, kept, keptGroups };
+    const groups = remaining.flatMap(({ groupId }) => (groupId === undefined ? [] : [groupId]));
+    return { left: { ...ending, partitions: partitionsOf(remaining), groups }, kept, keptGroups };
   };
 }
 

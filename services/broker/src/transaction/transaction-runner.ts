@@ -230,9 +230,9 @@ export class TransactionRunner implements Runner {
   }
 
   async #pause(attempt: number): Promise<void> {
-    const over = deferred<void>();
-    this.options.timers.after(growingPauseMs(BACKOFF, attempt), () => over.resolve());
-    await over.promise;
+    const finished = deferred<void>();
+    this.options.timers.after(growingPauseMs(BACKOFF, attempt), () => finished.resolve());
+    await finished.promise;
     const { stopped } = this.#runtime;
     if (stopped !== undefined) throw stopped;
   }

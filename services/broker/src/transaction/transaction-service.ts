@@ -219,13 +219,13 @@ async function list(
       }
     }),
   );
-  const isWanted = ({ state, producerId, startedMs }: TransactionDescription): boolean =>
+  const matchesFilter = ({ state, producerId, startedMs }: TransactionDescription): boolean =>
     (states.length === 0 || states.includes(toState(state))) &&
     (producerIds.length === 0 || producerIds.includes(producerId)) &&
     (minDurationMs <= 0 || (startedMs >= 0 && clock.now() - startedMs >= minDurationMs));
   const transactions = descriptions
     .flat()
-    .filter(isWanted)
+    .filter(matchesFilter)
     .sort((one, other) => (one.transactionalId < other.transactionalId ? -1 : 1))
     .map(({ transactionalId, producerId, state }) => ({
       transactionalId,

@@ -110,7 +110,7 @@ test('read_committed consumers see a transaction only after its commit, in log o
     undefined,
     undefined,
   ]);
-  await broker.log.produce(produceRequest([batchEntry('orders', plain('behind'))]));
+  await broker.log.produce(produceRequest([batchEntry('orders', plainBatch('behind'))]));
   expect(await read(READ_UNCOMMITTED)).toEqual(['a', 'c', 'behind']);
   expect(await read(READ_COMMITTED)).toEqual([]);
   expect(await producer.end(true)).toBeUndefined();
@@ -225,8 +225,8 @@ test('an operator can list, describe and abort a hanging transaction', async () 
 
 test('a batch without the transactional flag commits by itself, unless its producer is fenced', async () => {
   const singleBatch = { isTransactional: false };
-  const early = await new WireProducer('p').init();
-  expect(await early.send('too early', 0, singleBatch)).toBe('UNSUPPORTED_VERSION');
+  const earlyResult = await new WireProducer('p').init();
+  expect(await earlyResult.send('too early', 0, singleBatch)).toBe('UNSUPPORTED_VERSION');
   broker.controller.append({ $case: 'featureLevel', featureLevel: { name: TRANSACTION_VERSION, level: 4 } });
   await broker.caughtUp();
   const first = await new WireProducer('p').init();
@@ -372,7 +372,7 @@ test('rejects transactions with UNSUPPORTED_VERSION while transaction.version is
   expect(errorCodeOf(error)).toBe('UNSUPPORTED_VERSION');
 });
 
-function plain(value: string): Buffer {
+function plainBatch(value: string): Buffer {
   const builder = new BatchBuilder({ maxBytes: 10_000 });
   builder.tryAppend({ key: null, value: Buffer.from(value), headers: [], timestamp: Date.now() });
   return builder.build();

@@ -297,8 +297,9 @@ export function keepsSpread(
 ): boolean {
   return domains.every((domainByBroker) => {
     const [old, next] = [domainByBroker.get(from), domainByBroker.get(to)];
-    const on = (domain: string | undefined) => replicas.filter((id) => domainByBroker.get(id) === domain).length;
-    return old === next || on(next) < on(old);
+    const replicasIn = (domain: string | undefined) =>
+      replicas.filter((id) => domainByBroker.get(id) === domain).length;
+    return old === next || replicasIn(next) < replicasIn(old);
   });
 }
 

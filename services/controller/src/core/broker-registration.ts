@@ -52,7 +52,7 @@ function registrationProblem(request: internal.RegisterBrokerRequest): string | 
 }
 
 function isReachable({ name, host, port }: internal.Endpoint): boolean {
-  const named = name !== '' && name.length <= MAX_NAME_LENGTH;
+  const hasValidName = name !== '' && name.length <= MAX_NAME_LENGTH;
   const hosted = host !== '' && host.length <= MAX_NAME_LENGTH;
-  return named && hosted && Number.isInteger(port) && port >= 1 && port <= 65_535;
+  return hasValidName && hosted && Number.isInteger(port) && port >= 1 && port <= 65_535;
 }

@@ -18,8 +18,8 @@ export interface BrokerStates {
 }
 
 export function brokerStatesOf(image: MetadataImage): BrokerStates {
-  const up = [...image.brokers.values()].filter(isUp);
-  const upIds = new Set(up.map(({ id }) => id));
-  const serving = new Set(up.filter(serves).map(({ id }) => id));
+  const liveBrokers = [...image.brokers.values()].filter(isUp);
+  const upIds = new Set(liveBrokers.map(({ id }) => id));
+  const serving = new Set(liveBrokers.filter(serves).map(({ id }) => id));
   return { serves: (id) => serving.has(id), isUp: (id) => upIds.has(id) };
 }

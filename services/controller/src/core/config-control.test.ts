@@ -229,8 +229,8 @@ test('rejects duplicate or too many resources, and writes nothing with validate_
   expect(twice.map((error) => error?.code)).toEqual([ErrorCode.INVALID_REQUEST, ErrorCode.INVALID_REQUEST]);
   const resources = [change(topic, ['retention.ms', SET, '1'])];
   expect(alterConfigs(core.image, { resources, validateOnly: true }, core.settings).units).toEqual([]);
-  const many = Array.from({ length: 10_001 }, () => change(topic));
-  expect(() => alterConfigs(core.image, { resources: many, validateOnly: false }, core.settings)).toThrow(
+  const tooManyChanges = Array.from({ length: 10_001 }, () => change(topic));
+  expect(() => alterConfigs(core.image, { resources: tooManyChanges, validateOnly: false }, core.settings)).toThrow(
     /at most 10000/,
   );
 });

@@ -245,8 +245,8 @@ function valueAfter(
     }
     case v1.AlterConfigOpType.SUBTRACT: {
       const removed = new Set(split(op.value));
-      const left = listOf(kind, op.key, current).filter((element) => !removed.has(element));
-      return checkedValue(kind, op.key, left.join(','));
+      const remainingElements = listOf(kind, op.key, current).filter((element) => !removed.has(element));
+      return checkedValue(kind, op.key, remainingElements.join(','));
     }
     default:
       throw new BarnabasError('INVALID_REQUEST', `Unknown operation type for configuration key ${op.key}`);

@@ -50,8 +50,8 @@ test('decommissioning moves every replica to other brokers, after which the brok
   finishReassignments();
   expect(decommission(1)).toEqual({ remainingPartitions: 0, stuck: [] });
   const replicas = core.image.topics.named('a')?.partitions.flatMap((partition) => partition.replicas) ?? [];
-  const held = [4, 5].map((id) => replicas.filter((replica) => replica === id).length);
-  expect(Math.abs((held[0] ?? 0) - (held[1] ?? 0))).toBeLessThanOrEqual(1);
+  const replicaCounts = [4, 5].map((id) => replicas.filter((replica) => replica === id).length);
+  expect(Math.abs((replicaCounts[0] ?? 0) - (replicaCounts[1] ?? 0))).toBeLessThanOrEqual(1);
 
   expect(() => unregister(1)).toThrow(/is still running/);
   expireBroker(1);

@@ -156,8 +156,8 @@ function replicationIn(image: MetadataImage): string | undefined {
 function fitsFirstVersion(partition: PartitionImage): boolean {
   const { replicas, addingReplicas, removingReplicas, eligibleLeaderReplicas, lastKnownElr, offlineReplicas } =
     partition;
-  const more = [addingReplicas, removingReplicas, eligibleLeaderReplicas, lastKnownElr, offlineReplicas];
-  return replicas.length === 1 && more.every(({ length }) => length === 0);
+  const details = [addingReplicas, removingReplicas, eligibleLeaderReplicas, lastKnownElr, offlineReplicas];
+  return replicas.length === 1 && details.every(({ length }) => length === 0);
 }
 
 function checkControllers(controllers: readonly ControllerFeatures[], name: string, level: number): void {

@@ -90,13 +90,13 @@ export function markAssigned<R>(
   decision: Decision<R>,
   topics: readonly { readonly name: string; readonly assignments: readonly unknown[] }[],
 ): Decision<R> {
-  const placed = topics.flatMap(({ name, assignments }): Placed[] => {
+  const placements = topics.flatMap(({ name, assignments }): Placed[] => {
     const topic = decision.image?.topics.named(name);
     if (topic === undefined || assignments.length === 0) return [];
     const first = image.topics.named(name)?.partitions.length ?? 0;
     return [...topic.partitions.keys()].slice(first).map((partition) => ({ topicId: topic.id, partition }));
   });
-  return withRecords(image, decision, manualRecords(image, placed));
+  return withRecords(image, decision, manualRecords(image, placements));
 }
 
 /**
@@ -110,7 +110,7 @@ export function markReassigned(
 ): Decision<v1.PartitionReassignmentResult[]> {
   const state = healingMovesOf(image);
   const taken = new Set<Placed>();
-  const placed = partitions.flatMap(({ topic, partition, replicas }, index): Placed[] => {
+  const placements = partitions.flatMap(({ topic, partition, replicas }, index): Placed[] => {
     if (decision.response[index]?.error !== undefined) return [];
     const topicId = image.topics.named(topic)?.id ?? '';
     const move = state.moves.find((candidate) => candidate.topicId === topicId && candidate.partition === partition);
@@ -119,7 +119,7 @@ export function markReassigned(
   });
   const moves = state.moves.filter((move) => !taken.has(move));
   const records = taken.size === 0 ? [] : [stateRecord(HEALING_MOVES_KEY, JSON.stringify({ ...state, moves }))];
-  return withRecords(image, decision, [...records, ...manualRecords(image, placed)]);
+  return withRecords(image, decision, [...records, ...manualRecords(image, placements)]);
 }
 
 function manualRecords(image: MetadataImage, placed: readonly Placed[]): readonly internal.MetadataRecord[] {

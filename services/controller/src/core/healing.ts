@@ -123,14 +123,14 @@ class Step {
     const mode = healingModeOf(this.image);
     if (mode === 'off') return 'Self-healing is off. Run "barnabas features upgrade", then "barnabas healing resume".';
     if (mode === 'paused') return 'Self-healing is paused. Run "barnabas healing resume" to continue.';
-    const down = [...this.image.brokers.values()]
+    const downBrokers = [...this.image.brokers.values()]
       .filter((broker) => !serves(broker))
       .sort((one, other) => one.id - other.id);
     const holds = (id: number, counts: (partitionRef: PartitionAt) => boolean): boolean =>
       this.#layout.partitions.some(
         (partitionRef) => partitionRef.partition.replicas.includes(id) && counts(partitionRef),
       );
-    for (const broker of down.filter(({ id }) => holds(id, () => true))) {
+    for (const broker of downBrokers.filter(({ id }) => holds(id, () => true))) {
       const leftMs = rules.deadAfterMs() - history.unchangedMs(broker, nowMs);
       if (leftMs > 0)
         return `Broker ${broker.id} is down. Its replicas move in ${duration(leftMs)}, unless it returns.`;
@@ -140,7 +140,7 @@ class Step {
     const missed = [...this.#dead].filter((id) =>
       holds(id, (partitionRef) => partitionRef.partition.replicas.length > 1 && this.#mayMove(partitionRef)),
     );
-    const brokers = this.image.brokers.size - down.length + missed.length;
+    const brokers = this.image.brokers.size - downBrokers.length + missed.length;
     if (rules.isMassFailure(missed.length, brokers)) {
       return `Too many brokers are gone at once (${missed.join(', ')} of ${brokers}). Start them, or run "barnabas brokers decommission" for those that are lost.`;
     }

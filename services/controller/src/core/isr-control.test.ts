@@ -165,14 +165,14 @@ describe('AlterPartition', () => {
   });
 
   test('requires metadata.version 2, and accepts at most 100,000 partitions', () => {
-    const many = Array.from({ length: 100_001 }, () => ({
+    const tooManyEntries = Array.from({ length: 100_001 }, () => ({
       topicId: 'x',
       partition: 0,
       leaderEpoch: 0,
       partitionEpoch: 0,
       isr: [],
     }));
-    expect(() => alterPartitions(core.image, core.broker(1), many, defaults)).toThrow(/at most 100000/);
+    expect(() => alterPartitions(core.image, core.broker(1), tooManyEntries, defaults)).toThrow(/at most 100000/);
     core.write({ record: { $case: 'featureLevel', featureLevel: { name: 'metadata.version', level: 1 } } });
     const old = expect.objectContaining({ errorName: 'UNSUPPORTED_VERSION' });
     expect(() => alterPartitions(core.image, core.broker(1), [], defaults)).toThrow(old);

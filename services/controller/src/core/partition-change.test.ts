@@ -259,9 +259,9 @@ test('the partition invariants hold for every state, event and set of brokers', 
     fc.property(anyCase, ({ partition, event, world }) => {
       const change = after(partition, event, world);
       const { next, newLeaderEpoch } = change;
-      const serves = (id: number) => world.up.includes(id) && !world.leaving.includes(id);
+      const isServing = (id: number) => world.up.includes(id) && !world.leaving.includes(id);
       const minIsr = Math.min(world.minIsr, next.replicas.length);
-      const usable = (id: number) => serves(id) && !next.offlineReplicas.includes(id);
+      const usable = (id: number) => isServing(id) && !next.offlineReplicas.includes(id);
       // PC1
       expect(next.isr.length).toBeGreaterThan(0);
       expect(next.isr.every((id) => next.replicas.includes(id))).toBe(true);
@@ -280,7 +280,7 @@ test('the partition invariants hold for every state, event and set of brokers', 
       if (next.leader !== NO_LEADER) {
         expect(world.up).toContain(next.leader);
         expect(next.offlineReplicas).not.toContain(next.leader);
-        if (next.leader !== partition.leader) expect(serves(next.leader)).toBe(true);
+        if (next.leader !== partition.leader) expect(isServing(next.leader)).toBe(true);
         expect(next.lastKnownElr).toEqual([]);
       }
       // Another replica joins the ISR or the ELR only at the leader's request, or by an unclean election.

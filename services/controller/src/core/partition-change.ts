@@ -220,8 +220,8 @@ class Transition {
     const trusted = requested.filter((id) => !this.#suspect.has(id) && !this.#isOffline(id));
     if (trusted.length > 0) return trusted;
     if (eligible.length === 0) return requested;
-    const up = eligible.filter((id) => this.context.brokerStates.isUp(id));
-    return up.length > 0 ? up : eligible;
+    const liveBrokers = eligible.filter((id) => this.context.brokerStates.isUp(id));
+    return liveBrokers.length > 0 ? liveBrokers : eligible;
   }
 
   /** Returns the members of the proposed ISR that are running and whose replicas are usable and trusted. */

@@ -54,11 +54,11 @@ export function recoverMetadata(
   // The time orders recoveries that do not know of each other.
   const term = Math.max(highest((one) => one.term) + MARGINS.term, Math.floor((nowMs - START_OF_2020_MS) / 10_000));
   const epoch = recoveryEpochOf(newest.image);
-  const same = images.filter((item) => recoveryEpochOf(item) === epoch);
+  const sameEpochImages = images.filter((item) => recoveryEpochOf(item) === epoch);
   const base = {
     epoch,
-    offset: Math.max(...same.map((item) => item.offset)),
-    term: Math.max(...same.map((item) => item.term)),
+    offset: Math.max(...sameEpochImages.map((item) => item.offset)),
+    term: Math.max(...sameEpochImages.map((item) => item.term)),
   };
   const discarded = sources.filter(({ image }) => recoveryEpochOf(image) > epoch);
   const earlier = newest.image.recovery;

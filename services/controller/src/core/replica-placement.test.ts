@@ -41,7 +41,7 @@ function place({ brokers, partitions, replicationFactor, seed }: Case): number[]
   return placeReplicas({ brokers, partitions, replicationFactor, random: new SeededRandom(seed) });
 }
 
-function spread(counts: readonly number[]): number {
+function loadSpread(counts: readonly number[]): number {
   return Math.max(...counts) - Math.min(...counts);
 }
 
@@ -64,8 +64,8 @@ test('with racks of equal size, replica counts per broker differ by at most one 
     fc.property(equalRacks, (input) => {
       const lists = place(input);
       expect(lists).toHaveLength(input.partitions);
-      const holds = (id: number) => lists.filter((replicas) => replicas.includes(id)).length;
-      expect(spread(input.brokers.map(({ id }) => holds(id)))).toBeLessThanOrEqual(1);
+      const replicaCountOf = (id: number) => lists.filter((replicas) => replicas.includes(id)).length;
+      expect(loadSpread(input.brokers.map(({ id }) => replicaCountOf(id)))).toBeLessThanOrEqual(1);
     }),
   );
 });
@@ -74,8 +74,8 @@ test('with replication factor 1, leader counts per broker differ by at most one'
   fc.assert(
     fc.property(equalRacks, (input) => {
       const lists = place({ ...input, replicationFactor: 1 });
-      const leads = (id: number) => lists.filter(([leader]) => leader === id).length;
-      expect(spread(input.brokers.map(({ id }) => leads(id)))).toBeLessThanOrEqual(1);
+      const leaderCountOf = (id: number) => lists.filter(([leader]) => leader === id).length;
+      expect(loadSpread(input.brokers.map(({ id }) => leaderCountOf(id)))).toBeLessThanOrEqual(1);
     }),
   );
 });
@@ -228,8 +228,8 @@ describe('several brokers on a machine', () => {
           const brokers = brokersOn(Array(racks).fill(Array(machines).fill(size)));
           fc.pre(brokers.length >= input.replicationFactor);
           const lists = place({ brokers, ...input });
-          const holds = (id: number) => lists.filter((replicas) => replicas.includes(id)).length;
-          expect(spread(brokers.map(({ id }) => holds(id)))).toBeLessThanOrEqual(1);
+          const replicaCountOf = (id: number) => lists.filter((replicas) => replicas.includes(id)).length;
+          expect(loadSpread(brokers.map(({ id }) => replicaCountOf(id)))).toBeLessThanOrEqual(1);
         },
       ),
     );

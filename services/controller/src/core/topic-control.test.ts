@@ -87,8 +87,8 @@ test('a broker that is being decommissioned gets no replicas', () => {
   const change = { brokerId: 2, brokerEpoch, decommissioning: true };
   core.write({ record: { $case: 'brokerRegistrationChange', brokerRegistrationChange: change } });
   core.createTopic('a', { partitions: 10, replicationFactor: 2 });
-  const placed = core.image.topics.named('a')?.partitions.flatMap(({ replicas }) => replicas);
-  expect([...new Set(placed)].sort()).toEqual([1, 3]);
+  const placedReplicas = core.image.topics.named('a')?.partitions.flatMap(({ replicas }) => replicas);
+  expect([...new Set(placedReplicas)].sort()).toEqual([1, 3]);
   expect(core.createTopic('b', { replicationFactor: 3 }).error?.code).toBe(ErrorCode.INVALID_REPLICATION_FACTOR);
   expect(core.createTopic('b', { assignments: [{ replicas: [2] }] }).error?.message).toMatch(/being decommissioned/);
 });
@@ -111,8 +111,8 @@ test('a broker whose log directories are all cordoned gets no new replicas', () 
   expect(core.createTopic('a', { assignments: [{ replicas: [2] }] }).error).toBeUndefined();
   cordon('*');
   core.createTopic('b', { partitions: 10, replicationFactor: 2 });
-  const placed = core.image.topics.named('b')?.partitions.flatMap(({ replicas }) => replicas);
-  expect([...new Set(placed)].sort()).toEqual([1, 3]);
+  const placedReplicas = core.image.topics.named('b')?.partitions.flatMap(({ replicas }) => replicas);
+  expect([...new Set(placedReplicas)].sort()).toEqual([1, 3]);
   expect(core.createTopic('c', { assignments: [{ replicas: [2] }] }).error?.message).toMatch(/accepts no new replicas/);
   core.write({
     record: { $case: 'config', config: { ...resource, resourceName: '', key: 'cordoned.log.dirs', value: '*' } },

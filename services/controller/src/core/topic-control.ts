@@ -229,10 +229,10 @@ export interface InternalTopicResult {
 
 /** Limits the number of partitions that one request creates. */
 class PartitionBudget {
-  #left = MAX_NEW_PARTITIONS_PER_REQUEST;
+  #remainingPartitions = MAX_NEW_PARTITIONS_PER_REQUEST;
 
   check(count: number): void {
-    if (count <= this.#left) return;
+    if (count <= this.#remainingPartitions) return;
     throw new BarnabasError(
       'POLICY_VIOLATION',
       `A request may create at most ${MAX_NEW_PARTITIONS_PER_REQUEST} partitions. Split it into several requests.`,
@@ -240,7 +240,7 @@ class PartitionBudget {
   }
 
   take(count: number): void {
-    this.#left -= count;
+    this.#remainingPartitions -= count;
   }
 }
 

@@ -75,13 +75,13 @@ function imageTree(image: MetadataImage): MetadataDirectory {
 }
 
 function topicsTree({ topics }: MetadataImage): MetadataDirectory {
-  const by = (key: 'id' | 'name') =>
+  const directoryBy = (key: 'id' | 'name') =>
     directory(function* () {
       for (const topic of topics.values()) yield [topic[key], topicTree(topic)];
     });
   return directory(() => [
-    ['byId', by('id')],
-    ['byName', by('name')],
+    ['byId', directoryBy('id')],
+    ['byName', directoryBy('name')],
   ]);
 }
 

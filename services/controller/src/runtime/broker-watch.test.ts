@@ -23,7 +23,7 @@ function watching(...results: Result[]) {
     return stream;
   };
   const advance = async (ms: number) => {
-    for (let left = ms; left >= 0; left -= 100) {
+    for (let remainingMs = ms; remainingMs >= 0; remainingMs -= 100) {
       await new Promise(setImmediate);
       time.advance(100);
     }

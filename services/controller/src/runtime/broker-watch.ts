@@ -55,9 +55,9 @@ export class BrokerWatch {
     const isLatest = (): boolean => this.#streams.get(broker.id) === stream;
     let rejections = 0;
     for (
-      let left = (await wasReachable) ? MAX_PROBES : 0;
-      left > 0 && rejections < REFUSED_PROBES_TO_FENCE && isLatest();
-      left--
+      let remaining = (await wasReachable) ? MAX_PROBES : 0;
+      remaining > 0 && rejections < REFUSED_PROBES_TO_FENCE && isLatest();
+      remaining--
     ) {
       await new Promise<void>((resolve) => this.options.timers.after(PROBE_INTERVAL_MS, resolve));
       if (isLatest()) rejections = (await this.#probe(broker)) === 'refused' ? rejections + 1 : 0;

@@ -11,13 +11,13 @@ import type { QuorumView } from './metadata-feeds.js';
 export function quorumView(raft: Pick<RaftNode, 'status'> | undefined, endpoint?: string): QuorumView {
   const status = raft?.status;
   if (status === undefined) return { leaderId: -1, voters: [] };
-  const leads = status.role === 'leader';
+  const isLeader = status.role === 'leader';
   return {
     leaderId: status.leaderId ?? -1,
     get voters() {
       return status.voters.map((voter) => {
         const isSelf = voter.id === status.nodeId && voter.directoryId === status.directoryId;
-        return voterMessage(isSelf && endpoint !== undefined ? { ...voter, endpoint } : voter, leads);
+        return voterMessage(isSelf && endpoint !== undefined ? { ...voter, endpoint } : voter, isLeader);
       });
     },
   };

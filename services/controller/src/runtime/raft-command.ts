@@ -26,14 +26,14 @@ export function packUnits(units: readonly Unit[]): Unit[] {
   let current: Unit[number][] = [];
   let bytes = 0;
   for (const unit of units) {
-    const more = unit.reduce((sum, record) => sum + estimatedRecordBytes(record), 0);
-    const isFull = current.length + unit.length > MAX_RECORDS_PER_COMMAND || bytes + more > MAX_BYTES_PER_COMMAND;
+    const unitBytes = unit.reduce((sum, record) => sum + estimatedRecordBytes(record), 0);
+    const isFull = current.length + unit.length > MAX_RECORDS_PER_COMMAND || bytes + unitBytes > MAX_BYTES_PER_COMMAND;
     if (current.length > 0 && isFull) {
       commands.push(current);
       current = [];
       bytes = 0;
     }
-    bytes += more;
+    bytes += unitBytes;
     // Avoid spread syntax: a unit may have more records than the argument limit of a call.
     for (const record of unit) current.push(record);
   }

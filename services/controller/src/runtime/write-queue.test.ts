@@ -85,14 +85,14 @@ test('batches concurrent requests into one proposal, each seeing the previous on
 test('requests that arrive during a proposal form the next one', async () => {
   const first = submit('a');
   await outcomes(first);
-  const later = [submit('b'), submit('c'), submit('a')];
-  expect(await outcomes(...later)).toEqual(['pending', 'pending', 'pending']);
+  const laterSubmissions = [submit('b'), submit('c'), submit('a')];
+  expect(await outcomes(...laterSubmissions)).toEqual(['pending', 'pending', 'pending']);
   expect(proposals).toHaveLength(1);
   commit(proposals[0]);
-  expect(await outcomes(first, ...later)).toEqual(['a', 'pending', 'pending', 'pending']);
+  expect(await outcomes(first, ...laterSubmissions)).toEqual(['a', 'pending', 'pending', 'pending']);
   expect(proposals[1]?.commands).toHaveLength(1);
   commit(proposals[1]);
-  expect(await outcomes(...later)).toEqual(['b', 'c', 'TOPIC_ALREADY_EXISTS']);
+  expect(await outcomes(...laterSubmissions)).toEqual(['b', 'c', 'TOPIC_ALREADY_EXISTS']);
 });
 
 test('splits a large batch of requests into several commands of one proposal', async () => {
@@ -155,13 +155,13 @@ test('after losing and regaining leadership, fails in-flight requests without pr
   const lost = submit('a');
   const waiting = submit('b');
   await outcomes(lost);
-  const late = submit('c');
+  const lateSubmission = submit('c');
   queue.deactivate();
   timeline.dropStaged();
   queue.activate(2);
   const next = submit('d');
   proposals[0]?.done.reject(new BarnabasError('REQUEST_TIMED_OUT', 'who knows'));
-  expect(await outcomes(lost, waiting, late, next)).toEqual([
+  expect(await outcomes(lost, waiting, lateSubmission, next)).toEqual([
     'REQUEST_TIMED_OUT',
     'REQUEST_TIMED_OUT',
     'NOT_CONTROLLER',
@@ -176,10 +176,10 @@ test('after losing and regaining leadership, fails in-flight requests without pr
 test('does not execute a request that waited past its deadline', async () => {
   const first = submit('a');
   await outcomes(first);
-  const late = submit('b');
+  const lateSubmission = submit('b');
   clock.advance(1001);
   commit(proposals[0]);
-  expect(await outcomes(first, late)).toEqual(['a', 'REQUEST_TIMED_OUT']);
+  expect(await outcomes(first, lateSubmission)).toEqual(['a', 'REQUEST_TIMED_OUT']);
   expect(names(timeline.latest)).toBe('a');
 });
 

@@ -156,10 +156,10 @@ export class CoreCluster {
   /** Formats a partition on one line: leader, leader epoch, ISR, and any eligible or offline replicas. */
   show(topic: string, partition = 0): string {
     const { leader, leaderEpoch, isr, eligibleLeaderReplicas, offlineReplicas } = this.partition(topic, partition);
-    const more = [
+    const details = [
       ...(eligibleLeaderReplicas.length === 0 ? [] : [`elr ${eligibleLeaderReplicas.join(',')}`]),
       ...(offlineReplicas.length === 0 ? [] : [`offline ${offlineReplicas.join(',')}`]),
     ];
-    return [`leader ${leader} at ${leaderEpoch}, isr ${isr.join(',')}`, ...more].join(', ');
+    return [`leader ${leader} at ${leaderEpoch}, isr ${isr.join(',')}`, ...details].join(', ');
   }
 }

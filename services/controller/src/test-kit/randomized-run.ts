@@ -111,10 +111,10 @@ export class RandomizedClusterRun {
       [3, () => this.#failOver()],
       [6, () => this.#fill()],
     ];
-    let left = this.#random.below(weights.reduce((sum, [weight]) => sum + weight, 0));
+    let remaining = this.#random.below(weights.reduce((sum, [weight]) => sum + weight, 0));
     for (const [weight, action] of weights) {
-      left -= weight;
-      if (left < 0) {
+      remaining -= weight;
+      if (remaining < 0) {
         this.#history.push(action());
         return;
       }
@@ -139,8 +139,8 @@ export class RandomizedClusterRun {
     );
     if (leader === NO_LEADER || follower === undefined) return 'no follower to copy';
     const source = logOf(target.data, leader);
-    const kept = commonLength(source, logOf(target.data, follower));
-    const end = kept + this.#random.below(source.length - kept + 1);
+    const commonPrefixLength = commonLength(source, logOf(target.data, follower));
+    const end = commonPrefixLength + this.#random.below(source.length - commonPrefixLength + 1);
     target.data.logs.set(follower, source.slice(0, end));
     return `${follower} copies ${target.name} to ${end}`;
   }
@@ -149,7 +149,7 @@ export class RandomizedClusterRun {
   #admit(): string {
     const target = this.#pick();
     const { leader, isr, replicas } = target.partition;
-    const ready = replicas.filter((id) => !isr.includes(id) && this.#serves(id) && this.#isCaughtUp(target, id));
+    const ready = replicas.filter((id) => !isr.includes(id) && this.#isServing(id) && this.#isCaughtUp(target, id));
     const member = this.#pickId(ready);
     if (leader === NO_LEADER || member === undefined) return 'no replica to admit';
     const { error } = this.core.alterPartition(target.topic, target.number, [...isr, member]);
@@ -169,9 +169,9 @@ export class RandomizedClusterRun {
     const target = this.#pick();
     const { leader, isr } = target.partition;
     if (leader === NO_LEADER || isr.length === 1) return 'nothing to shrink';
-    const left = isr.filter((id) => id === leader || this.#random.below(2) === 0);
-    this.core.alterPartition(target.topic, target.number, left);
-    return `${leader} shrinks ${target.name} to ${left.join()}`;
+    const remaining = isr.filter((id) => id === leader || this.#random.below(2) === 0);
+    this.core.alterPartition(target.topic, target.number, remaining);
+    return `${leader} shrinks ${target.name} to ${remaining.join()}`;
   }
 
   #crash(): string {
@@ -228,7 +228,7 @@ export class RandomizedClusterRun {
   }
 
   #shutDown(): string {
-    const id = this.#pickId(this.#brokers.filter((broker) => this.#serves(broker)));
+    const id = this.#pickId(this.#brokers.filter((broker) => this.#isServing(broker)));
     if (id === undefined) return 'no broker to shut down';
     this.core.heartbeat(id, { wantShutDown: true });
     this.#checkAll();
@@ -240,7 +240,7 @@ export class RandomizedClusterRun {
 
   /** Fills a disk, or frees space on it. */
   #fill(): string {
-    const id = this.#pickId(this.#brokers.filter((broker) => this.#serves(broker)));
+    const id = this.#pickId(this.#brokers.filter((broker) => this.#isServing(broker)));
     if (id === undefined) return 'no disk to fill';
     const isFull = !this.core.full.isAnyOf(id) && this.#random.below(3) > 0;
     const topics = NAMES.map((name) => ({
@@ -251,14 +251,14 @@ export class RandomizedClusterRun {
     for (const { partition, topic, name } of this.#all()) {
       if (!isFull || partition.leader !== id) continue;
       const rules = new TopicRules(this.core.image, topic, this.core.settings.defaults);
-      const withSpace = partition.isr.filter((other) => this.#serves(other) && !this.core.full.isAnyOf(other));
+      const withSpace = partition.isr.filter((other) => this.#isServing(other) && !this.core.full.isAnyOf(other));
       assert(withSpace.length < rules.minIsr(partition.replicas.length), 'a full leader hands over', { name });
     }
     return `the disk of ${id} ${isFull ? 'is full' : 'has room'}`;
   }
 
   #requestFencing(): string {
-    const id = this.#pickId(this.#brokers.filter((broker) => this.#serves(broker)));
+    const id = this.#pickId(this.#brokers.filter((broker) => this.#isServing(broker)));
     if (id === undefined) return 'no broker to fence';
     this.core.heartbeat(id, { wantFence: true });
     return `${id} is fenced by its own wish`;
@@ -334,7 +334,7 @@ export class RandomizedClusterRun {
     core.full.forget();
     const { units } = core.cluster.repair(core.image);
     // A lower min.insync.replicas may have made a member that is shutting down dispensable. It leaves soon anyway.
-    const isSettled = units.length === 0 || this.#brokers.some((id) => this.#runs(id) && !this.#serves(id));
+    const isSettled = units.length === 0 || this.#brokers.some((id) => this.#runs(id) && !this.#isServing(id));
     assert(isSettled, 'there is nothing to repair between two decisions', { units: JSON.stringify(units) });
     return 'another controller';
   }
@@ -384,7 +384,7 @@ export class RandomizedClusterRun {
     const { replicas, isr, leader, eligibleLeaderReplicas: elr, addingReplicas, removingReplicas } = partition;
     const rules = new TopicRules(this.core.image, target.topic, this.core.settings.defaults);
     const all = (ids: readonly number[]) => ids.every((id) => replicas.includes(id));
-    const usable = (id: number) => this.#serves(id) && !partition.offlineReplicas.includes(id);
+    const usable = (id: number) => this.#isServing(id) && !partition.offlineReplicas.includes(id);
     assert(isr.length > 0 && all(isr), 'the ISR has members, all of them replicas', { name, isr: isr.join() });
     assert(leader === NO_LEADER || isr.includes(leader), 'PC1: a leader is in sync', { name, leader });
     assert(all(elr) && !elr.some((id) => isr.includes(id)), 'eligible replicas are replicas outside the ISR', {
@@ -417,7 +417,7 @@ export class RandomizedClusterRun {
     const isExpected = isNewTarget || ends.some((end) => sameMembers(end, partition.replicas));
     const isTarget =
       sameMembers(targetOf(before), partition.replicas) && !sameMembers(originalOf(before), partition.replicas);
-    const isComplete = partition.replicas.every((id) => partition.isr.includes(id) || !this.#serves(id));
+    const isComplete = partition.replicas.every((id) => partition.isr.includes(id) || !this.#isServing(id));
     assert(isNewTarget || !isTarget || isComplete, 'a reassignment ends when all of its target are in sync', { name });
     assert(isExpected, 'a reassignment ends with its target, or where it began', {
       name,
@@ -485,7 +485,7 @@ export class RandomizedClusterRun {
     return !this.core.broker(id).fenced;
   }
 
-  #serves(id: number): boolean {
+  #isServing(id: number): boolean {
     return this.#runs(id) && !this.core.broker(id).inControlledShutdown;
   }
 }

@@ -230,9 +230,9 @@ describe('a client that never reads', () => {
     credit(inbox, CREDIT);
     await appendLargeBacklog();
     // The transport has its own windows and buffers. The metric counts only the gateway's buffer.
-    const held = await bufferedBytes();
-    expect(held).toBeGreaterThan(0);
-    expect(held).toBeLessThanOrEqual(BUFFER + 2 * (MESSAGE + 1_000));
+    const heldBytes = await bufferedBytes();
+    expect(heldBytes).toBeGreaterThan(0);
+    expect(heldBytes).toBeLessThanOrEqual(BUFFER + 2 * (MESSAGE + 1_000));
     stream.cancel();
     await inbox.closed;
     await settled();
@@ -261,9 +261,9 @@ describe('a client that never reads', () => {
     stream.pause();
     const inbox = new Inbox(stream);
     await appendLargeBacklog();
-    const held = await bufferedBytes();
-    expect(held).toBeGreaterThan(0);
-    expect(held).toBeLessThanOrEqual(BUFFER + 2 * (MESSAGE + 1_000));
+    const heldBytes = await bufferedBytes();
+    expect(heldBytes).toBeGreaterThan(0);
+    expect(heldBytes).toBeLessThanOrEqual(BUFFER + 2 * (MESSAGE + 1_000));
     stream.resume();
     await inbox.until(() => inbox.messages.reduce((sum, { records }) => sum + records.length, 0) === 1_600);
     stream.cancel();

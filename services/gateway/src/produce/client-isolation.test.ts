@@ -153,8 +153,8 @@ describe('record size limits', () => {
 test('in-flight records count against queued bytes even after their request has timed out', async () => {
   await start({}, new VirtualTime());
   cluster.broker(1).hold();
-  const late = { ...request(recordsEntry('alive', ['late'.repeat(1000)])), timeoutMs: 20 };
-  expect(codes(await cluster.run(cluster.client('one').produce(late)))).toEqual([code('REQUEST_TIMED_OUT')]);
+  const lateRequest = { ...request(recordsEntry('alive', ['late'.repeat(1000)])), timeoutMs: 20 };
+  expect(codes(await cluster.run(cluster.client('one').produce(lateRequest)))).toEqual([code('REQUEST_TIMED_OUT')]);
   const queued = async () =>
     Number(/barnabas_gateway_queued_request_bytes (\d+)/.exec(await cluster.metrics.expose())?.[1]);
   expect(await queued()).toBeGreaterThan(4000);

@@ -7,10 +7,10 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 
-const here = fileURLToPath(new URL('.', import.meta.url));
+const scriptDirectory = fileURLToPath(new URL('.', import.meta.url));
 const protocol = createRequire(import.meta.url)('../../../../packages/core/protocol/dist/index.js');
 const vectors = JSON.parse(
-  readFileSync(`${here}../../../../packages/core/protocol/src/record-batch/vectors/java-client.vec`, 'utf8'),
+  readFileSync(`${scriptDirectory}../../../../packages/core/protocol/src/record-batch/vectors/java-client.vec`, 'utf8'),
 );
 
 const LEVELS = {
@@ -49,7 +49,7 @@ protocol.setLogAppendTime(stamped, 0, 1_700_000_009_999);
 batches.push(stamped);
 
 const java = spawnSync('mvn', ['-q', '-B', 'compile', 'exec:java', '-Dexec.mainClass=barnabas.ReadBatches'], {
-  cwd: here,
+  cwd: scriptDirectory,
   input: batches.map((batch) => `${batch.toString('base64')}\n`).join(''),
   encoding: 'utf8',
   maxBuffer: 1 << 30,

@@ -51,18 +51,24 @@ async function transact(
   versions: typeof FIXED_EPOCH_VERSIONS,
 ): Promise<void> {
   const titled = (title: string): string => `${transactionalId}: ${title}`;
-  const who = { transactionalId, ...(await initProducer(kafkaClient, transactionalId, versions.initProducerId)) };
+  const producerIdentity = {
+    transactionalId,
+    ...(await initProducer(kafkaClient, transactionalId, versions.initProducerId)),
+  };
   const init = (title: string, terms: Request<'initProducerId'>) => {
     const request = { transactionalId, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1, ...terms };
     return kafkaClient.keep(titled(title), 'initProducerId', request, versions.initProducerId);
   };
-  const add = async (title: string, v3AndBelowProducerId = who.producerId) => {
-    const producer = { v3AndBelowTransactionalId: transactionalId, v3AndBelowProducerEpoch: who.producerEpoch };
+  const add = async (title: string, v3AndBelowProducerId = producerIdentity.producerId) => {
+    const producer = {
+      v3AndBelowTransactionalId: transactionalId,
+      v3AndBelowProducerEpoch: producerIdentity.producerEpoch,
+    };
     const request = { ...producer, v3AndBelowProducerId, v3AndBelowTopics: [{ name: TOPIC, partitions: [index] }] };
     if (versions === FIXED_EPOCH_VERSIONS) await kafkaClient.keep(titled(title), 'addPartitionsToTxn', request, 3);
   };
   const write = (title: string, baseSequence: number) => {
-    const batch = batchOf([1], { ...who, baseSequence, isTransactional: true });
+    const batch = batchOf([1], { ...producerIdentity, baseSequence, isTransactional: true });
     return kafkaClient.keep(
       titled(title),
       'produce',
@@ -70,8 +76,8 @@ async function transact(
       versions.produce,
     );
   };
-  const end = (title: string, committed: boolean, producerId = who.producerId) =>
-    kafkaClient.keep(titled(title), 'endTxn', { ...who, producerId, committed }, versions.endTxn);
+  const end = (title: string, committed: boolean, producerId = producerIdentity.producerId) =>
+    kafkaClient.keep(titled(title), 'endTxn', { ...producerIdentity, producerId, committed }, versions.endTxn);
   const stable = {
     replicaId: -1,
     isolationLevel: 1,
@@ -95,10 +101,10 @@ async function transact(
   await end('commit again', true);
   await end('abort after the commit', false);
   await kafkaClient.keep(titled('committed'), 'listOffsets', stable);
-  if (versions === EPOCH_PER_TRANSACTION_VERSIONS) who.producerEpoch = next.producerEpoch;
+  if (versions === EPOCH_PER_TRANSACTION_VERSIONS) producerIdentity.producerEpoch = next.producerEpoch;
   await initProducer(kafkaClient, transactionalId, versions.initProducerId);
   await write('fenced', versions === EPOCH_PER_TRANSACTION_VERSIONS ? 0 : 1);
   await add('fenced');
   await end('fenced', true);
-  await init('fenced', who);
+  await init('fenced', producerIdentity);
 }

@@ -68,8 +68,8 @@ export function namedAddress({ mayBeAnyPort = false } = {}): ConfigType<NamedAdd
   return custom<NamedAddress>({
     allowed: 'an address as host:port or NAME://host:port',
     read(text) {
-      const named = readListener(text.trim());
-      return usable(named) ?? usable(parseAddress(text));
+      const listener = readListener(text.trim());
+      return usable(listener) ?? usable(parseAddress(text));
     },
     write: (value) => (value.name === undefined ? '' : `${value.name}://`) + formatAddress(value),
   });

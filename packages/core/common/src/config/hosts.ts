@@ -2,8 +2,8 @@
 
 /** Whether the host is a loopback address. Brackets around an IPv6 address are ignored. */
 export function isLoopback(host: string): boolean {
-  const plain = host.replace(/^\[|\]$/g, '').toLowerCase();
-  return plain === 'localhost' || plain === '::1' || /^127(\.\d{1,3}){3}$/.test(plain);
+  const normalizedHost = host.replace(/^\[|\]$/g, '').toLowerCase();
+  return normalizedHost === 'localhost' || normalizedHost === '::1' || /^127(\.\d{1,3}){3}$/.test(normalizedHost);
 }
 
 /**

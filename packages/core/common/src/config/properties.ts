@@ -42,8 +42,8 @@ function isContinued(line: string): boolean {
 }
 
 function withoutTrailingBlanks(value: string): string {
-  const kept = value.replace(/[ \t\f]+$/, '');
-  return kept.length < value.length && isContinued(kept) ? value.slice(0, kept.length + 1) : kept;
+  const trimmed = value.replace(/[ \t\f]+$/, '');
+  return trimmed.length < value.length && isContinued(trimmed) ? value.slice(0, trimmed.length + 1) : trimmed;
 }
 
 /** Java keeps quotes around a value, but users add them out of habit from other formats, and no value needs them. */

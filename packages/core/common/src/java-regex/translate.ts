@@ -276,8 +276,8 @@ class Translator {
 
   /** Reads one literal or escaped character, and returns its code point. */
   #character(): number {
-    const plain = this.#take(/^(?:[^\\]|\\[^a-zA-Z\d])/u)?.[0];
-    if (plain !== undefined) return plain.codePointAt(plain.startsWith('\\') ? 1 : 0) ?? 0;
+    const literal = this.#take(/^(?:[^\\]|\\[^a-zA-Z\d])/u)?.[0];
+    if (literal !== undefined) return literal.codePointAt(literal.startsWith('\\') ? 1 : 0) ?? 0;
     const pair = this.#take(/^\\u([dD][89abAB][\da-fA-F]{2})\\u([dD][c-fC-F][\da-fA-F]{2})/)?.slice(1);
     if (pair !== undefined)
       return String.fromCharCode(...pair.map((hex) => Number.parseInt(hex, 16))).codePointAt(0) ?? 0;

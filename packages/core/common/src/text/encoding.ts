@@ -130,9 +130,10 @@ export class TextReader {
       this.#begin(detected.encoding);
     }
     // The decoder does not report the position of an error, so UTF-8 is validated here, in complete characters.
-    const whole = this.#encoding === 'utf-8' && !isLast ? bytes.length - cutCharacterBytes(bytes) : bytes.length;
-    this.#rest = Uint8Array.from(bytes.subarray(whole));
-    bytes = bytes.subarray(0, whole);
+    const completeLength =
+      this.#encoding === 'utf-8' && !isLast ? bytes.length - cutCharacterBytes(bytes) : bytes.length;
+    this.#rest = Uint8Array.from(bytes.subarray(completeLength));
+    bytes = bytes.subarray(0, completeLength);
     if (this.#encoding === 'utf-8' && !isUtf8(bytes)) throw this.#notUtf8(bytes);
     const text = this.#decode(bytes, isLast);
     for (let index = text.indexOf('\n'); index !== -1; index = text.indexOf('\n', index + 1)) this.#lines++;

@@ -66,8 +66,8 @@ export function itemsOf(resources: readonly Uint8Array[]): TelemetryItem[] {
   const items: TelemetryItem[] = [];
   for (const currentResource of resources) {
     const resource = opened(currentResource);
-    for (const within of resource.inner) {
-      const scope = opened(within);
+    for (const innerScope of resource.inner) {
+      const scope = opened(innerScope);
       for (const bytes of scope.inner) items.push({ resource: resource.own, scope: scope.own, bytes });
     }
   }

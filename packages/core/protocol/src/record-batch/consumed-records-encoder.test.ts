@@ -16,11 +16,11 @@ function batch(baseOffset: number, records: readonly Record[], compression: Comp
 }
 
 function numbered(baseOffset: number, count: number, compression: CompressionType = 'none'): Buffer {
-  const records = Array.from({ length: count }, (_, index) => plain(Buffer.from(`value ${baseOffset + index}`)));
+  const records = Array.from({ length: count }, (_, index) => plainRecord(Buffer.from(`value ${baseOffset + index}`)));
   return batch(baseOffset, records, compression);
 }
 
-function plain(value: Buffer | null): Record {
+function plainRecord(value: Buffer | null): Record {
   return { key: null, value, headers: [], timestamp: 1_000 };
 }
 
@@ -109,7 +109,7 @@ describe('records encoded from batches', () => {
   it('ends a chunk with the record that reaches maxBytes', () => {
     const batches = batch(
       0,
-      Array.from({ length: 5 }, () => plain(Buffer.alloc(100, 1))),
+      Array.from({ length: 5 }, () => plainRecord(Buffer.alloc(100, 1))),
     );
     const chunks = read({ batches, from: 0, nextOffset: 5 }, { maxRecords: Infinity, maxBytes: 101 });
     expect(chunks.map(({ bytes: weight }) => weight)).toEqual([200, 200, 100]);
@@ -119,7 +119,7 @@ describe('records encoded from batches', () => {
     const value = Buffer.alloc(100_000, 1);
     const batches = batch(
       0,
-      Array.from({ length: 8 }, () => plain(value)),
+      Array.from({ length: 8 }, () => plainRecord(value)),
     );
     expect(read({ batches, from: 0, nextOffset: 8 }).map(({ records }) => records.length)).toEqual([2, 2, 2, 2]);
   });

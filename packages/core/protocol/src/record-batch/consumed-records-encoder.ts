@@ -205,8 +205,8 @@ export class ConsumedRecordsEncoder {
   #capacityFor({ maxBytes, maxRecords }: EncodeLimits): number {
     const reader = this.#reader;
     if (!this.#isPending || reader === undefined) return 0;
-    const left = this.#source.batches.length - this.#cursor + reader.content.length;
-    const grown = left * (1 + (GROWTH_BYTES * reader.header.recordCount) / reader.content.length);
+    const remainingBytes = this.#source.batches.length - this.#cursor + reader.content.length;
+    const grown = remainingBytes * (1 + (GROWTH_BYTES * reader.header.recordCount) / reader.content.length);
     const allowed = maxBytes + weightOf(this.#span) + maxRecords * RECORD_OVERHEAD_BYTES;
     return Math.ceil(Math.min(grown + RECORD_OVERHEAD_BYTES, CHUNK_BYTES, allowed));
   }

@@ -28,7 +28,7 @@ const filter = fc.record({
 
 const textOf = (data: Uint8Array | null | undefined) => (data ? Buffer.from(data).toString() : undefined);
 
-function isWanted({ key, keyPrefix, headers }: v1.RecordFilter, one: StoredRecord): boolean {
+function matchesFilter({ key, keyPrefix, headers }: v1.RecordFilter, one: StoredRecord): boolean {
   if (key !== undefined && textOf(one.key) !== textOf(key)) return false;
   if (keyPrefix !== undefined && textOf(one.key)?.startsWith(keyPrefix.toString()) !== true) return false;
   const has = ({ key: wanted, value }: v1.Header) =>
@@ -54,7 +54,7 @@ test('a filtered read has exactly the matching records, valid checksums and the 
       });
       const input = Buffer.concat(built);
       const result = filterBatches(input, wanted, true);
-      const expected = recordsOf(input).filter((item) => isWanted(wanted, item));
+      const expected = recordsOf(input).filter((item) => matchesFilter(wanted, item));
       expect(recordsOf(result.batches)).toEqual(expected);
       expect(result.isEmpty).toBe(expected.length === 0);
       const headers = [...splitBatches(result.batches)].map((item) => validateBatch(item.bytes));

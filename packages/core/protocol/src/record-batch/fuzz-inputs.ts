@@ -40,8 +40,8 @@ export function makeCorpus(random: Random): Seed[] {
   for (const compression of COMPRESSION_TYPES) {
     for (let index = 0; index < BATCHES_OF_EACH_TYPE; index++) {
       const records = makeRecords(random, 1 + random.below(1 << random.below(6)));
-      const plain = build(records, 'none');
-      corpus.push({ batch: build(records, compression), records: plain.subarray(layout.RECORDS_AT) });
+      const uncompressed = build(records, 'none');
+      corpus.push({ batch: build(records, compression), records: uncompressed.subarray(layout.RECORDS_AT) });
     }
   }
   for (const compression of COMPRESSION_TYPES) {

@@ -78,9 +78,9 @@ function check(input: Buffer, random: Random, describe: () => string): string {
 
 /** Returns the input as a view into a buffer of poison bytes. */
 function surrounded(input: Buffer, poison: number): Buffer {
-  const whole = Buffer.alloc(input.length + 2 * POISON_BYTES, poison);
-  input.copy(whole, POISON_BYTES);
-  return whole.subarray(POISON_BYTES, POISON_BYTES + input.length);
+  const buffer = Buffer.alloc(input.length + 2 * POISON_BYTES, poison);
+  input.copy(buffer, POISON_BYTES);
+  return buffer.subarray(POISON_BYTES, POISON_BYTES + input.length);
 }
 
 /** Describes the result of reading: the accepted content, or the error's name and message. */

@@ -144,15 +144,15 @@ test('rejects an oversized batch before computing its CRC', () => {
 
 describe('several batches in one buffer', () => {
   const batch = batchOf(['a']);
-  const two = batchOf(['b', 'c']);
-  const both = Buffer.concat([batch, two]);
+  const secondBatch = batchOf(['b', 'c']);
+  const concatenated = Buffer.concat([batch, secondBatch]);
 
   test('splits a buffer into its batches, and visits them in order', () => {
-    const slices = [...splitBatches(both)];
+    const slices = [...splitBatches(concatenated)];
     expect(slices.map((slice) => slice.at)).toEqual([0, batch.length]);
-    expect(slices.map((slice) => slice.bytes)).toEqual([batch, two]);
+    expect(slices.map((slice) => slice.bytes)).toEqual([batch, secondBatch]);
     const visited: [number, number][] = [];
-    forEachBatch(both, (header, at) => visited.push([at, header.recordCount]));
+    forEachBatch(concatenated, (header, at) => visited.push([at, header.recordCount]));
     expect(visited).toEqual([
       [0, 1],
       [batch.length, 2],
@@ -161,7 +161,7 @@ describe('several batches in one buffer', () => {
   });
 
   test('rejects a buffer with trailing bytes after the last batch', () => {
-    const rest = Buffer.concat([both, Buffer.alloc(1)]);
+    const rest = Buffer.concat([concatenated, Buffer.alloc(1)]);
     expect(() => [...splitBatches(rest)]).toThrow(errorNamed('CORRUPT_MESSAGE'));
     expect(() => {
       forEachBatch(rest, () => undefined);

@@ -44,8 +44,8 @@ test('marks only the batches that contain a delayed record', () => {
 });
 
 test('markCompressed marks a compressed batch, and leaves an uncompressed one to the leader', () => {
-  const plain = batch('none', NOW + HOUR);
-  expect(markCompressed(plain)).toBe(plain);
+  const plainBatch = batch('none', NOW + HOUR);
+  expect(markCompressed(plainBatch)).toBe(plainBatch);
   expect(latest(markCompressed(batch('lz4', NOW + HOUR)))).toBe(2 * HOUR);
 });
 

@@ -43,13 +43,13 @@ test.each(COMPRESSION_TYPES)('round-trips records with compression %s', (compres
   fc.assert(
     fc.property(arbitraryRecords, fc.nat(50), (records, prefix) => {
       const batch = build(records, compression);
-      const within = Buffer.concat([Buffer.alloc(prefix, 0xaa), batch, Buffer.alloc(9, 0xbb)]);
-      const header = validateBatch(within, prefix);
+      const paddedBatch = Buffer.concat([Buffer.alloc(prefix, 0xaa), batch, Buffer.alloc(9, 0xbb)]);
+      const header = validateBatch(paddedBatch, prefix);
       expect(header.recordCount).toBe(records.length);
       expect(header.maxTimestamp).toBe(Math.max(...records.map((each) => each.timestamp)));
       const expected = records.map((each, offset) => ({ offset, ...each }));
-      expect(decodeRecords(within, prefix)).toEqual(expected);
-      expect([...iterateRecords(within, prefix)]).toEqual(expected);
+      expect(decodeRecords(paddedBatch, prefix)).toEqual(expected);
+      expect([...iterateRecords(paddedBatch, prefix)]).toEqual(expected);
     }),
   );
 });

@@ -50,7 +50,7 @@ function base64(bytes: Uint8Array | null): string | null {
 function asJava(record: StoredRecord, like: JavaRecord | undefined): JavaRecord {
   const { offset, timestamp, key, value, headers } = record;
   const common = { offset, timestamp, key: base64(key) };
-  const named = headers.map((header) => ({ key: header.key, value: base64(header.value) }));
+  const namedHeaders = headers.map((header) => ({ key: header.key, value: base64(header.value) }));
   const withValue =
     like?.valueSha256 === undefined
       ? { value: base64(value) }
@@ -60,7 +60,7 @@ function asJava(record: StoredRecord, like: JavaRecord | undefined): JavaRecord 
             .digest('hex'),
         };
   const control = like?.control === undefined ? {} : { control: readControlRecord(record) };
-  return { ...common, ...withValue, headers: named, ...control };
+  return { ...common, ...withValue, headers: namedHeaders, ...control };
 }
 
 test('there is a vector for each compression type and each kind of batch', () => {

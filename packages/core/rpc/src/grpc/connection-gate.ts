@@ -27,11 +27,11 @@ export function gateConnections(server: Server, gate: ConnectionGate): void {
       for (const listener of listeners) listener.call(server, socket);
     };
     if (waitMs === 0) serve();
-    else later(socket, waitMs, serve);
+    else serveLater(socket, waitMs, serve);
   });
 
   const waiting = new Set<Socket>();
-  const later = (socket: Socket, waitMs: number, serve: () => void): void => {
+  const serveLater = (socket: Socket, waitMs: number, serve: () => void): void => {
     const ignore = () => {};
     const timer = setTimeout(() => {
       waiting.delete(socket);

@@ -48,8 +48,8 @@ export class ConnectionLifetime {
 
   /** One timer serves all calls. It checks again at the earliest time that the idle limit could be reached. */
   #watchIdle(maxIdleMs: number): void {
-    const left = this.#openCalls > 0 ? maxIdleMs : this.#idleSince + maxIdleMs - performance.now();
-    if (left > 0) this.#after(left, () => this.#watchIdle(maxIdleMs));
+    const remainingMs = this.#openCalls > 0 ? maxIdleMs : this.#idleSince + maxIdleMs - performance.now();
+    if (remainingMs > 0) this.#after(remainingMs, () => this.#watchIdle(maxIdleMs));
     else this.session.close();
   }
 

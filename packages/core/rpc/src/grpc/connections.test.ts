@@ -108,9 +108,9 @@ test('closes a connection at its maximum age without failing unary calls, and en
   const timers = jest.spyOn(globalThis, 'setTimeout');
   const client = await start({ connectionAge: { maxAgeMs: 150, maxAgeGraceMs } });
   const chat = new StreamRecorder(client.chat());
-  let isOver = false;
-  void chat.closed.then(() => (isOver = true));
-  for (let calls = 0; !isOver || calls < 50; calls++) {
+  let isFinished = false;
+  void chat.closed.then(() => (isFinished = true));
+  for (let calls = 0; !isFinished || calls < 50; calls++) {
     const graceTimers = timers.mock.calls.filter(([, delayMs]) => delayMs === maxAgeGraceMs);
     expect(text(await client.unary(record(`${calls}`)))).toBe(`${calls}`);
     for (const [expire] of graceTimers) expire();

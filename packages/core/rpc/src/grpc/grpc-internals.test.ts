@@ -196,11 +196,11 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
   ])('keeps serving after %s', async (_what, headers) => {
     await start({});
     const malformed = call('Unary', headers);
-    const over = once(malformed, 'close');
+    const closed = once(malformed, 'close');
     malformed.on('error', () => {});
     malformed.resume();
     malformed.end(frame(Buffer.alloc(0)));
-    await over;
+    await closed;
     await expectStillServing();
   });
 
@@ -214,11 +214,11 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
   ])('keeps serving after a request body that is %s', async (_what, body) => {
     await start({});
     const malformed = call('Unary');
-    const over = once(malformed, 'close');
+    const closed = once(malformed, 'close');
     malformed.on('error', () => {});
     malformed.resume();
     malformed.end(body);
-    await over;
+    await closed;
     await expectStillServing();
   });
 

@@ -179,11 +179,11 @@ describe('TLS', () => {
     await expect(untrusting.channel(address).client(TestDefinition).unary(record('hi'))).rejects.toMatchObject({
       errorName: 'NETWORK_EXCEPTION',
     });
-    const plain = createConnector();
-    await expect(plain.channel(address).client(TestDefinition).unary(record('hi'))).rejects.toMatchObject({
+    const plainConnector = createConnector();
+    await expect(plainConnector.channel(address).client(TestDefinition).unary(record('hi'))).rejects.toMatchObject({
       errorName: 'NETWORK_EXCEPTION',
     });
-    for (const connector of [trusting, untrusting, plain]) connector.close();
+    for (const connector of [trusting, untrusting, plainConnector]) connector.close();
     await server.stop(0);
   });
 

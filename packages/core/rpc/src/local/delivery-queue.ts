@@ -9,17 +9,17 @@ const OVERHEAD_BYTES = 64;
  * the event loop, because two roles that respond to each other immediately would otherwise starve timers and sockets.
  */
 export class DeliveryQueue {
-  #left = DELIVERIES_PER_TURN;
+  #remainingDeliveries = DELIVERIES_PER_TURN;
   #refill: NodeJS.Immediate | undefined;
 
   post(delivery: () => void): void {
-    if (this.#left === 0) {
+    if (this.#remainingDeliveries === 0) {
       setImmediate(delivery);
       return;
     }
-    this.#left -= 1;
+    this.#remainingDeliveries -= 1;
     this.#refill ??= setImmediate(() => {
-      this.#left = DELIVERIES_PER_TURN;
+      this.#remainingDeliveries = DELIVERIES_PER_TURN;
       this.#refill = undefined;
     }).unref();
     queueMicrotask(delivery);

@@ -42,10 +42,10 @@ export class PlainMechanism {
     if (colon < 1) throw notAuthenticated();
     const [user, password] = [pair.slice(0, colon), pair.slice(colon + 1)];
     const own = this.#digests.get(user);
-    const isOwn = timingSafeEqual(digest(password), own ?? NO_DIGEST) && own !== undefined;
+    const isPasswordValid = timingSafeEqual(digest(password), own ?? NO_DIGEST) && own !== undefined;
     // Always run this check, whatever the first result and even for an unknown user, to keep the timing constant.
     const stored = this.users === undefined ? undefined : await this.#stored(user, password);
-    if (isOwn) return { principal: `User:${user}`, isValid: () => true };
+    if (isPasswordValid) return { principal: `User:${user}`, isValid: () => true };
     const { users } = this;
     if (stored === undefined || users === undefined) throw notAuthenticated();
     return {

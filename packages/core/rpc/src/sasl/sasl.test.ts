@@ -48,10 +48,10 @@ test('PLAIN accepts a password whether its stored credential was normalized or n
     ['old', [await makeScramCredential('SCRAM-SHA-256', 'm2')]],
     ['new', [await makeScramCredential('SCRAM-SHA-256', 'm²')]],
   ]);
-  const plain = new PlainMechanism(new Map(), { credentialsOf: (user) => users.get(user) ?? [] });
+  const plainMechanism = new PlainMechanism(new Map(), { credentialsOf: (user) => users.get(user) ?? [] });
   for (const user of ['old', 'new']) {
     const value = Buffer.from(`${user}:m²`).toString('base64');
-    expect(await plain.authenticate(value)).toMatchObject({ principal: `User:${user}` });
+    expect(await plainMechanism.authenticate(value)).toMatchObject({ principal: `User:${user}` });
   }
   const credential = users.get('new')?.[0] as ScramCredential;
   expect(parseScramCredential('SCRAM-SHA-256', formatScramCredential(credential))).toEqual(credential);

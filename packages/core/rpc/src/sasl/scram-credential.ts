@@ -64,8 +64,8 @@ export async function makeScramCredential(
     return { storedKey, serverKey: hmac(mechanism, salted, 'Server Key') };
   };
   const other = normalized(password);
-  const more = other === password ? {} : { normalized: await keysOf(other) };
-  return { mechanism, salt, iterations, ...(await keysOf(password)), ...more };
+  const normalizedFields = other === password ? {} : { normalized: await keysOf(other) };
+  return { mechanism, salt, iterations, ...(await keysOf(password)), ...normalizedFields };
 }
 
 /** Whether the password matches, either as given or normalized. A wrong password takes as long as the right one. */
@@ -103,8 +103,8 @@ export function parseScramCredential(mechanism: ScramMechanism, text: string): S
   if (salt === undefined || keys === undefined) return undefined;
   if (iterations < MIN_ITERATIONS || iterations > MAX_ITERATIONS) return undefined;
   const other = keysFrom(mechanism, otherStored, otherServer);
-  const more = other === undefined ? {} : { normalized: other };
-  return { mechanism, salt: Buffer.from(salt, 'base64'), iterations, ...keys, ...more };
+  const normalizedFields = other === undefined ? {} : { normalized: other };
+  return { mechanism, salt: Buffer.from(salt, 'base64'), iterations, ...keys, ...normalizedFields };
 }
 
 function keysFrom(mechanism: ScramMechanism, stored = '', server = ''): ScramKeys | undefined {

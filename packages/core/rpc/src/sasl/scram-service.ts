@@ -139,10 +139,10 @@ export class ScramService implements Mechanism {
     if (name === 'GSSAPI' && kerberos !== undefined) return { ...(await kerberos.accept(message)), state: '' };
     const mechanism = mechanisms.find((candidate) => candidate === name);
     if (mechanism === undefined) {
-      const taken = kerberos === undefined ? mechanisms : [...mechanisms, 'GSSAPI'];
+      const acceptedMechanisms = kerberos === undefined ? mechanisms : [...mechanisms, 'GSSAPI'];
       throw new BarnabasError(
         'UNSUPPORTED_SASL_MECHANISM',
-        `Unsupported SASL mechanism: this listener accepts ${taken.join(' and ') || 'no SCRAM mechanism'}`,
+        `Unsupported SASL mechanism: this listener accepts ${acceptedMechanisms.join(' and ') || 'no SCRAM mechanism'}`,
       );
     }
     return state === '' ? this.#first(mechanism, message) : this.#second(mechanism, message, state);

@@ -52,13 +52,13 @@ afterEach(() => {
   for (const store of stores.splice(0)) store.close();
 });
 
-function kept<S extends Socket>(socket: S): S {
+function trackSocket<S extends Socket>(socket: S): S {
   clients.push(socket);
   return socket;
 }
-const plain = () => kept(connectPlain(port, '127.0.0.1'));
+const connectPlaintext = () => trackSocket(connectPlain(port, '127.0.0.1'));
 const secure = (options: ConnectionOptions = {}): TLSSocket =>
-  kept(connectTls({ port, host: '127.0.0.1', servername: 'localhost', ca: authority.certificate, ...options }));
+  trackSocket(connectTls({ port, host: '127.0.0.1', servername: 'localhost', ca: authority.certificate, ...options }));
 
 /** Returns the next data received, or 'closed' if the connection ends first. */
 function nextData(socket: Socket): Promise<string> {
@@ -89,7 +89,7 @@ test('rejects a client without a required certificate or without TLS, and logs i
   expect(await nextData(secure(asAnn))).toBe('CN=ann true');
   expect(await nextData(secure())).toBe('closed');
   expect(warnings).toEqual([expect.stringContaining('certificate')]);
-  const socket = plain();
+  const socket = connectPlaintext();
   socket.write(Buffer.from([0, 0, 0, 20, 0, 18, 0, 3]));
   expect(await nextData(socket)).toBe('closed');
   expect(warnings).toHaveLength(1);
@@ -124,11 +124,11 @@ test('uses a renewed certificate for new connections, and keeps existing ones op
 
 test('accepts both plaintext and TLS on one port during a migration', async () => {
   await listen({ acceptsPlaintext: true, clientAuth: 'required' });
-  const socket = plain();
+  const socket = connectPlaintext();
   socket.write('hello');
   expect(await nextData(socket)).toMatch(/^nobody/);
   expect(await nextData(secure(asAnn))).toBe('CN=ann true');
-  const silent = plain();
+  const silent = connectPlaintext();
   await once(silent, 'connect');
   server.close();
   expect(await nextData(silent)).toBe('closed');
@@ -138,10 +138,10 @@ test('counts connections toward the connection limit of their address', async ()
   let open = 0;
   const gate = { opened: () => (open === 1 ? undefined : open++), closed: () => void open-- };
   await listen(undefined, { gate });
-  const first = plain();
+  const first = connectPlaintext();
   expect(await nextData(first)).toBe('nobody');
-  expect(await nextData(plain())).toBe('closed');
+  expect(await nextData(connectPlaintext())).toBe('closed');
   first.destroy();
   await until(() => open <= 0);
-  expect(await nextData(plain())).toBe('nobody');
+  expect(await nextData(connectPlaintext())).toBe('nobody');
 });

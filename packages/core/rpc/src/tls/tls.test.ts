@@ -149,8 +149,8 @@ test.each<[CipherSuite, string]>([
 test('a listener for both TLS and plaintext identifies each caller, and stops with both connected', async () => {
   const identity = { name: 'MOVING', principalOf: (subject: string) => `User:${subject}` };
   await listen({ certificates: store(sourcesOf(serverKey)), clientAuth: 'required', acceptsPlaintext: true }, identity);
-  const plain = createConnector();
-  const chat = new StreamRecorder(plain.channel(`127.0.0.1:${server?.port}`).client(TestDefinition).chat());
+  const plainConnector = createConnector();
+  const chat = new StreamRecorder(plainConnector.channel(`127.0.0.1:${server?.port}`).client(TestDefinition).chat());
   try {
     chat.stream.write(record('in plaintext'));
     await chat.until(() => chat.messages.length === 1);
@@ -161,7 +161,7 @@ test('a listener for both TLS and plaintext identifies each caller, and stops wi
     await expectRejected(client({ certificates: without }).unary(record('')));
     await server?.stop(100);
   } finally {
-    plain.close();
+    plainConnector.close();
   }
 });
 

@@ -88,8 +88,8 @@ async function group(view: CallerView, id: string) {
     error: error?.message,
   }));
   const lag = sumOf(partitions);
-  const pace = 'value' in history ? history.value.pace : undefined;
-  const why = explainLag(found, { lag, read: pace?.read, written: pace?.written });
+  const rates = 'value' in history ? history.value.pace : undefined;
+  const why = explainLag(found, { lag, read: rates?.read, written: rates?.written });
   return { ...found, now, history, lag, partitions, why };
 }
 
@@ -104,8 +104,8 @@ async function groups(view: CallerView) {
     if (!('value' in recent)) return item;
     const { lags, committed, lag } = progressIn(recent.value, item.groupId);
     if (lag === undefined) return item;
-    const pace = { lag, ...groupRates(lags, committed, recent.value.intervalMs) };
-    return { ...item, lag, verdict: paceVerdict(item.state, item.members, pace) };
+    const rates = { lag, ...groupRates(lags, committed, recent.value.intervalMs) };
+    return { ...item, lag, verdict: paceVerdict(item.state, item.members, rates) };
   });
 }
 

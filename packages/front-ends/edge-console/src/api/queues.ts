@@ -71,9 +71,9 @@ async function deadLetterStats(admin: Admin, groupId: string, topic: string) {
   const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
   const redriven = await part(admin.shareGroups().describe([`${groupId}.redrive`]));
   const done = 'value' in redriven ? (redriven.value[0]?.partitions ?? []) : [];
-  const left = ends.map(({ partition, offset }, index) => {
+  const remaining = ends.map(({ partition, offset }, index) => {
     const from = done.find((item) => item.topic === topic && item.partition === partition)?.startOffset ?? 0;
     return offset - Math.max(from, starts[index]?.offset ?? 0);
   });
-  return left.reduce((sum, item) => sum + Math.max(0, item), 0);
+  return remaining.reduce((sum, item) => sum + Math.max(0, item), 0);
 }

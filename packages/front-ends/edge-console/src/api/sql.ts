@@ -28,12 +28,12 @@ export const changes: Readonly<Record<string, Change>> = {
     });
     const { timers } = client.router.environment;
     let end = (): void => undefined;
-    const over = new Promise<'over'>((resolve) => (end = () => resolve('over')));
+    const finished = new Promise<'over'>((resolve) => (end = () => resolve('over')));
     const timer = timers.after(MAX_MS, end);
     let isCut = false;
     try {
       for (let count = 0; ; count++) {
-        const next = await Promise.race([rows.next(), over]);
+        const next = await Promise.race([rows.next(), finished]);
         if (next !== 'over' && next.done === true) break;
         isCut = next === 'over' || count === MAX_ROWS;
         if (isCut || next === 'over') break;

@@ -44,7 +44,7 @@ export class SingleSignOn {
   readonly #provider: Provider;
   readonly #cookies: SealedCookies;
   /** The console's page, as browsers reach it. */
-  readonly #home: URL;
+  readonly #homeUrl: URL;
   /** The expiry of each session that was ended here, by id. */
   readonly #ended = new Map<string, number>();
 
@@ -54,7 +54,7 @@ export class SingleSignOn {
     private readonly parts: SignOnOptions,
   ) {
     const [clientId, redirectUrl] = [config['console.oidc.client.id'] ?? '', config['console.oidc.redirect.url'] ?? ''];
-    this.#home = new URL(`${redirectUrl.slice(0, -CALLBACK_PATH.length)}/console/`);
+    this.#homeUrl = new URL(`${redirectUrl.slice(0, -CALLBACK_PATH.length)}/console/`);
     this.#provider = new Provider({
       issuerUrl,
       clientId,
@@ -67,8 +67,8 @@ export class SingleSignOn {
     this.#cookies = new SealedCookies({
       secret: config['console.oidc.session.secret'] ?? randomBytes(32).toString('base64'),
       audience: JSON.stringify([issuerUrl, clientId, redirectUrl]),
-      path: this.#home.pathname,
-      isSecure: this.#home.protocol === 'https:',
+      path: this.#homeUrl.pathname,
+      isSecure: this.#homeUrl.protocol === 'https:',
     });
   }
 
@@ -80,7 +80,7 @@ export class SingleSignOn {
 
   /** The host name by which browsers reach the console. */
   get host(): string {
-    return this.#home.hostname;
+    return this.#homeUrl.hostname;
   }
 
   /** Returns false if `name`, the path below /console, is not a route of single sign-on. */
@@ -92,7 +92,7 @@ export class SingleSignOn {
     } catch (caught) {
       const error = toBarnabasError(caught);
       if (error.errorName === 'SASL_AUTHENTICATION_FAILED') this.parts.onFailedLogin(response.req);
-      const text = `Sign-in failed. ${error.message}\n\nTo try again, open ${this.#home.href}\n`;
+      const text = `Sign-in failed. ${error.message}\n\nTo try again, open ${this.#homeUrl.href}\n`;
       send(response, statusOf(error) === 401 ? 403 : statusOf(error), 'text/plain; charset=utf-8', Buffer.from(text));
     }
     return true;
@@ -121,9 +121,9 @@ export class SingleSignOn {
   async #login(query: string, response: ServerResponse): Promise<string> {
     const input = new URLSearchParams(query);
     // The cookie must be set for the host that the provider returns to. A proxy may rewrite the Host header.
-    if (response.req.headers.host !== this.#home.host && !input.has('moved')) {
+    if (response.req.headers.host !== this.#homeUrl.host && !input.has('moved')) {
       input.set('moved', '1');
-      return `${this.#home.href}oidc/login?${input.toString()}`;
+      return `${this.#homeUrl.href}oidc/login?${input.toString()}`;
     }
     const { url, attempt } = await this.#provider.begin(this.#cookies.get(response.req, SIGNED_OUT) !== undefined);
     const page = input.get('page') ?? '';
@@ -149,8 +149,8 @@ export class SingleSignOn {
     this.#cookies.set(response, SESSION, session, expiresAtMs - clock.now());
     this.#cookies.clear(response, SIGNED_OUT);
     // Only the fragment comes from the browser, so the redirect cannot leave the console.
-    const home = new URL(this.#home);
-    home.hash = pending.page;
-    return home.href;
+    const homeUrl = new URL(this.#homeUrl);
+    homeUrl.hash = pending.page;
+    return homeUrl.href;
   }
 }

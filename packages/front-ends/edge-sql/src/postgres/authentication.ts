@@ -44,8 +44,8 @@ export async function login(user: string, parts: LoginOptions): Promise<Authenti
     rejection = error;
   }
   const scram = access.mechanisms.find(({ name }) => name === MECHANISM);
-  const plain = isSecure ? access.mechanisms.find(({ name }) => name === 'PLAIN') : undefined;
-  if (scram === undefined && plain === undefined) {
+  const plainMechanism = isSecure ? access.mechanisms.find(({ name }) => name === 'PLAIN') : undefined;
+  if (scram === undefined && plainMechanism === undefined) {
     const isForTls = access.mechanisms.some(({ name }) => name === 'PLAIN');
     const reason = isForTls
       ? 'password authentication requires TLS; connect with sslmode=require'
@@ -53,10 +53,10 @@ export async function login(user: string, parts: LoginOptions): Promise<Authenti
     throw new PostgresError(SQLSTATE.invalidAuthorization, reason, { isFatal: true });
   }
   try {
-    const useScram = scram !== undefined && (plain === undefined || (access.usesScram?.(user) ?? true));
+    const useScram = scram !== undefined && (plainMechanism === undefined || (access.usesScram?.(user) ?? true));
     const identity = useScram
       ? await authenticateScram(scram.begin(user, peer.address), parts)
-      : await authenticatePlain(user, plain?.begin(user, peer.address) as SaslExchange, parts);
+      : await authenticatePlain(user, plainMechanism?.begin(user, peer.address) as SaslExchange, parts);
     return { principal: identity?.principal ?? ANONYMOUS_PRINCIPAL, identity };
   } catch (error) {
     if (error instanceof PostgresError) throw error;

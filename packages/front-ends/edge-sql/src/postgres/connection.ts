@@ -47,14 +47,14 @@ const LOGIN_MS = 30_000;
 
 export class Connection {
   readonly #inbox: Inbox;
-  readonly #out: Output;
+  readonly #output: Output;
   #session: Session | undefined;
   /** Undefined until authentication has completed. */
   who: AuthenticatedUser | undefined;
 
   constructor(private readonly parts: ConnectionOptions) {
     this.#inbox = new Inbox(parts.socket);
-    this.#out = new Output(parts.socket);
+    this.#output = new Output(parts.socket);
   }
 
   cancel(): void {
@@ -63,7 +63,7 @@ export class Connection {
 
   /** Sends the error to the client and closes the connection. */
   end(reason: PostgresError): void {
-    this.#out.end(send.errorResponse(reason));
+    this.#output.end(send.errorResponse(reason));
   }
 
   /** Resolves when the connection closes, or when a new connection object takes it over. */
@@ -76,7 +76,7 @@ export class Connection {
       const session = await this.#open(parameters);
       timeout.cancel();
       await this.#serve(session);
-      this.#out.end();
+      this.#output.end();
     } catch (error) {
       const knownError = toPostgresError(error);
       if (!socket.destroyed) {
@@ -99,7 +99,7 @@ export class Connection {
       const code = fields.int32();
       if (code === CANCEL_REQUEST) {
         this.parts.cancel(fields.rest());
-        this.#out.end();
+        this.#output.end();
         return undefined;
       }
       if (code === SSL_REQUEST && !isSecure && access.tls !== undefined) {
@@ -110,7 +110,7 @@ export class Connection {
         return undefined;
       }
       if (code === SSL_REQUEST || code === GSS_REQUEST) {
-        this.#out.write(send.TLS_REJECTED);
+        this.#output.write(send.TLS_REJECTED);
         continue;
       }
       if (code >> 16 !== MAJOR_VERSION) {
@@ -133,14 +133,14 @@ export class Connection {
     const parameters = new Map<string, string>();
     for (let name = fields.text(); name !== ''; name = fields.text()) parameters.set(name, fields.text());
     const extensions = [...parameters.keys()].filter((name) => name.startsWith('_pq_.'));
-    if (minorVersion > 0 || extensions.length > 0) this.#out.write(send.negotiateVersion(extensions));
+    if (minorVersion > 0 || extensions.length > 0) this.#output.write(send.negotiateVersion(extensions));
     for (const name of extensions) parameters.delete(name);
     return parameters;
   }
 
   async #open(parameters: ReadonlyMap<string, string>): Promise<Session> {
     const { access, peer, isSecure, timers, clock, key, openSql } = this.parts;
-    const [inbox, out] = [this.#inbox, this.#out];
+    const [inbox, out] = [this.#inbox, this.#output];
     const user = parameters.get('user') ?? '';
     if (user === '')
       throw new PostgresError(SQLSTATE.invalidAuthorization, 'the startup message does not contain a user name');

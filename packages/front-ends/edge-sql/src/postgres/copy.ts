@@ -122,14 +122,14 @@ function optionsIn(text: string, start: number): ReadonlyMap<string, string> {
     const [name, value] = isNew ? [word, second ?? 'true'] : [word ?? second, third ?? 'true'];
     if (name === undefined || !OPTIONS.has(name.toLowerCase())) throw invalid('unknown COPY option', position);
     if (/^(csv|binary)$/i.test(name)) found.set('format', name);
-    else found.set(name.toLowerCase(), plain(value));
+    else found.set(name.toLowerCase(), unquote(value));
   }
   return found;
 }
 
 const OPTIONS = new Set('format header delimiter null quote escape encoding csv binary'.split(' '));
 
-function plain(value: string): string {
+function unquote(value: string): string {
   const inner = /^[eE]?'([\s\S]*)'$/.exec(value)?.[1]?.replaceAll("''", "'");
   if (inner === undefined) return value.replaceAll('"', '');
   return /^e/i.test(value) ? inner.replace(/\\t/g, '\t').replace(/\\\\/g, '\\') : inner;

@@ -36,25 +36,25 @@ export class Frames {
     const typeBytes = isFirst ? 0 : 1;
     const headerBytes = typeBytes + LENGTH_BYTES;
     if (this.#size < headerBytes) return undefined;
-    const header = this.#whole(headerBytes);
+    const header = this.#takeBytes(headerBytes);
     const length = header.readInt32BE(typeBytes);
     if (length < LENGTH_BYTES) throw malformed(`invalid message length ${length}`);
     if (length > maxBytes) throw malformed(`a message of ${length} bytes exceeds the limit of ${maxBytes} bytes`);
     const end = typeBytes + length;
     if (this.#size < end) return undefined;
-    const whole = this.#whole(end);
+    const whole = this.#takeBytes(end);
     this.#pieces[0] = whole.subarray(end);
     this.#size -= end;
     return { type: whole.toString('latin1', 0, typeBytes), body: whole.subarray(headerBytes, end) };
   }
 
   /** Returns the first buffer, merging the buffers if it is shorter than `bytes`. */
-  #whole(bytes: number): Buffer {
+  #takeBytes(bytes: number): Buffer {
     const [first = Buffer.alloc(0)] = this.#pieces;
     if (first.length >= bytes) return first;
-    const whole = Buffer.concat(this.#pieces);
-    this.#pieces = [whole];
-    return whole;
+    const buffer = Buffer.concat(this.#pieces);
+    this.#pieces = [buffer];
+    return buffer;
   }
 }
 

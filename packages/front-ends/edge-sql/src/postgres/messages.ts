@@ -128,8 +128,8 @@ export const notice = (text: string, severity: 'NOTICE' | 'WARNING' = 'NOTICE'):
   message('N', ...fields({ S: severity, V: severity, C: severity === 'NOTICE' ? '00000' : '01000', M: text }));
 
 function fields(input: Readonly<Record<string, string | undefined>>): Part[] {
-  const there = Object.entries(input).filter(([, value]) => value !== undefined);
-  return [...there.map(([name, value]) => `${name}${value?.replaceAll('\0', '') ?? ''}`), Buffer.alloc(1)];
+  const definedEntries = Object.entries(input).filter(([, value]) => value !== undefined);
+  return [...definedEntries.map(([name, value]) => `${name}${value?.replaceAll('\0', '') ?? ''}`), Buffer.alloc(1)];
 }
 
 /** Clients count positions from 1, in code points rather than UTF-16 code units. */

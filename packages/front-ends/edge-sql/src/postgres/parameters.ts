@@ -22,7 +22,7 @@ interface ParameterType {
 }
 
 const utf8 = (bytes: Buffer): string => bytes.toString('utf8');
-const whole = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
+const narrowInteger = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 const microseconds = (bytes: Buffer): number => Number(bytes.readBigInt64BE() / 1000n) + EPOCH_MS;
 
 function boolean(text: string): unknown {
@@ -62,7 +62,7 @@ const TYPES: ReadonlyMap<number, ParameterType> = new Map<number, ParameterType>
   [17, { type: 'BYTES', binary: (bytes) => Buffer.from(bytes), text: byteText }],
   [18, TEXT],
   [19, TEXT],
-  [20, { type: 'BIGINT', bytes: 8, binary: (bytes) => whole(bytes.readBigInt64BE()) }],
+  [20, { type: 'BIGINT', bytes: 8, binary: (bytes) => narrowInteger(bytes.readBigInt64BE()) }],
   [21, { type: 'INTEGER', bytes: 2, binary: (bytes) => bytes.readInt16BE() }],
   [23, { type: 'INTEGER', bytes: 4, binary: (bytes) => bytes.readInt32BE() }],
   [25, TEXT],

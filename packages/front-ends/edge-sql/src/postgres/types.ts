@@ -24,7 +24,7 @@ const fixed = (size: number, write: (bytes: Buffer, value: unknown) => void) => 
 
 const utf8 = (text: (value: unknown) => string) => (value: unknown) => Buffer.from(text(value));
 
-const plain = (value: unknown): string => String(value);
+const toText = (value: unknown): string => String(value);
 
 /**
  * Very large and very small values have a two-digit exponent: 1e+15, 1e-05. `Infinity` and `NaN` are spelled as in
@@ -55,7 +55,7 @@ function timeText(value: unknown, offset = '+00'): string {
 
 function define(
   name: string,
-  text: (value: unknown) => string = plain,
+  text: (value: unknown) => string = toText,
   binary: (value: unknown) => Buffer = utf8(text),
 ): PostgresType {
   const numbers = SCALAR_TYPES.find((type) => type.name === name);
@@ -77,23 +77,23 @@ export const CHAR = define('char');
 export const NAME = define('name');
 export const INT8 = define(
   'int8',
-  plain,
+  toText,
   fixed(8, (bytes, value) => bytes.writeBigInt64BE(BigInt(value as number | bigint))),
 );
 export const INT2 = define(
   'int2',
-  plain,
+  toText,
   fixed(2, (bytes, value) => bytes.writeInt16BE(Number(value))),
 );
 export const INT4 = define(
   'int4',
-  plain,
+  toText,
   fixed(4, (bytes, value) => bytes.writeInt32BE(Number(value))),
 );
 export const TEXT = define('text');
 export const OID = define(
   'oid',
-  plain,
+  toText,
   fixed(4, (bytes, value) => bytes.writeUInt32BE(Number(value))),
 );
 export const JSON_TYPE = define('json', (value) => stringifyJson(value));

@@ -30,7 +30,7 @@ export const int16 = (...values: readonly number[]): Buffer => {
 };
 
 export class PostgresClient {
-  #left = Buffer.alloc(0);
+  #remainingBytes = Buffer.alloc(0);
   #isDone = false;
   #wake: (() => void) | undefined;
   readonly socket: Socket;
@@ -40,7 +40,7 @@ export class PostgresClient {
     const wake = (): void => this.#wake?.();
     this.socket
       .on('data', (data: Buffer) => {
-        this.#left = Buffer.concat([this.#left, data]);
+        this.#remainingBytes = Buffer.concat([this.#remainingBytes, data]);
         wake();
       })
       .on('error', () => undefined)
@@ -76,10 +76,11 @@ export class PostgresClient {
   /** Returns the next message, or undefined if the connection has closed. */
   async next(): Promise<Received | undefined> {
     for (;;) {
-      const length = this.#left.length < 5 ? Number.POSITIVE_INFINITY : 1 + this.#left.readInt32BE(1);
-      if (this.#left.length >= length) {
-        const whole = this.#left.subarray(0, length);
-        this.#left = this.#left.subarray(length);
+      const length =
+        this.#remainingBytes.length < 5 ? Number.POSITIVE_INFINITY : 1 + this.#remainingBytes.readInt32BE(1);
+      if (this.#remainingBytes.length >= length) {
+        const whole = this.#remainingBytes.subarray(0, length);
+        this.#remainingBytes = this.#remainingBytes.subarray(length);
         return { type: whole.toString('latin1', 0, 1), body: whole.subarray(5) };
       }
       if (this.#isDone) return undefined;

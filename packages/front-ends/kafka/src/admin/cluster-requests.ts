@@ -49,7 +49,7 @@ export const describeLogDirs: RequestHandler<typeof KEYS.describeLogDirs> = asyn
   { topics },
 ) => {
   const requested = topics && new Map(topics.map(({ topic, partitions }) => [topic, new Set(partitions)]));
-  const isWanted = ({ topic, partition }: v1.LogDirReplica): boolean =>
+  const matchesFilter = ({ topic, partition }: v1.LogDirReplica): boolean =>
     requested?.get(topic)?.has(partition) ?? !requested;
   const { hasBrokers, own } = cluster;
   const request = { brokerIds: hasBrokers ? [own.id] : [], topics: requested === null ? [] : [...requested.keys()] };
@@ -65,7 +65,7 @@ export const describeLogDirs: RequestHandler<typeof KEYS.describeLogDirs> = asyn
         totalBytes,
         usableBytes,
         isCordoned,
-        topics: groupByTopic(replicas.filter(isWanted)).map(({ topic: name, partitions }) => ({
+        topics: groupByTopic(replicas.filter(matchesFilter)).map(({ topic: name, partitions }) => ({
           name,
           partitions: partitions.map(
             ({ partition: partitionIndex, sizeBytes: partitionSize, isFuture: isFutureKey }) => {

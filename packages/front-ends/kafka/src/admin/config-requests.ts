@@ -104,8 +104,8 @@ export function configOf({ key: name, value, readOnly, source: configSource, sen
 export const alterConfigs: RequestHandler<typeof KEYS.alterConfigs> = async (ports, { resources, validateOnly }) => {
   const changes = resources.map(async ({ resourceType: type, resourceName: name, configs }): Promise<Change> => {
     const { settings } = await settingsOf(ports, { type, name }, undefined);
-    const named = new Set(configs.map((config) => config.name));
-    const others = settings.filter(({ key, source }) => (name === '' || SET.has(source)) && !named.has(key));
+    const configNames = new Set(configs.map((config) => config.name));
+    const others = settings.filter(({ key, source }) => (name === '' || SET.has(source)) && !configNames.has(key));
     const ops = [
       ...configs.map((config) => ({ key: config.name, type: AlterConfigOpType.SET, value: config.value ?? '' })),
       ...others.map(({ key }) => ({ key, type: AlterConfigOpType.DELETE, value: '' })),
@@ -243,7 +243,7 @@ export async function settingsOf(
     const representsAllBrokers =
       !cluster.hasBrokers && type === BROKER && [cluster.own, ...cluster.nodes].some(({ id }) => name === String(id));
     const resource = { type: typeOf(type), name: representsAllBrokers ? await anyBroker(channel) : name };
-    const isWanted = ({ key }: Pick<Setting, 'key'>): boolean => !keys?.length || keys.includes(key);
+    const isRequestedKey = ({ key }: Pick<Setting, 'key'>): boolean => !keys?.length || keys.includes(key);
     const request = {
       resources: [resource],
       keys: keys?.flatMap((key) => [key, MILLISECOND_KEYS.get(key) ?? []].flat()) ?? [],
@@ -256,7 +256,7 @@ export async function settingsOf(
       const isForAll = representsAllBrokers && from === ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG;
       return SOURCES.get(isForAll ? ConfigSource.DYNAMIC_BROKER_CONFIG : from) ?? 0;
     };
-    const settings = entries.filter(isWanted).map((entry): Setting => {
+    const settings = entries.filter(isRequestedKey).map((entry): Setting => {
       const toKafka = ({ key, value, source }: v1.ConfigSynonym) => {
         const text = entry.sensitive ? null : toKafkaValue({ key, value, type: entry.type }, entries);
         return { name: key, value: text, source: sourceOf(source) };
@@ -284,7 +284,7 @@ export async function settingsOf(
       };
       return { key, value, source, ...details, synonyms: [{ name: key, value, source }] };
     });
-    return { settings: [...settings, ...shareEntries.filter(isWanted)] };
+    return { settings: [...settings, ...shareEntries.filter(isRequestedKey)] };
   } catch (error) {
     return { error: codeAndMessageOf(error), settings: [] };
   }

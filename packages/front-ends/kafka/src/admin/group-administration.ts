@@ -50,15 +50,15 @@ export const listGroups: RequestHandler<typeof KEYS.listGroups> = async ({ chann
   });
   // Older clients do not know about share groups.
   if (version >= FIRST_VERSION_WITH_TYPES) listed.push(...(await listedShares(channel)));
-  const isWanted = (filter: readonly string[], name: string): boolean =>
+  const matchesFilter = (filter: readonly string[], name: string): boolean =>
     filter.length === 0 || filter.some((candidate) => candidate.toLowerCase() === name.toLowerCase());
   const { statesFilter, typesFilter } = request;
   return {
     errorCode: response.errors[0]?.code,
     groups: listed.filter(
       ({ groupId, groupState, groupType }) =>
-        isWanted(statesFilter, groupState) &&
-        isWanted(typesFilter, groupType) &&
+        matchesFilter(statesFilter, groupState) &&
+        matchesFilter(typesFilter, groupType) &&
         cluster.isListedHere(CONSUMER_OFFSETS_TOPIC, groupId),
     ),
   };

@@ -128,13 +128,16 @@ export const describeTopicPartitions: RequestHandler<typeof KEYS.describeTopicPa
   const requested = topics.length === 0 ? null : topics.map(({ name }) => ({ name, topicId: '' }));
   const response = await fetchTopicMetadata(channel, requested, false);
   const serving = new Set(response.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
-  let left = Math.min(MAX_PARTITIONS, responsePartitionLimit > 0 ? responsePartitionLimit : MAX_PARTITIONS);
+  let remainingPartitions = Math.min(
+    MAX_PARTITIONS,
+    responsePartitionLimit > 0 ? responsePartitionLimit : MAX_PARTITIONS,
+  );
   const described = [];
   for (const topic of response.topics.toSorted((one, other) => (one.name < other.name ? -1 : 1))) {
     if (cursor !== null && topic.name < cursor.topicName) continue;
     const from = topic.name === cursor?.topicName ? cursor.partitionIndex : 0;
-    const partitions = topic.partitions.slice(from, from + left);
-    left -= partitions.length;
+    const partitions = topic.partitions.slice(from, from + remainingPartitions);
+    remainingPartitions -= partitions.length;
     const { error, name, topicId, internal: isInternal } = topic;
     described.push({
       errorCode: error?.code ?? 0,

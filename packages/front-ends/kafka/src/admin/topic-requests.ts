@@ -84,12 +84,12 @@ export const createTopics: RequestHandler<typeof KEYS.createTopics> = async (
         if (error !== undefined || result === undefined || !('topicId' in result))
           return { name, ...errorFields(error) };
         const { topicId, partitions: numPartitions, replicationFactor } = result;
-        const about = { name, topicId, ...NO_ERROR, numPartitions, replicationFactor };
-        if (version < FIRST_VERSION_WITH_TOPIC_DETAILS) return about;
-        if (!validateOnly) return { ...about, ...(await configsOf(ports, name)) };
+        const topicResult = { name, topicId, ...NO_ERROR, numPartitions, replicationFactor };
+        if (version < FIRST_VERSION_WITH_TOPIC_DETAILS) return topicResult;
+        if (!validateOnly) return { ...topicResult, ...(await configsOf(ports, name)) };
         // The topic does not exist, so its other keys cannot be reported.
         const requested = configs.map((config) => ({ ...config, configSource: DYNAMIC_TOPIC }));
-        return { ...about, configs: requested };
+        return { ...topicResult, configs: requested };
       }),
     ),
   };

@@ -16,20 +16,20 @@ const [FIRST_ID, IDS] = [100_000, 900_000];
  * one appears as a single node that represents all brokers. From then on it keeps the id derived from its address.
  */
 export function knownGateways(own: Address, alive: () => readonly Address[]): () => KafkaGateways | undefined {
-  const isOwn = ({ host, port }: Address): boolean => host === own.host && port === own.port;
+  const isOwnAddress = ({ host, port }: Address): boolean => host === own.host && port === own.port;
   let addresses: readonly Address[] | undefined;
   let gateways: KafkaGateways | undefined;
   return () => {
     if (addresses === alive()) return gateways;
     addresses = alive();
-    const others = addresses.filter((address) => !isOwn(address));
+    const others = addresses.filter((address) => !isOwnAddress(address));
     if (gateways === undefined && others.length === 0) return undefined;
     const nodes = nodesAt([own, ...others]);
     // A gateway that is leaving remains advertised if there is no other.
-    const isNamed = others.length === 0 || addresses.some(isOwn);
+    const isNamed = others.length === 0 || addresses.some(isOwnAddress);
     gateways = {
-      own: present(nodes.find(isOwn), 'this gateway'),
-      all: nodes.filter((node) => isNamed || !isOwn(node)),
+      own: present(nodes.find(isOwnAddress), 'this gateway'),
+      all: nodes.filter((node) => isNamed || !isOwnAddress(node)),
     };
     return gateways;
   };

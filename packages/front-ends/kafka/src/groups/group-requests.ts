@@ -73,7 +73,7 @@ export const leaveGroup: RequestHandler<typeof KEYS.leaveGroup, GroupPorts> = as
       ? members.leave(groups, members.get(groupId, leaver))
       : leaveClassic(groups, { groupId, memberId: leaver, instanceId, generation: -1 });
   if (version < FIRST_BATCHED_VERSION) return { errorCode: await errorCodeOf(() => leave(memberId, '')) };
-  const left = request.members.map(async ({ memberId: leaver, groupInstanceId }) => {
+  const memberResults = request.members.map(async ({ memberId: leaver, groupInstanceId }) => {
     const instanceId = groupInstanceId ?? '';
     const remove = () =>
       leave(leaver, instanceId).catch((error: unknown) =>
@@ -81,7 +81,7 @@ export const leaveGroup: RequestHandler<typeof KEYS.leaveGroup, GroupPorts> = as
       );
     return { memberId: leaver, groupInstanceId, errorCode: await errorCodeOf(remove) };
   });
-  return { members: await Promise.all(left) };
+  return { members: await Promise.all(memberResults) };
 };
 
 /** The client-side assignors that the coordinator replaces with its own. kafkajs has a different name for one. */

@@ -47,11 +47,11 @@ test('sends the task assignment only when it has changed or differs from what th
   const members = new StreamsMembers();
   const receivedTasks = async (fields?: Parameters<typeof heartbeat>[1]) =>
     (await heartbeat(members, fields)).activeTasks;
-  const none = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
-  expect(await receivedTasks({ memberEpoch: 0, ...none })).toEqual(tasks(0, 1));
-  expect(await receivedTasks({ ...none, activeTasks: tasks(1, 0) })).toBeNull();
+  const emptyAssignment = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
+  expect(await receivedTasks({ memberEpoch: 0, ...emptyAssignment })).toEqual(tasks(0, 1));
+  expect(await receivedTasks({ ...emptyAssignment, activeTasks: tasks(1, 0) })).toBeNull();
   expect(await receivedTasks()).toBeNull();
-  expect(await receivedTasks(none)).toEqual(tasks(0, 1));
+  expect(await receivedTasks(emptyAssignment)).toEqual(tasks(0, 1));
   next = { memberEpoch: 3, assignment: assigned(1), assignmentVersion: 2 };
   expect(await receivedTasks()).toEqual(tasks(1));
   expect((await heartbeat(new StreamsMembers())).activeTasks).toEqual(tasks(1));

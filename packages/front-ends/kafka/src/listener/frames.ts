@@ -47,15 +47,15 @@ export class Frames {
       this.#cut(first, bytes);
       return first.subarray(0, bytes);
     }
-    const whole = Buffer.allocUnsafeSlow(bytes);
+    const buffer = Buffer.allocUnsafeSlow(bytes);
     for (let position = 0; position < bytes; ) {
-      const piece = this.#pieces[0] ?? whole;
+      const piece = this.#pieces[0] ?? buffer;
       const part = piece.subarray(0, bytes - position);
-      whole.set(part, position);
+      buffer.set(part, position);
       position += part.length;
       this.#cut(piece, part.length);
     }
-    return whole;
+    return buffer;
   }
 
   #cut(first: Buffer, bytes: number): void {

@@ -165,8 +165,8 @@ test('SaslHandshake lists the enabled mechanisms, and must succeed before SaslAu
     ErrorCode.UNSUPPORTED_SASL_MECHANISM,
     ['PLAIN'],
   ]);
-  const early = await client.sendRequest(AUTHENTICATE, (body) => body.bytes(Buffer.from('\0ann\0x')));
-  expect(early === 'closed' || early.int16()).toBe(ErrorCode.ILLEGAL_SASL_STATE);
+  const earlyResult = await client.sendRequest(AUTHENTICATE, (body) => body.bytes(Buffer.from('\0ann\0x')));
+  expect(earlyResult === 'closed' || earlyResult.int16()).toBe(ErrorCode.ILLEGAL_SASL_STATE);
   expect(await client.isServed()).toBe(false);
 });
 
@@ -233,11 +233,11 @@ test.each([
   'warns about a listener that is exposed to the network (no authentication: %j, host %s)',
   async (isOpen, host, expected) => {
     // The port is already in use, so the test never actually listens on the network.
-    const taken = createServer().listen(0, '127.0.0.1');
-    await once(taken, 'listening');
-    const { port } = taken.address() as AddressInfo;
+    const occupyingServer = createServer().listen(0, '127.0.0.1');
+    await once(occupyingServer, 'listening');
+    const { port } = occupyingServer.address() as AddressInfo;
     await expect(listen({ isOpen }, { host, port })).rejects.toThrow(`Cannot listen on ${host}:${port}`);
-    taken.close();
+    occupyingServer.close();
     expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)));
   },
 );

@@ -40,7 +40,7 @@ export function readerOf(fields: readonly FieldSchema[], encoding: Encoding): Re
     const value: Record<string, unknown> = {};
     for (const { name, initial, read } of all) value[name] = read === undefined ? initial : read(reader);
     if (!encoding.isFlexible) return value;
-    for (let left = reader.unsigned(); left > 0; left--) {
+    for (let remaining = reader.unsigned(); remaining > 0; remaining--) {
       const existing = byTag.get(reader.unsigned());
       const size = reader.unsigned();
       if (existing?.tagged === undefined) reader.raw(size);

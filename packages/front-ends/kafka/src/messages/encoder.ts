@@ -25,7 +25,9 @@ const PLAIN: Readonly<Record<Exclude<FieldType, 'string' | 'bytes' | 'records' |
 
 export function writerOf(fields: readonly FieldSchema[], encoding: Encoding): Write {
   const versionFields = fields.filter((field) => isInVersion(field, encoding));
-  const plain = versionFields.filter(([, , { tag } = {}]) => tag === undefined).map((field) => partOf(field, encoding));
+  const untaggedFields = versionFields
+    .filter(([, , { tag } = {}]) => tag === undefined)
+    .map((field) => partOf(field, encoding));
   const tagged = versionFields
     .flatMap((field) => {
       const tag = field[2]?.tag;
@@ -34,7 +36,7 @@ export function writerOf(fields: readonly FieldSchema[], encoding: Encoding): Wr
     .sort((one, other) => one.tag - other.tag);
   return (writer, value) => {
     const values = value as Readonly<Record<string, unknown>>;
-    for (const { name, initial, write } of plain) {
+    for (const { name, initial, write } of untaggedFields) {
       const one = values[name];
       write(writer, one === undefined ? initial : one);
     }

@@ -26,9 +26,9 @@ export function batchesOf(pages: readonly v1.ShareGroupPage[]): ShareBatch[] {
     else batches.push({ firstOffset: offset, lastOffset: offset, deliveryState, deliveryCount });
   };
   for (const { page, finished, tries } of pages) {
-    const tried = new Map(tries.map((item) => [item.index, item]));
+    const attemptsByIndex = new Map(tries.map((item) => [item.index, item]));
     for (let index = 0; index < PAGE_RECORDS; index++) {
-      const [offset, one] = [page * PAGE_RECORDS + index, tried.get(index)];
+      const [offset, one] = [page * PAGE_RECORDS + index, attemptsByIndex.get(index)];
       if (isSet(finished, index)) add(offset, ACKNOWLEDGED, 1);
       else if (one !== undefined) add(offset, one.deadReason === '' ? AVAILABLE : ARCHIVED, one.deliveries);
     }

@@ -26,13 +26,13 @@ type Topics = Requests[typeof KEYS.shareFetch]['topics'];
 
 /** Throws INVALID_REQUEST. */
 export function parseAcknowledgements(topics: Topics): AcknowledgedPartition[] {
-  let left = MAX_OFFSETS;
+  let remainingOffsets = MAX_OFFSETS;
   const offsetsOf = ({ acknowledgementBatches: batches }: Topics[number]['partitions'][number]) => {
     const offsets = new Map<v1.AcknowledgeType, number[]>();
     for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
       const count = lastOffset - firstOffset + 1;
-      left -= count;
-      if (count < 1 || left < 0 || (types.length !== 1 && types.length !== count)) {
+      remainingOffsets -= count;
+      if (count < 1 || remainingOffsets < 0 || (types.length !== 1 && types.length !== count)) {
         throw new BarnabasError(
           'INVALID_REQUEST',
           `A request can acknowledge at most ${MAX_OFFSETS} records, and each batch must have either one acknowledgement type or one type per record`,

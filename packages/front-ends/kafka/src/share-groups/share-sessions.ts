@@ -251,9 +251,9 @@ export class ShareSessions {
   /** Partitions without acknowledgements are omitted from the response. */
   #settle(session: Session, request: readonly AcknowledgedPartition[]): Promise<Settled[]> {
     this.#forgetDeleted(session);
-    const some = request.filter(({ offsets }) => offsets.size > 0);
+    const nonEmpty = request.filter(({ offsets }) => offsets.size > 0);
     return Promise.all(
-      some.map(async ({ topicId, partition, offsets }) => {
+      nonEmpty.map(async ({ topicId, partition, offsets }) => {
         const topic = session.topics.get(topicId)?.name;
         const isDeleted = topic === undefined && this.ports.topicName(topicId) === undefined;
         if (topic === undefined)

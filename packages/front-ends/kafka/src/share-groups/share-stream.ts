@@ -57,7 +57,7 @@ const KEY_OVERHEAD_BYTES = 32;
 
 export class ShareStream {
   readonly #stream: Stream;
-  readonly #held: HeldRecord[] = [];
+  readonly #heldRecords: HeldRecord[] = [];
   readonly #open = new Map<number, (outcome: v1.ShareAcknowledged | BarnabasError) => void>();
   #correlation = 0;
   /** The partitions to send with the next demand. */
@@ -110,12 +110,12 @@ export class ShareStream {
     await this.started();
     if (!this.#hasRecords() && maxWaitMs > 0 && this.#failure === undefined) {
       this.#demand(maxRecords);
-      let isOver = false;
+      let isFinished = false;
       const timer = this.ports.timers.after(maxWaitMs, () => {
-        isOver = true;
+        isFinished = true;
         this.#notifyWaiters();
       });
-      while (!this.#hasRecords() && !isOver && this.#failure === undefined) await this.#next();
+      while (!this.#hasRecords() && !isFinished && this.#failure === undefined) await this.#next();
       timer.cancel();
       if (this.#hasRecords()) {
         await new Promise<void>((resolve) => void this.ports.timers.after(GATHER_MS, resolve));
@@ -123,12 +123,12 @@ export class ShareStream {
       this.#demand(0);
     }
     let [count, bytes] = [0, 0];
-    for (const { record } of this.#held) {
+    for (const { record } of this.#heldRecords) {
       bytes += (record.key?.length ?? 0) + (record.value?.length ?? 0) + KEY_OVERHEAD_BYTES;
       if (count === maxRecords || (count > 0 && bytes > maxBytes)) break;
       count += 1;
     }
-    return this.#held.splice(0, count);
+    return this.#heldRecords.splice(0, count);
   }
 
   /** Resolves with the offsets that this consumer no longer holds. Rejects if the stream ends before the response. */
@@ -160,8 +160,9 @@ export class ShareStream {
   #hasRecords(): boolean {
     const minLockedUntilMs = this.ports.clock.monotonic() + this.#lockMs * MIN_LOCK_FRACTION;
     // Other consumers receive these records when their locks expire.
-    while (this.#held[0] !== undefined && this.#held[0].lockedUntilMs < minLockedUntilMs) this.#held.shift();
-    return this.#held.length > 0;
+    while (this.#heldRecords[0] !== undefined && this.#heldRecords[0].lockedUntilMs < minLockedUntilMs)
+      this.#heldRecords.shift();
+    return this.#heldRecords.length > 0;
   }
 
   #demand(records: number): void {
@@ -179,7 +180,7 @@ export class ShareStream {
       case 'records': {
         const lockedUntilMs = this.ports.clock.monotonic() + this.#lockMs;
         for (const { record, deliveryCount } of response.records.records) {
-          if (record !== undefined) this.#held.push({ record, deliveryCount, lockedUntilMs });
+          if (record !== undefined) this.#heldRecords.push({ record, deliveryCount, lockedUntilMs });
         }
         break;
       }
@@ -194,7 +195,7 @@ export class ShareStream {
 
   #closed(error: BarnabasError): void {
     this.#failure = error;
-    this.#held.length = 0;
+    this.#heldRecords.length = 0;
     for (const resolve of this.#open.values()) resolve(error);
     this.#open.clear();
     this.#notifyWaiters();

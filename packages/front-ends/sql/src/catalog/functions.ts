@@ -27,7 +27,7 @@ const [text, name, int4, int8] = [VARCHAR, NAME, INTEGER, BIGINT].map(typed) as 
 ];
 const yes: ConnectionFunction = { type: BOOLEAN, takesNull: true, call: () => true };
 const no: ConnectionFunction = { type: BOOLEAN, takesNull: true, call: () => false };
-const nothing: ConnectionFunction = { type: VARCHAR, takesNull: true, call: () => null };
+const nullFunction: ConnectionFunction = { type: VARCHAR, takesNull: true, call: () => null };
 const now: ConnectionFunction = { type: TIMESTAMP, call: (_, { nowMs }) => nowMs };
 const user = name((_, connection) => connection.user);
 const schemas = ['pg_catalog', 'public'];
@@ -57,8 +57,8 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
     PG_BACKEND_PID: int4(() => 1),
     PG_IS_IN_RECOVERY: no,
     PG_POSTMASTER_START_TIME: now,
-    INET_SERVER_ADDR: nothing,
-    INET_SERVER_PORT: nothing,
+    INET_SERVER_ADDR: nullFunction,
+    INET_SERVER_PORT: nullFunction,
     // Visibility and privileges. The catalog lists only what the caller may see.
     PG_TABLE_IS_VISIBLE: yes,
     PG_TYPE_IS_VISIBLE: yes,
@@ -77,7 +77,7 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
     FORMAT_TYPE: text(([oid]) => typeName(Number(oid))),
     TO_REGCLASS: int8(([of], { catalog }) => catalog.oidOf(String(of)) ?? null),
     TO_REGTYPE: int8(([of]) => typeNamed(String(of))?.oid ?? null),
-    PG_GET_EXPR: nothing,
+    PG_GET_EXPR: nullFunction,
     PG_GET_CONSTRAINTDEF: text(([oid], { catalog }) => {
       const key = catalog.keyOf(Number(oid));
       return key && `PRIMARY KEY (${key.columns.map(quoted).join(', ')})`;
@@ -89,19 +89,19 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
       const [name, table] = [key.name, key.table].map(quoted);
       return `CREATE UNIQUE INDEX ${name} ON public.${table} USING btree (${key.columns.map(quoted).join(', ')})`;
     }),
-    PG_GET_VIEWDEF: nothing,
-    PG_GET_TRIGGERDEF: nothing,
-    PG_GET_PARTKEYDEF: nothing,
-    PG_GET_SERIAL_SEQUENCE: nothing,
-    PG_GET_STATISTICSOBJDEF_COLUMNS: nothing,
-    PG_GET_FUNCTION_RESULT: nothing,
-    PG_GET_FUNCTION_ARGUMENTS: nothing,
-    PG_GET_FUNCTION_IDENTITY_ARGUMENTS: nothing,
+    PG_GET_VIEWDEF: nullFunction,
+    PG_GET_TRIGGERDEF: nullFunction,
+    PG_GET_PARTKEYDEF: nullFunction,
+    PG_GET_SERIAL_SEQUENCE: nullFunction,
+    PG_GET_STATISTICSOBJDEF_COLUMNS: nullFunction,
+    PG_GET_FUNCTION_RESULT: nullFunction,
+    PG_GET_FUNCTION_ARGUMENTS: nullFunction,
+    PG_GET_FUNCTION_IDENTITY_ARGUMENTS: nullFunction,
     PG_RELATION_IS_PUBLISHABLE: no,
-    OBJ_DESCRIPTION: nothing,
-    COL_DESCRIPTION: nothing,
-    SHOBJ_DESCRIPTION: nothing,
-    PG_TABLESPACE_LOCATION: nothing,
+    OBJ_DESCRIPTION: nullFunction,
+    COL_DESCRIPTION: nullFunction,
+    SHOBJ_DESCRIPTION: nullFunction,
+    PG_TABLESPACE_LOCATION: nullFunction,
     PG_RELATION_SIZE: int8(() => 0),
     PG_TABLE_SIZE: int8(() => 0),
     PG_TOTAL_RELATION_SIZE: int8(() => 0),

@@ -15,8 +15,10 @@ function constantOf(expression: Expression): unknown {
 /** Accepts a name in any spelling that a cast to regclass accepts, or an OID. */
 function among(constants: readonly unknown[]): readonly Test[] {
   if (constants.includes(undefined)) return [];
-  const plain = (text: unknown) => String(text).replaceAll('"', '').toLowerCase();
-  const texts = new Set(constants.flatMap((constant) => [plain(constant), plain(constant).replace(/^public\./, '')]));
+  const normalize = (text: unknown) => String(text).replaceAll('"', '').toLowerCase();
+  const texts = new Set(
+    constants.flatMap((constant) => [normalize(constant), normalize(constant).replace(/^public\./, '')]),
+  );
   return [(name, oid) => texts.has(name.toLowerCase()) || texts.has(String(oid))];
 }
 

@@ -78,12 +78,12 @@ export async function sampleColumns(
     }));
     if (earlier.length === 0) return;
     // The newest records are read again, and older ones may be larger than those.
-    let left = 2 * OLDER.bytes;
+    let remainingBytes = 2 * OLDER.bytes;
     try {
       for await (const { value } of inOrder({ log, signal: inTime }, earlier)) {
         if (value !== undefined) yield Buffer.from(value);
-        left -= value?.length ?? 0;
-        if (left < 0) return;
+        remainingBytes -= value?.length ?? 0;
+        if (remainingBytes < 0) return;
       }
     } catch (error) {
       // After a timeout the types stay as they are. A query reports the values that do not fit them.

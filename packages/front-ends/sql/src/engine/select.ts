@@ -60,7 +60,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
     throw new SqlError('ORDER BY is not supported in streaming queries; remove ORDER BY or EMIT CHANGES', first.by.at);
   const { planned } = query;
   const readOptions = { log: parts.caller.log, signal: parts.caller.signal };
-  let left = select.limit ?? Number.POSITIVE_INFINITY;
+  let remainingRows = select.limit ?? Number.POSITIVE_INFINITY;
   /** Keys of the table rows sent to the caller. Only those can be reported as deleted. */
   const emittedKeys = new Keys(parts.maxBytes);
   let isSkipReported = false;
@@ -73,9 +73,9 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
       );
     }
     for (const change of found) {
-      if (left === 0) return;
+      if (remainingRows === 0) return;
       if (planned.kind === 'TABLE' && !emittedKeys.isEffective(change)) continue;
-      left -= 1;
+      remainingRows -= 1;
       yield {
         kind: 'row',
         isGone: change.row === null,
@@ -96,7 +96,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
       next.set(`${record.topic} ${record.partition}`, record.offset + 1);
       const result = await take(query, record, parts.schemas);
       if (isShown) yield* shown(result);
-      if (left === 0) return;
+      if (remainingRows === 0) return;
       await pause();
     }
   }
@@ -116,7 +116,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
         for (let { head } = records; head !== undefined; { head } = records) {
           records.take();
           yield* shown(await take(query, head, parts.schemas));
-          if (left === 0) return;
+          if (remainingRows === 0) return;
           await pause();
         }
         if (!records.isFinished) continue;

@@ -25,7 +25,7 @@ export async function create(statement: StatementOf<'create'>, parts: StatementP
   if (known !== undefined && ifNotExists) return `${known.relation.kind} ${known.relation.name} already exists`;
   const ownTopic = new WithProperties(statement.properties).text('topic') ?? name;
   assertMayUseName(creatorOf(parts.caller), name, ownTopic, parts.ownership);
-  const taken = (): BarnabasError =>
+  const alreadyExistsError = (): BarnabasError =>
     new BarnabasError(
       'INVALID_REQUEST',
       `${name} already exists. Use CREATE OR REPLACE to change it or DROP to remove it.`,
@@ -38,7 +38,7 @@ export async function create(statement: StatementOf<'create'>, parts: StatementP
       return assertUnused(parts, state, name);
     }
     // REPLACE cannot overwrite a definition that the caller may not see.
-    if (!replaces || known === undefined) throw taken();
+    if (!replaces || known === undefined) throw alreadyExistsError();
     assertAllowed(parts, before);
     // Queries that read it had their permissions checked only when they were created.
     assertUnused(parts, state, name);
@@ -91,8 +91,8 @@ async function defined(statement: StatementOf<'create'>, parts: StatementParts):
 
 function checkColumns({ kind, columns, valueFormat }: Relation, at: number): void {
   const names = columns.map((column) => column.name.toLowerCase());
-  const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined) throw new SqlError(`column ${twice} is specified more than once`, at);
+  const duplicate = names.find((name, index) => names.indexOf(name) !== index);
+  if (duplicate !== undefined) throw new SqlError(`column ${duplicate} is specified more than once`, at);
   if (kind === 'TABLE' && !columns.some(({ isKey }) => isKey)) {
     throw new SqlError('a table holds the latest record for each key, so it requires a PRIMARY KEY column', at);
   }

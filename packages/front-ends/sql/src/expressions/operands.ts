@@ -138,9 +138,10 @@ function sorted(value: unknown): unknown {
 /** Coerces all operands to their common type. */
 export function unified(given: readonly Compiled[], at: number): readonly Compiled[] {
   const type = given.reduce<SqlType>((common, { type }) => {
-    const both = commonType(common, type);
-    if (both === undefined) throw new SqlError(`${typeText(common)} and ${typeText(type)} have no common type`, at);
-    return both;
+    const sharedType = commonType(common, type);
+    if (sharedType === undefined)
+      throw new SqlError(`${typeText(common)} and ${typeText(type)} have no common type`, at);
+    return sharedType;
   }, NULL);
   return given.map((compiled) => as(compiled, type, at));
 }

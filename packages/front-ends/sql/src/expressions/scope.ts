@@ -56,13 +56,13 @@ export interface Scope {
   readonly replace?: (expression: Expression) => Compiled | undefined;
 }
 
-const same = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
+const equalsIgnoreCase = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
 
 export function findColumn({ columns }: Scope, expression: Extract<Expression, { kind: 'column' }>): number {
   const { name, source, place, at } = expression;
   if (place !== undefined) return place;
   const isMatch = (column: Column): boolean =>
-    same(column.name, name) && (source === undefined || same(column.source, source));
+    equalsIgnoreCase(column.name, name) && (source === undefined || equalsIgnoreCase(column.source, source));
   const columnIndexes = columns.flatMap((column, index) => (isMatch(column) ? [index] : []));
   // Every source has the hidden columns. An unqualified name refers to the first source's.
   const [first] = columnIndexes;
@@ -73,9 +73,9 @@ export function findColumn({ columns }: Scope, expression: Extract<Expression, {
     const places = displayed.map((index) => `${columns[index]?.source ?? ''}.${name}`).join(' or ');
     throw new SqlError(`column ${name} is ambiguous; write ${places}`, at);
   }
-  if (source !== undefined && !columns.some((column) => same(column.source, source))) {
+  if (source !== undefined && !columns.some((column) => equalsIgnoreCase(column.source, source))) {
     // The user may have written a dot to access a column's field.
-    const isColumn = columns.some((column) => same(column.name, source));
+    const isColumn = columns.some((column) => equalsIgnoreCase(column.name, source));
     const reason = isColumn ? `to access a field, write ${source}->${name}` : 'it does not appear in FROM or JOIN';
     throw new SqlError(`unknown table or alias ${source}; ${reason}`, at, 'relation');
   }
@@ -84,7 +84,7 @@ export function findColumn({ columns }: Scope, expression: Extract<Expression, {
 
 function listed(columns: readonly Column[], source: string | undefined): string {
   const names = columns
-    .filter((column) => column.isHidden !== true && (source === undefined || same(column.source, source)))
+    .filter((column) => column.isHidden !== true && (source === undefined || equalsIgnoreCase(column.source, source)))
     .map(({ name }) => name);
   return names.length <= 20 ? names.join(', ') : `${names.slice(0, 20).join(', ')}, …`;
 }

@@ -82,8 +82,8 @@ function shorthandOf(text: string, at: number): Shorthand | undefined {
   if (written === '' || NOT_A_VALUE.test(written)) return undefined;
   const isOrder = !['=', '<>', '~'].includes(operator);
   if (operator !== '~' && (GROUPED_NUMBER.test(written) || (isOrder && ALMOST_NUMBER.test(written)))) {
-    const advice = `write a number with digits and a decimal point only, or put text in quotes: '${written}'`;
-    throw new SqlError(`${written} is not a number: ${advice}`, at + start.length);
+    const remedy = `write a number with digits and a decimal point only, or put text in quotes: '${written}'`;
+    throw new SqlError(`${written} is not a number: ${remedy}`, at + start.length);
   }
   return { ...common, value: written, quotes: 'none' };
 }

@@ -100,11 +100,11 @@ function readComparison(reader: TokenReader): Expression {
     const isNot = reader.words('NOT');
     if (reader.words('DISTINCT', 'FROM'))
       return negated(isNot, { ...PLAIN_CALL, name: 'IS_DISTINCT', given: [left, operand()], at });
-    const truth = reader.oneOf('TRUE', 'FALSE');
-    if (truth === undefined && !reader.words('UNKNOWN')) reader.expectWords('NULL');
+    const booleanKeyword = reader.oneOf('TRUE', 'FALSE');
+    if (booleanKeyword === undefined && !reader.words('UNKNOWN')) reader.expectWords('NULL');
     const isNull: Expression = { kind: 'is-null', of: left, at };
-    if (truth === undefined) return negated(isNot, isNull);
-    const is = negated(truth === 'FALSE', left);
+    if (booleanKeyword === undefined) return negated(isNot, isNull);
+    const is = negated(booleanKeyword === 'FALSE', left);
     return negated(isNot, { kind: 'binary', operator: 'AND', left: negated(true, isNull), right: is, at });
   }
   const isNot = reader.isWord('NOT') && reader.words('NOT');
@@ -146,8 +146,8 @@ const PLAIN_CALL = { kind: 'call' as const, isDistinct: false, isStar: false };
 
 /** Returns undefined if no query starts here. */
 function readInnerQuery(reader: TokenReader): Query | undefined {
-  const begins = ['SELECT', 'WITH', 'VALUES'].some((word) => reader.isWord(word));
-  return begins ? reader.nested(() => reader.readQuery(reader)) : undefined;
+  const startsQuery = ['SELECT', 'WITH', 'VALUES'].some((word) => reader.isWord(word));
+  return startsQuery ? reader.nested(() => reader.readQuery(reader)) : undefined;
 }
 
 /** Parses a ^ b. Unary signs bind more tightly. */

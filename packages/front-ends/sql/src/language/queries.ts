@@ -233,19 +233,19 @@ function readSource(reader: TokenReader): Source {
   const { at } = reader;
   if (reader.isSign('(')) {
     const select = enclosed(reader, () => readQuery(reader));
-    return named(reader, { name: 'subquery', select, at });
+    return withAlias(reader, { name: 'subquery', select, at });
   }
   const { schema, name } = readQualifiedName(reader);
   if (reader.isSign('(')) {
     const call = readCall(reader, name.toUpperCase(), at);
-    return named(reader, { name, call, isNumbered: reader.words('WITH', 'ORDINALITY'), at });
+    return withAlias(reader, { name, call, isNumbered: reader.words('WITH', 'ORDINALITY'), at });
   }
   const content = schema === undefined ? reader.defined(name) : { schema };
-  return named(reader, { name, at, ...content });
+  return withAlias(reader, { name, at, ...content });
 }
 
 /** Parses a source's alias and the column aliases that follow it. */
-function named(reader: TokenReader, source: Omit<Source, 'alias'>): Source {
+function withAlias(reader: TokenReader, source: Omit<Source, 'alias'>): Source {
   const alias = reader.alias();
   const columnNames = alias === undefined ? [] : readColumnNames(reader);
   return { ...source, alias: alias ?? source.name, ...(columnNames.length > 0 && { columnNames }) };

@@ -72,8 +72,9 @@ export function columnIndexOf(expression: Expression, scope: Scope): number | un
 /** Returns an expression's aggregate calls, excluding window functions and subqueries. */
 export function aggregatesIn(expression: Expression): readonly Call[] {
   if (expression.kind === 'call' && expression.over === undefined && isAggregate(expression.name)) {
-    const inside = partsOf(expression).flatMap(aggregatesIn);
-    if (inside[0] !== undefined) throw new SqlError('aggregate functions cannot be nested', inside[0].at);
+    const nestedAggregates = partsOf(expression).flatMap(aggregatesIn);
+    if (nestedAggregates[0] !== undefined)
+      throw new SqlError('aggregate functions cannot be nested', nestedAggregates[0].at);
     return [expression];
   }
   return partsOf(expression).flatMap(aggregatesIn);

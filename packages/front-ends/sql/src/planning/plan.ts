@@ -126,10 +126,10 @@ function grouped(
   const star = select.isDistinct ? undefined : written.find(isStar);
   if (star !== undefined)
     throw new SqlError('* is not allowed in a grouped query; list the columns', star.expression.at);
-  const by = select.isDistinct
+  const groupKeys = select.isDistinct
     ? [...select.groupBy, ...written.map(({ expression }) => expression)]
     : select.groupBy.map((expression) => resolved(expression, written));
-  const grouping = groupingOf(flow, select, by, computed);
+  const grouping = groupingOf(flow, select, groupKeys, computed);
   checkGroups(flow, select, grouping, computed);
   const { scope, key } = grouping;
   const items = named(written, (expression) => compile(expression, scope));
@@ -139,8 +139,8 @@ function grouped(
   const matches = (row: Row): boolean => having === undefined || having.evaluate(row) === true;
   const project = (row: Row): Row => all.map(({ evaluate }) => evaluate(row));
   // A row's key consists of its GROUP BY values and its window.
-  const wanted = [...by, ...key.columns.slice(by.length).map(({ name }) => columnNamed(name))].map((expression) =>
-    textOf(expression, flow),
+  const wanted = [...groupKeys, ...key.columns.slice(groupKeys.length).map(({ name }) => columnNamed(name))].map(
+    (expression) => textOf(expression, flow),
   );
   const places = wanted.map((text) => items.findIndex(({ expression }) => textOf(expression, flow) === text));
   const common = {
@@ -166,8 +166,8 @@ function grouped(
     return { ...common, output, usedBytes: () => memory.bytes };
   }
   const table = tableOfGroups(flow, select, grouping, { isPersistent, isBatched });
-  const kept = having === undefined ? table : table.filter((_key, row) => matches(row));
-  const output = kept
+  const filteredTable = having === undefined ? table : table.filter((_key, row) => matches(row));
+  const output = filteredTable
     .mapValues(project)
     .toStream((of) => (of instanceof Windowed ? keyOf(of.key as KeyValues, of.window) : of)) as KStream<
     KeyValues,
@@ -215,9 +215,9 @@ function projected(flow: Flow, select: Select, { written, order }: Selected): Re
   let serde = flow.key.serde;
   let key = kept === undefined || kept.includes(-1) ? [] : kept;
   if (select.partitionBy.length > 0) {
-    const by = select.partitionBy.map((expression) => resolved(expression, written));
-    const values = by.map((expression) => compile(expression, flow));
-    key = by.map((expression) => {
+    const partitionKeys = select.partitionBy.map((expression) => resolved(expression, written));
+    const values = partitionKeys.map((expression) => compile(expression, flow));
+    key = partitionKeys.map((expression) => {
       const place = items.findIndex((item) => textOf(item.expression) === textOf(expression));
       if (place === -1)
         throw new SqlError('a PARTITION BY expression must also appear in the select list', expression.at);

@@ -102,8 +102,8 @@ export function writeTo(
   const value = valueSerde(relation, encoder);
   const places = [...(key ?? [])].sort((a, b) => a - b);
   if (places.length === 0) {
-    const only = { serialize: () => ONLY_ROW, deserialize: () => [] };
-    output.to(topic, { key: kind === 'TABLE' ? only : passed, value: value as never });
+    const singleRowSerde = { serialize: () => ONLY_ROW, deserialize: () => [] };
+    output.to(topic, { key: kind === 'TABLE' ? singleRowSerde : passed, value: value as never });
     return;
   }
   const serde = keySerde(

@@ -84,10 +84,10 @@ export class JoinRun {
   #index: Index | undefined;
   /** The right rows that have matched. */
   readonly #met = new Set<number>();
-  readonly #left: readonly Compiled[];
+  readonly #leftKeys: readonly Compiled[];
 
   constructor(private readonly step: JoinStep) {
-    this.#left = step.parts.keys.map(({ left }) => left);
+    this.#leftKeys = step.parts.keys.map(({ left }) => left);
   }
 
   /** Yields the row joined with each of its matches. */
@@ -95,17 +95,17 @@ export class JoinRun {
     const { kind, right, isLateral, on, yielder } = this.step.parts;
     const index = isLateral ? this.step.index() : (this.#index ??= this.step.index());
     const { rows, rowIndexes } = index;
-    const name = rowIndexes === undefined ? undefined : nameOf(this.#left, left);
+    const name = rowIndexes === undefined ? undefined : nameOf(this.#leftKeys, left);
     const found = rowIndexes === undefined ? rows.keys() : name === undefined ? [] : (rowIndexes.get(name) ?? []);
     const marks = kind === 'RIGHT' || kind === 'FULL';
     let hasMet = false;
     for (const rowIndex of found) {
-      const both = [...left, ...(rows[rowIndex] as Row)];
-      yielder.count(1, both.length);
-      if (!on.every(({ evaluate }) => evaluate(both) === true)) continue;
+      const combinedRow = [...left, ...(rows[rowIndex] as Row)];
+      yielder.count(1, combinedRow.length);
+      if (!on.every(({ evaluate }) => evaluate(combinedRow) === true)) continue;
       hasMet = true;
       if (marks) this.#met.add(rowIndex);
-      yield both;
+      yield combinedRow;
     }
     if (!hasMet && (kind === 'LEFT' || kind === 'FULL')) yield [...left, ...right.columns.map(() => null)];
   }
@@ -114,9 +114,9 @@ export class JoinRun {
   *left(): Generator<Row, void> {
     const { kind, leftWidth } = this.step.parts;
     if (kind !== 'RIGHT' && kind !== 'FULL') return;
-    const nothing = Array.from({ length: leftWidth }, () => null);
+    const nullRow = Array.from({ length: leftWidth }, () => null);
     const { rows } = (this.#index ??= this.step.index());
-    for (const [index, row] of rows.entries()) if (!this.#met.has(index)) yield [...nothing, ...row];
+    for (const [index, row] of rows.entries()) if (!this.#met.has(index)) yield [...nullRow, ...row];
   }
 }
 

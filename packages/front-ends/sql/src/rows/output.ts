@@ -63,8 +63,8 @@ export class Output {
       throw new SqlError('EMIT FINAL requires a WINDOW, because only windowed results become final', select.at);
     if (groupBy.length > 0 || having !== undefined || hasAggregates) {
       checkStar(select, written);
-      const by = groupBy.map((expression) => groupedBy(expression, scope, written));
-      const grouped = [...by, ...dependentOn(by, computed, scope)];
+      const groupKeys = groupBy.map((expression) => groupedBy(expression, scope, written));
+      const grouped = [...groupKeys, ...dependentOn(groupKeys, computed, scope)];
       this.grouping = groupingOf(scope, select, grouped, computed, readAggregate(parts.memory));
     }
     this.functions = new WindowFunctions(computed, this.grouping?.scope ?? scope, parts.memory);
@@ -133,7 +133,7 @@ export class OutputRun {
   readonly #sorted: Sorted | undefined;
   /** The remaining rows to skip and to emit. */
   #offset: number;
-  #left: number;
+  #remaining: number;
   #bytes = 0;
   #newest = 0;
 
@@ -149,12 +149,12 @@ export class OutputRun {
     if (isDistinct) this.#doubles = new DuplicateFilter(parts.memory);
     if (orderBy.length > 0) this.#sorted = new Sorted(orderBy, items.length, offset + limit, parts.memory);
     this.#offset = offset;
-    this.#left = limit;
+    this.#remaining = limit;
   }
 
   /** Whether no more rows are needed. */
   get isFinished(): boolean {
-    return this.#left <= 0;
+    return this.#remaining <= 0;
   }
 
   /** Adds a row and returns the rows that can be emitted immediately. */
@@ -239,7 +239,7 @@ export class OutputRun {
       this.#offset -= 1;
       return undefined;
     }
-    this.#left -= 1;
+    this.#remaining -= 1;
     return row;
   }
 }

@@ -179,9 +179,9 @@ test('SELECT without FROM returns one row, and VALUES returns its rows', async (
 });
 
 test('a sort with LIMIT keeps only the rows that it needs', async () => {
-  const many = 'SELECT n FROM generate_series(1, 50000) n';
-  expect(await run(`${many} ORDER BY n DESC LIMIT 2`, 200_000)).toEqual([[50_000], [49_999]]);
-  await expect(run(`${many} ORDER BY n DESC`, 200_000)).rejects.toThrow('sql.query.max.bytes');
+  const largeQuery = 'SELECT n FROM generate_series(1, 50000) n';
+  expect(await run(`${largeQuery} ORDER BY n DESC LIMIT 2`, 200_000)).toEqual([[50_000], [49_999]]);
+  await expect(run(`${largeQuery} ORDER BY n DESC`, 200_000)).rejects.toThrow('sql.query.max.bytes');
 });
 
 test('set operations compare results row by row', async () => {

@@ -53,7 +53,7 @@ export class SelectRows implements Rows {
   /** The first source as opened. The first step holds a cached version. */
   #first: Rows | undefined;
   readonly #steps: readonly JoinStep[];
-  readonly #where: readonly Compiled[];
+  readonly #conditions: readonly Compiled[];
   readonly #output: Output;
 
   constructor(
@@ -73,7 +73,7 @@ export class SelectRows implements Rows {
       throw new SqlError('aggregate functions are not allowed in WHERE; use HAVING', aggregate.at);
     const { scope, steps, times } = this.#join(select, conditions);
     this.#steps = steps;
-    this.#where = compiledConditions(conditions, scope);
+    this.#conditions = compiledConditions(conditions, scope);
     const timeOf = (row: Row): number => times.reduce((time, at) => Math.max(time, Number(row[at] ?? 0)), 0);
     const naming = outer === undefined ? context.naming : 'any';
     this.#output = new Output(select, scope, {
@@ -133,14 +133,14 @@ export class SelectRows implements Rows {
     }
     const isLateral = this.#steps[from]?.parts.isLateral === true;
     const joinedRows = isLateral ? this.#from.during(row, () => listOf(run.joined(row))) : run.joined(row);
-    for (const both of joinedRows) {
-      yield* this.#through(both, from + 1, runs, output);
+    for (const combinedRow of joinedRows) {
+      yield* this.#through(combinedRow, from + 1, runs, output);
       if (output.isFinished) return;
     }
   }
 
   #filtered(row: Row, output: OutputRun): readonly Row[] {
-    for (const { evaluate } of this.#where) if (evaluate(row) !== true) return NOTHING;
+    for (const { evaluate } of this.#conditions) if (evaluate(row) !== true) return NOTHING;
     return output.take(row);
   }
 
@@ -169,16 +169,19 @@ export class SelectRows implements Rows {
       const right = columnsOf(rows, source);
       if (rows instanceof StoredRows && rows.isOpen) open.add(source.alias.toLowerCase());
       const leftWidth = left.columns.length;
-      const on = conditionsOf(join, left.columns, right);
+      const joinConditions = conditionsOf(join, left.columns, right);
       scope = { columns: withoutDuplicates(left.columns, right, join), around: this.#around, open };
       // WHERE may also supply lookup keys. The first source uses them only if it is evaluated repeatedly.
       const isLookedUp = leftWidth > 0 || this.outer !== undefined;
       const hints = kind === 'INNER' && isLookedUp ? where : [];
       const isLast = steps.length === joins.length;
-      const keys = new Map([...keysIn(on, scope, leftWidth, true), ...keysIn(hints, scope, leftWidth, isLast)]);
+      const keys = new Map([
+        ...keysIn(joinConditions, scope, leftWidth, true),
+        ...keysIn(hints, scope, leftWidth, isLast),
+      ]);
       const conditions = [
         ...compiledConditions(
-          on.filter((expression) => !keys.has(expression)),
+          joinConditions.filter((expression) => !keys.has(expression)),
           scope,
         ),
       ];

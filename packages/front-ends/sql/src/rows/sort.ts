@@ -55,7 +55,7 @@ export class Sorted {
 
   #trimToLimit(): void {
     this.#rows = orderRows(this.#rows, this.order, this.keysAt);
-    const more = this.#rows.splice(this.wanted);
-    this.memory.take(-more.reduce((sum, row) => sum + sizeOf(row), 0));
+    const excessRows = this.#rows.splice(this.wanted);
+    this.memory.take(-excessRows.reduce((sum, row) => sum + sizeOf(row), 0));
   }
 }

@@ -87,7 +87,7 @@ class UnionRun {
   readonly #others = new Map<string, number>();
   readonly #memory: Memory;
   #offset: number;
-  #left: number;
+  #remaining: number;
 
   constructor(
     private readonly union: Union,
@@ -100,11 +100,11 @@ class UnionRun {
     this.#doubles = new DuplicateFilter(memory);
     if (orderBy.length > 0) this.#sorted = new Sorted(orderBy, width, offset + limit, memory);
     this.#offset = offset;
-    this.#left = limit;
+    this.#remaining = limit;
   }
 
   get isFinished(): boolean {
-    return this.#left <= 0;
+    return this.#remaining <= 0;
   }
 
   *take(row: Row, part: number): Generator<Row, void> {
@@ -138,7 +138,7 @@ class UnionRun {
   *#counted(row: Row): Generator<Row, void> {
     if (this.#offset > 0) this.#offset -= 1;
     else {
-      this.#left -= 1;
+      this.#remaining -= 1;
       yield row;
     }
   }

@@ -139,8 +139,8 @@ function valuesOf({ partitionBy, orderBy = [], keys, begin }: WindowFunction, ro
   const partitions = new Map<string, Row[]>();
   const width = keys.length;
   for (const row of rows) {
-    const by = partitionBy.map(({ evaluate }) => evaluate(row));
-    const name = nameOf(by, by.length);
+    const partitionKeys = partitionBy.map(({ evaluate }) => evaluate(row));
+    const name = nameOf(partitionKeys, partitionKeys.length);
     // The sort keys come before the row itself.
     const entry = [...keys.map(({ evaluate }) => evaluate(row)), row];
     const existing = partitions.get(name);

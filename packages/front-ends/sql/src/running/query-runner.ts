@@ -104,7 +104,7 @@ export class QueryRunner {
     await this.#end(id);
     const admin = client.admin();
     let pauseMs = CLEAN_UP_PAUSE_MS.first;
-    for (let left = CLEAN_UP_TRIES; left > 0 && !this.#isClosed; left--) {
+    for (let remaining = CLEAN_UP_TRIES; remaining > 0 && !this.#isClosed; remaining--) {
       try {
         await admin.deleteGroups([id]).catch((error: unknown) => {
           if (!(error instanceof BarnabasError) || error.errorName !== 'GROUP_ID_NOT_FOUND') throw error;
@@ -114,7 +114,7 @@ export class QueryRunner {
         await rm(path.join(stateDirectory, id), { recursive: true, force: true });
         return;
       } catch (error) {
-        if (left === 1) {
+        if (remaining === 1) {
           logger.warn('Failed to clean up after a dropped query', {
             query: definition.relation.name,
             error: toBarnabasError(error).message,

@@ -32,9 +32,9 @@ export function convert(value: unknown, type: SqlType): unknown {
       return value === 'true' ? true : value === 'false' ? false : undefined;
     case 'INTEGER':
     case 'BIGINT': {
-      const whole = toInteger(value instanceof Date ? value.getTime() : value);
-      const fits = type.kind === 'BIGINT' || (typeof whole === 'number' && whole === (whole | 0));
-      return fits ? whole : undefined;
+      const integer = toInteger(value instanceof Date ? value.getTime() : value);
+      const fits = type.kind === 'BIGINT' || (typeof integer === 'number' && integer === (integer | 0));
+      return fits ? integer : undefined;
     }
     case 'DOUBLE':
       if (typeof value === 'string') return toDouble(value);
@@ -220,9 +220,9 @@ export const roundAway = (value: number): number => Math.sign(value) * Math.roun
 
 /** Rounds half to even, as is done for doubles. */
 export function roundEven(value: number): number {
-  const below = Math.floor(value);
-  if (value - below !== 0.5) return Math.round(value);
-  return below % 2 === 0 ? below : below + 1;
+  const floor = Math.floor(value);
+  if (value - floor !== 0.5) return Math.round(value);
+  return floor % 2 === 0 ? floor : floor + 1;
 }
 
 /** Rounds to `digits` decimal places, based on the decimal representation. */
@@ -255,8 +255,8 @@ export function cast(value: unknown, from: SqlType, to: SqlType): unknown {
     // Nested timestamps are converted to strings, so that their milliseconds are not mistaken for another unit.
     return convert(isNested(from) ? toJson(value, from) : roundedFor(value, from, to), to) ?? null;
   }
-  const plain = toJson(value, from);
-  return typeof plain === 'string' ? plain : stringifyJson(plain);
+  const json = toJson(value, from);
+  return typeof json === 'string' ? json : stringifyJson(json);
 }
 
 const isNested = ({ kind }: SqlType): boolean => kind === 'ARRAY' || kind === 'MAP' || kind === 'STRUCT';

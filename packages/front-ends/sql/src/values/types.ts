@@ -167,7 +167,7 @@ export function isSameType(a: SqlType, b: SqlType): boolean {
   return typeText(a) === typeText(b);
 }
 
-const plain = (type: SqlType): SqlType => (variantOf(type) === undefined ? type : scalar(type.kind as ScalarKind));
+const baseType = (type: SqlType): SqlType => (variantOf(type) === undefined ? type : scalar(type.kind as ScalarKind));
 
 /** The result type of arithmetic on both types. Fractions stay exact unless an operand is a DOUBLE. */
 export function numberType(a: SqlType, b: SqlType): SqlType {
@@ -184,7 +184,7 @@ export function commonType(a: SqlType, b: SqlType): SqlType | undefined {
     const mixed = isLocal(a) && isLocal(b) ? UTC_TIMESTAMP : TIMESTAMP;
     return inZone(a.as === b.as ? b : mixed, a.zone ?? b.zone);
   }
-  if (isSameType(a, b)) return variantOf(a) === variantOf(b) ? b : plain(b);
+  if (isSameType(a, b)) return variantOf(a) === variantOf(b) ? b : baseType(b);
   if (isNumeric(a) && isNumeric(b)) return numberType(a, b);
   if (a.kind === 'JSON' || b.kind === 'JSON') return JSON_TYPE;
   if (a.kind === 'ARRAY' && b.kind === 'ARRAY') {

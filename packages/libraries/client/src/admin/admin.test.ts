@@ -66,9 +66,9 @@ test('throws a single failure as is, and a PartialFailureError with all results 
 test('PartialFailureError reports identical errors once, with a count', () => {
   const failure = (text: string) => new BarnabasError('PREFERRED_LEADER_NOT_AVAILABLE', text);
   const first = failure('wait');
-  const many = new PartialFailureError(first, [first, 'fine', failure('wait'), failure('other')]);
+  const partialFailure = new PartialFailureError(first, [first, 'fine', failure('wait'), failure('other')]);
   const errorPrefix = 'PREFERRED_LEADER_NOT_AVAILABLE: ';
-  expect(many.message).toBe(`3 of 4 failed. ${errorPrefix}wait (2 times); ${errorPrefix}other`);
+  expect(partialFailure.message).toBe(`3 of 4 failed. ${errorPrefix}wait (2 times); ${errorPrefix}other`);
   const different = Array.from({ length: 8 }, (_, index) => failure(`reason ${index}`));
   expect(new PartialFailureError(first, different).message).toMatch(/reason 4; and 3 more$/);
 });

@@ -86,11 +86,11 @@ function sentence(
     case 'no consumer is running':
       return `No consumer is running, and ${waiting}. A new consumer will resume from the committed offsets.`;
     case 'rebalancing': {
-      const late = members.filter((member) => member.epoch >= 0 && member.epoch < epoch);
+      const staleMembers = members.filter((member) => member.epoch >= 0 && member.epoch < epoch);
       const held =
-        late.length === 0
+        staleMembers.length === 0
           ? ''
-          : ` ${namesOf(late)} ${late.length === 1 ? 'has' : 'have'} yet to release some partitions.`;
+          : ` ${namesOf(staleMembers)} ${staleMembers.length === 1 ? 'has' : 'have'} yet to release some partitions.`;
       return `The group is rebalancing.${held} If the rebalance does not finish, a consumer is repeatedly joining and leaving. Check its log.`;
     }
     case 'consumers are not committing':
@@ -100,11 +100,11 @@ function sentence(
   }
   const paces = `Records are consumed at ${formatRate(read)} and produced at ${formatRate(written)}`;
   if (read > written) return `${paces}, so the group will catch up in ${formatDuration(lag / (read - written))}.`;
-  const advice =
+  const remedy =
     partitions.length > members.length
       ? `Start more consumers: up to ${partitions.length} can share the partitions, and ${consumers} running.`
       : 'Every partition already has its own consumer. Reduce the processing time per record, or add partitions.';
-  return `${paces}, so the group falls behind. ${advice}`;
+  return `${paces}, so the group falls behind. ${remedy}`;
 }
 
 const formatPartitions = (partitions: readonly PartitionLag[]): string =>

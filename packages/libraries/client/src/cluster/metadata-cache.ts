@@ -228,9 +228,9 @@ export class MetadataCache implements ClusterView {
   /** Removes everything that is missing from a full snapshot. */
   #removeMissing({ topics, metadataOffset }: v1.WatchMetadataResponse): void {
     if (metadataOffset >= this.#brokersOffset) this.#brokers.clear();
-    const named = new Set(topics.map(({ name }) => name));
+    const topicNames = new Set(topics.map(({ name }) => name));
     const covered = this.#parts.topics === 'all' ? [...this.#topics.keys()] : this.#watched;
-    for (const name of covered) if (!named.has(name)) this.#removeTopic(name, metadataOffset);
+    for (const name of covered) if (!topicNames.has(name)) this.#removeTopic(name, metadataOffset);
   }
 
   #announce(): void {

@@ -67,12 +67,12 @@ export class BatchReader {
 
   /** Releases stale data. */
   dropStale(): void {
-    const left = this.#arrivals.slice(this.#head).filter((arrival) => {
+    const remaining = this.#arrivals.slice(this.#head).filter((arrival) => {
       if (!isStale(arrival)) return true;
       if (arrival.kind === 'data') arrival.data.release();
       return false;
     });
-    this.#arrivals = left;
+    this.#arrivals = remaining;
     this.#head = 0;
   }
 

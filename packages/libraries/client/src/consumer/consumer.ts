@@ -526,10 +526,10 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     const assigned = this.#reading.find(partition);
     if (assigned !== undefined) return assigned;
     const name = partitionName(partition.topic, partition.partition);
-    const advice = this.#group.isSubscribed
+    const remedy = this.#group.isSubscribed
       ? 'The group assigns it to this or another consumer once the application requests records. Use onAssigned to be notified.'
       : 'Assign it first.';
-    throw new BarnabasError('INVALID_REQUEST', `${name} is not assigned to this consumer. ${advice}`);
+    throw new BarnabasError('INVALID_REQUEST', `${name} is not assigned to this consumer. ${remedy}`);
   }
 
   #checkGroup(): void {

@@ -21,14 +21,14 @@ describe('auto-commit', () => {
   test('auto-commits only the records that the loop has finished processing', async () => {
     start();
     append(0, 5);
-    const held = gate();
+    const blocker = gate();
     const reader = new Reader(consumer(), async ({ offset }) => {
-      if (offset === 3) await held.whenOpen;
+      if (offset === 3) await blocker.whenOpen;
     });
     await until(() => reader.records.length === 4);
     await pass(6_000);
     expect(committed(0)).toBe(3);
-    held.open();
+    blocker.open();
     await until(() => reader.records.length === 5);
     await pass(6_000);
     expect(committed(0)).toBe(5);
@@ -43,9 +43,9 @@ describe('auto-commit', () => {
     await until(() => firstReader.failure !== undefined);
     await harness.run(firstReader.consumer.close());
     expect(committed(0)).toBe(3);
-    const two = new Reader(consumer());
-    await until(() => two.records.length === 2);
-    expect(texts(two.records)).toEqual(['0/3', '0/4']);
+    const secondReader = new Reader(consumer());
+    await until(() => secondReader.records.length === 2);
+    expect(texts(secondReader.records)).toEqual(['0/3', '0/4']);
   });
 
   test('auto-commits the start position of a partition without records', async () => {
@@ -110,9 +110,9 @@ describe('manual commits', () => {
     });
     await until(() => reader.failure !== undefined);
     await harness.run(firstConsumer.close());
-    const two = new Reader(consumer());
-    await until(() => two.records.length === 2);
-    expect(texts(two.records)).toEqual(['0/3', '0/4']);
+    const secondReader = new Reader(consumer());
+    await until(() => secondReader.records.length === 2);
+    expect(texts(secondReader.records)).toEqual(['0/3', '0/4']);
   });
 
   test('commits explicit offsets with their metadata, including lower offsets', async () => {
@@ -148,9 +148,9 @@ describe('manual commits', () => {
     start();
     append(0, 5);
     const firstConsumer = consumer();
-    const held = gate();
+    const blocker = gate();
     const reader = new Reader(firstConsumer, async () => {
-      if (reader.records.length === 7) await held.whenOpen;
+      if (reader.records.length === 7) await blocker.whenOpen;
     });
     await until(() => reader.records.length === 5);
     await pass(6_000);
@@ -159,7 +159,7 @@ describe('manual commits', () => {
     await until(() => reader.records.length === 7);
     await pass(6_000);
     expect(committed(0)).toBe(2);
-    held.open();
+    blocker.open();
     await until(() => reader.records.length === 9);
     await pass(6_000);
     expect(committed(0)).toBe(5);
@@ -205,16 +205,16 @@ describe('manual commits', () => {
     start();
     append(0, 100);
     const firstConsumer = consumer({ enableAutoCommit: false });
-    const held = gate();
+    const blocker = gate();
     let requests = 0;
     harness.cluster.intercept(({ method }) => {
       if (method === 'CommitOffsets') requests++;
-      return method === 'CommitOffsets' && requests === 1 ? { kind: 'hold', until: held.whenOpen } : undefined;
+      return method === 'CommitOffsets' && requests === 1 ? { kind: 'hold', until: blocker.whenOpen } : undefined;
     });
     let callbackResults = 0;
     const reader = new Reader(firstConsumer, () => firstConsumer.commitAsync(undefined, () => callbackResults++));
     await until(() => reader.records.length === 100);
-    held.open();
+    blocker.open();
     await until(() => callbackResults === 100);
     expect([committed(0), requests]).toEqual([100, 2]);
   });
@@ -230,10 +230,10 @@ describe('manual commits', () => {
     expect(group().members.size).toBe(0);
     await harness.run(firstConsumer.close());
     append(1, 1);
-    const two = consumer();
-    await harness.run(two.assign([{ topic: 't', partition: 1 }]));
-    expect(two.position({ topic: 't', partition: 1 })).toBe(5);
-    const next = new Reader(two, undefined, false);
+    const secondConsumer = consumer();
+    await harness.run(secondConsumer.assign([{ topic: 't', partition: 1 }]));
+    expect(secondConsumer.position({ topic: 't', partition: 1 })).toBe(5);
+    const next = new Reader(secondConsumer, undefined, false);
     await until(() => next.records.length === 1);
   });
 
@@ -317,8 +317,8 @@ describe('leader epochs of positions', () => {
     log.truncateTo(3);
     harness.cluster.moveLeader('t', 0, 1);
     append(0, 4);
-    const two = new Reader(consumer());
-    await until(() => two.records.length === 4);
-    expect(two.records.map(({ offset }) => offset)).toEqual([3, 4, 5, 6]);
+    const secondReader = new Reader(consumer());
+    await until(() => secondReader.records.length === 4);
+    expect(secondReader.records.map(({ offset }) => offset)).toEqual([3, 4, 5, 6]);
   });
 });

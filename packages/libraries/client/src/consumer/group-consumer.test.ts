@@ -27,24 +27,26 @@ describe('partition assignment', () => {
     appendToAll(50);
     const firstReader = new Reader(consumer());
     await until(() => firstReader.records.length === 200);
-    const two = new Reader(consumer());
-    await until(() => two.consumer.assignment().length === 2 && firstReader.consumer.assignment().length === 2);
+    const secondReader = new Reader(consumer());
+    await until(
+      () => secondReader.consumer.assignment().length === 2 && firstReader.consumer.assignment().length === 2,
+    );
     appendToAll(50);
-    await until(() => firstReader.records.length + two.records.length === 400);
+    await until(() => firstReader.records.length + secondReader.records.length === 400);
     await pass(500);
-    const all = [...texts(firstReader.records), ...texts(two.records)];
+    const all = [...texts(firstReader.records), ...texts(secondReader.records)];
     expect(new Set(all).size).toBe(400);
     expect(all).toHaveLength(400);
-    for (const { records } of [firstReader, two]) {
+    for (const { records } of [firstReader, secondReader]) {
       for (let partition = 0; partition < 4; partition++) {
         const offsets = records.filter((record) => record.partition === partition).map(({ offset }) => offset);
         expect(offsets).toEqual([...offsets].sort((left, right) => left - right));
       }
     }
     expect(firstReader.events).toEqual(['+ 0123', expect.stringMatching(/^- \d\d$/)]);
-    await harness.run(two.consumer.close());
+    await harness.run(secondReader.consumer.close());
     await until(() => firstReader.consumer.assignment().length === 4);
-    expect(two.events[1]).toMatch(/^- \d\d$/);
+    expect(secondReader.events[1]).toMatch(/^- \d\d$/);
     await harness.run(firstReader.consumer.close());
     expect([0, 1, 2, 3].map(committed)).toEqual([100, 100, 100, 100]);
     expect(group().members.size).toBe(0);
@@ -96,10 +98,10 @@ describe('partition assignment', () => {
     const reader = new Reader(firstConsumer, undefined, false);
     await until(() => firstConsumer.assignment().length === 4);
     firstConsumer.subscribe({ pattern: '(' }, { onRevoked: () => whenOpen });
-    const left = firstConsumer.unsubscribe();
+    const unsubscribing = firstConsumer.unsubscribe();
     await pass(500);
     open();
-    await harness.run(left);
+    await harness.run(unsubscribing);
     expect(firstConsumer.subscription()).toEqual({ topics: [], pattern: '' });
     await harness.run(firstConsumer.close());
     await reader.ended;
@@ -123,15 +125,17 @@ describe('partition assignment', () => {
   test('restarting a static member does not cause a rebalance', async () => {
     start();
     const firstReader = new Reader(consumer({ groupInstanceId: 'i' }));
-    const two = new Reader(consumer());
-    await until(() => firstReader.consumer.assignment().length === 2 && two.consumer.assignment().length === 2);
+    const secondReader = new Reader(consumer());
+    await until(
+      () => firstReader.consumer.assignment().length === 2 && secondReader.consumer.assignment().length === 2,
+    );
     const before = firstReader.consumer.assignment();
-    const eventCount = two.events.length;
+    const eventCount = secondReader.events.length;
     await harness.run(firstReader.consumer.close());
     const restarted = new Reader(consumer({ groupInstanceId: 'i' }));
     await until(() => restarted.consumer.assignment().length === 2);
     expect(restarted.consumer.assignment()).toEqual(before);
-    expect(two.events).toHaveLength(eventCount);
+    expect(secondReader.events).toHaveLength(eventCount);
   });
 
   test('looks up the partition leaders when it starts from a committed offset', async () => {
@@ -144,9 +148,9 @@ describe('partition assignment', () => {
     // Nothing else in this client has requested metadata for the topic.
     const { cluster, environment } = harness;
     const client = new BarnabasClient({ bootstrap: cluster.bootstrap, connector: cluster.connector, environment });
-    const two = new Reader(client.consumer({ groupId: 'g' }));
-    await until(() => two.records.length === 4);
-    expect(texts(two.records).sort()).toEqual(['0/2', '1/2', '2/2', '3/2']);
+    const secondReader = new Reader(client.consumer({ groupId: 'g' }));
+    await until(() => secondReader.records.length === 4);
+    expect(texts(secondReader.records).sort()).toEqual(['0/2', '1/2', '2/2', '3/2']);
     await harness.run(client.close());
   });
 
@@ -225,13 +229,13 @@ describe('partition revocation', () => {
     start();
     // The model keeps partitions 0 and 1 where they are and moves the others.
     append(3, 10);
-    const held = gate();
+    const blocker = gate();
     const order: string[] = [];
     const firstConsumer = consumer();
     firstConsumer.subscribe('t', {
       onRevoked: async () => {
         order.push('revoking');
-        await held.whenOpen;
+        await blocker.whenOpen;
         await settle(3);
         order.push('revoked');
       },
@@ -240,7 +244,7 @@ describe('partition revocation', () => {
       firstConsumer,
       async ({ offset }) => {
         if (offset !== 2) return;
-        await held.whenOpen;
+        await blocker.whenOpen;
         order.push('done');
       },
       false,
@@ -250,15 +254,15 @@ describe('partition revocation', () => {
       if (method === 'CommitOffsets') order.push('commit');
       return undefined;
     });
-    const two = new Reader(consumer());
-    await until(() => two.consumer.groupMetadata().memberEpoch > 0);
+    const secondReader = new Reader(consumer());
+    await until(() => secondReader.consumer.groupMetadata().memberEpoch > 0);
     await pass(2_000);
-    expect([order, two.consumer.assignment(), firstConsumer.assignment().length]).toEqual([[], [], 4]);
-    held.open();
-    await until(() => two.records.length === 7);
+    expect([order, secondReader.consumer.assignment(), firstConsumer.assignment().length]).toEqual([[], [], 4]);
+    blocker.open();
+    await until(() => secondReader.records.length === 7);
     expect(order).toEqual(['done', 'revoking', 'revoked', 'commit']);
     expect(reader.records.map(({ offset }) => offset)).toEqual([0, 1, 2]);
-    expect(two.records.map(({ offset }) => offset)).toEqual([3, 4, 5, 6, 7, 8, 9]);
+    expect(secondReader.records.map(({ offset }) => offset)).toEqual([3, 4, 5, 6, 7, 8, 9]);
     expect(committed(3)).toBe(3);
   });
 
@@ -267,12 +271,12 @@ describe('partition revocation', () => {
     append(0, 1);
     const firstConsumer = consumer({ maxPollIntervalMs: 20_000, enableAutoCommit: false });
     const signals: AbortSignal[] = [];
-    const held = gate();
+    const blocker = gate();
     firstConsumer.subscribe('t');
     const running = firstConsumer.run({
       eachRecord: async (_, { signal }) => {
         signals.push(signal);
-        await held.whenOpen;
+        await blocker.whenOpen;
       },
     });
     await until(() => signals.length === 1);
@@ -282,7 +286,7 @@ describe('partition revocation', () => {
     await pass(25_000);
     await until(() => firstConsumer.assignment().length === 0 || signals[0]?.aborted === true);
     expect(signals[0]?.aborted).toBe(true);
-    held.open();
+    blocker.open();
     await harness.run(Promise.all([firstConsumer.close(), ...others.map((other) => other.consumer.close())]));
     await running;
   });
@@ -329,16 +333,16 @@ describe('lost membership', () => {
   test('drops all partitions without committing and rejoins after losing its membership', async () => {
     start();
     append(0, 10);
-    const held = gate();
+    const blocker = gate();
     const reader = new Reader(consumer(), async () => {
-      if (reader.records.length === 4) await held.whenOpen;
+      if (reader.records.length === 4) await blocker.whenOpen;
     });
     await until(() => reader.records.length === 4);
     harness.cluster.groups.remove('g', reader.consumer.groupMetadata().memberId);
     await until(() => reader.events.length === 3);
     expect(reader.events).toEqual(['+ 0123', '! 0123', '+ 0123']);
     expect(committed(0)).toBeUndefined();
-    held.open();
+    blocker.open();
     await until(() => reader.records.length === 14);
     expect(texts(reader.records).slice(4)).toEqual(Array.from({ length: 10 }, (_, offset) => `0/${offset}`));
   });
@@ -346,13 +350,13 @@ describe('lost membership', () => {
   test('calls onLost and then onAssigned again if the membership is lost during onAssigned', async () => {
     start();
     append(0, 3);
-    const held = gate();
+    const blocker = gate();
     const eventCount: string[] = [];
     const firstConsumer = consumer();
     firstConsumer.subscribe('t', {
       onAssigned: async (partitions) => {
         eventCount.push('assigned');
-        await held.whenOpen;
+        await blocker.whenOpen;
         firstConsumer.pause(partitions);
         firstConsumer.resume(partitions);
       },
@@ -364,7 +368,7 @@ describe('lost membership', () => {
       times(5, onMethod('ConsumerGroupHeartbeat', { kind: 'error', error: 'UNKNOWN_MEMBER_ID' })),
     );
     await until(() => firstConsumer.assignment().length === 0);
-    held.open();
+    blocker.open();
     await until(() => reader.records.length === 3 || reader.failure !== undefined);
     expect([reader.failure, eventCount]).toEqual([undefined, ['assigned', 'lost', 'assigned']]);
   });
@@ -393,11 +397,11 @@ describe('application behavior', () => {
       if (method === 'ConsumerGroupHeartbeat') heartbeats.push(harness.environment.time.monotonic());
       return undefined;
     });
-    const held = gate();
-    const reader = new Reader(consumer(), () => held.whenOpen);
+    const blocker = gate();
+    const reader = new Reader(consumer(), () => blocker.whenOpen);
     await until(() => reader.records.length === 1);
     await pass(120_000);
-    held.open();
+    blocker.open();
     const gaps = heartbeats.slice(1).map((at, index) => at - (heartbeats[index] ?? 0));
     expect(heartbeats.length).toBeGreaterThan(20);
     expect(Math.max(...gaps)).toBeLessThan(6_000);
@@ -407,9 +411,9 @@ describe('application behavior', () => {
   test('commits and leaves the group after max.poll.interval.ms, and rejoins on the next poll', async () => {
     start();
     append(0, 5);
-    const held = gate();
+    const blocker = gate();
     const reader = new Reader(consumer({ maxPollIntervalMs: 10_000, autoCommitIntervalMs: 1_000_000 }), async () => {
-      if (reader.records.length === 3) await held.whenOpen;
+      if (reader.records.length === 3) await blocker.whenOpen;
     });
     await until(() => reader.records.length === 3);
     await pass(9_500);
@@ -417,7 +421,7 @@ describe('application behavior', () => {
     await pass(2_000);
     expect([group().members.size, reader.events, committed(0)]).toEqual([0, ['+ 0123', '! 0123'], 2]);
     expect(reader.consumer.assignment()).toEqual([]);
-    held.open();
+    blocker.open();
     await until(() => reader.records.length === 6);
     expect(texts(reader.records)).toEqual(['0/0', '0/1', '0/2', '0/2', '0/3', '0/4']);
     expect(group().members.size).toBe(1);
@@ -567,9 +571,9 @@ describe('option validation', () => {
     expect(() => firstConsumer.position({ topic: 't', partition: 0 })).toThrow(
       't-0 is not assigned to this consumer. The group assigns',
     );
-    const two = consumer();
-    await harness.run(two.assign([{ topic: 't', partition: 0, position: 'earliest' }]));
-    expect(() => two.subscribe('t')).toThrow('assign([]) first');
+    const secondConsumer = consumer();
+    await harness.run(secondConsumer.assign([{ topic: 't', partition: 0, position: 'earliest' }]));
+    expect(() => secondConsumer.subscribe('t')).toThrow('assign([]) first');
     expect(() => harness.client.consumer({ sessionTimeoutMs: 1 } as ConsumerOptions)).toThrow(
       'Unknown consumer option',
     );

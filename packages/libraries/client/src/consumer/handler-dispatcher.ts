@@ -42,7 +42,7 @@ export class HandlerRun {
   readonly #workByPartition = new Map<AssignedPartition, PartitionWork>();
   #ready: Queue[] = [];
   /** The queues of paused partitions. */
-  #held: Queue[] = [];
+  #heldQueues: Queue[] = [];
   /** The partition of each running task, by task id in start order. */
   readonly #running = new Map<number, AssignedPartition>();
   #ids = 0;
@@ -144,8 +144,8 @@ export class HandlerRun {
       let position = start;
       for (const record of recordsOf(assigned, batch)) {
         const { topic, partition } = assigned;
-        const whole: ConsumerRecord = { topic, partition, ...record };
-        const handle = () => inProcessSpan([whole], () => eachRecord(whole, { signal: assigned.signal }));
+        const fullRecord: ConsumerRecord = { topic, partition, ...record };
+        const handle = () => inProcessSpan([fullRecord], () => eachRecord(fullRecord, { signal: assigned.signal }));
         this.#push(work.add(position, this.#queueName(record), handle));
         position = { offset: record.offset + 1, leaderEpoch: batch.leaderEpoch };
       }
@@ -175,14 +175,14 @@ export class HandlerRun {
 
   #begin(): void {
     const { concurrency } = this.#parts.options;
-    const held = this.#held;
-    this.#held = [];
-    for (const queue of held) (queue.work.assigned.isPaused ? this.#held : this.#ready).push(queue);
+    const held = this.#heldQueues;
+    this.#heldQueues = [];
+    for (const queue of held) (queue.work.assigned.isPaused ? this.#heldQueues : this.#ready).push(queue);
     while (this.#ready.length > 0 && this.#running.size < concurrency && this.#sinceYield < YIELD_AFTER) {
       const queue = this.#ready.shift() as Queue;
       if (queue.work.isStale || this.#isEnded) continue;
       if (queue.work.assigned.isPaused) {
-        this.#held.push(queue);
+        this.#heldQueues.push(queue);
         continue;
       }
       void this.#handle(queue);

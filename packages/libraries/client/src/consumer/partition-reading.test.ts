@@ -41,10 +41,10 @@ test('refetches a batch that was corrupted in transit', async () => {
   const consumer = start();
   append(3);
   const partition = harness.cluster.partition('t', 0);
-  const whole = partition.read.bind(partition);
+  const originalRead = partition.read.bind(partition);
   let fetches = 0;
   partition.read = (offset, maxBytes) => {
-    const found = whole(offset, maxBytes);
+    const found = originalRead(offset, maxBytes);
     if (++fetches > 2) return found;
     const corrupted = Buffer.from(found.bytes);
     corrupted[corrupted.length - 3] = 0;

@@ -93,13 +93,13 @@ export class PositionFinder {
   async reset(assigned: AssignedPartition): Promise<void> {
     const { generation, position: from } = assigned;
     const { autoOffsetReset, isResetChosen } = this.#options;
-    const isWanted = (): boolean => assigned.generation === generation;
+    const isCurrentGeneration = (): boolean => assigned.generation === generation;
     const start = await this.#find(assigned, 'earliest');
-    if (start === undefined || !isWanted()) return;
+    if (start === undefined || !isCurrentGeneration()) return;
     const chosen = isResetChosen ? resetPosition(autoOffsetReset, this.#now()) : from < start ? 'earliest' : 'latest';
     if (chosen === undefined) return;
     const to = chosen === 'earliest' ? start : await this.#find(assigned, chosen);
-    if (to === undefined || !isWanted()) return;
+    if (to === undefined || !isCurrentGeneration()) return;
     this.#logReset(assigned, { from, start, to });
     this.#resumeFrom(assigned, to);
   }

@@ -96,9 +96,9 @@ test('a seek with a pending offset lookup survives a pause, and a later seek rep
   const consumer = start();
   append(5);
   await harness.run(consumer.assign([from({ offset: 4 })]));
-  const sought = consumer.seekToBeginning();
+  const seeking = consumer.seekToBeginning();
   consumer.pause([T0]);
-  await harness.run(sought);
+  await harness.run(seeking);
   expect(consumer.position(T0)).toBe(0);
   const late = consumer.seekToEnd();
   consumer.seek(T0, 2);

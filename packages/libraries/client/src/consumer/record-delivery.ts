@@ -66,17 +66,17 @@ export class RecordDelivery {
     const failure = this.#failure;
     this.#failure = undefined;
     if (failure !== undefined) throw failure;
-    const taken: ConsumerRecord[] = [];
+    const takenRecords: ConsumerRecord[] = [];
     try {
       for (let record = this.nextRecord(); record !== undefined; record = this.nextRecord()) {
-        taken.push(record);
-        if (taken.length >= max) break;
+        takenRecords.push(record);
+        if (takenRecords.length >= max) break;
       }
     } catch (error) {
-      if (taken.length === 0) throw error;
+      if (takenRecords.length === 0) throw error;
       this.#failure = toBarnabasError(error);
     }
-    return taken;
+    return takenRecords;
   }
 
   /** Returns the next record, and keeps the earlier ones in hand. */

@@ -44,11 +44,11 @@ test.each([
     const given: unknown[] = [];
     const restarted = harness.client.consumer(options);
     restarted.subscribe(['t'], { onAssigned: (partitions) => void given.push(...partitions) });
-    const two = new Reader(restarted, undefined, false);
+    const secondReader = new Reader(restarted, undefined, false);
     await until(() => restarted.assignment().length === 4);
     await pass(2_000);
     append(0, 1);
-    await until(() => two.records.length === count);
+    await until(() => secondReader.records.length === count);
     expect(given).toContainEqual({ topic: 't', partition: 0, topicId: expect.any(String) });
     await harness.run(restarted.close());
   },
@@ -68,12 +68,12 @@ test('does not apply offsets of a deleted topic to its replacement while a broke
   // The leader still has the old topic for a while.
   const recreated = harness.cluster.replacePartition('t', old);
   // One consumer starts at a committed offset, and the other looks up its start offset.
-  const two = new Reader(consumer({ autoCommitIntervalMs: 100 }));
+  const secondReader = new Reader(consumer({ autoCommitIntervalMs: 100 }));
   const other = new Reader(consumer({ groupId: 'h', autoCommitIntervalMs: 100 }));
   await pass(3_000);
-  expect([two.records.length, other.records.length, committed(0)]).toEqual([0, 0, 1]);
+  expect([secondReader.records.length, other.records.length, committed(0)]).toEqual([0, 0, 1]);
   harness.cluster.replacePartition('t', recreated);
-  await until(() => two.records.length === 2 && other.records.length === 3);
+  await until(() => secondReader.records.length === 2 && other.records.length === 3);
   await until(() => committed(0) === 3);
-  await harness.run(Promise.all([two.consumer.close(), other.consumer.close()]));
+  await harness.run(Promise.all([secondReader.consumer.close(), other.consumer.close()]));
 });

@@ -44,13 +44,13 @@ export interface Subscription {
 export const NO_SUBSCRIPTION: Subscription = Object.freeze({ topics: [], pattern: '', listener: {} });
 
 export function toSubscription(selection: SubscribedTopics, listener: RebalanceListener): Subscription {
-  if (typeof selection === 'string') return named([selection], listener);
+  if (typeof selection === 'string') return subscriptionTo([selection], listener);
   if (selection instanceof RegExp) return matching(selection, listener);
   if ('pattern' in selection) return matching(selection.pattern, listener);
-  return named(selection, listener);
+  return subscriptionTo(selection, listener);
 }
 
-function named(topics: readonly string[], listener: RebalanceListener): Subscription {
+function subscriptionTo(topics: readonly string[], listener: RebalanceListener): Subscription {
   const isNames = Array.isArray(topics) && topics.every((topic) => typeof topic === 'string' && topic !== '');
   if (isNames && topics.length > 0) return { topics: [...new Set(topics)], pattern: '', listener };
   throw new BarnabasError(

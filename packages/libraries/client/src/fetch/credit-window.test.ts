@@ -79,10 +79,10 @@ test('exceeds the window by at most one message per stream and starves no stream
           window.remove(stream);
           open();
         }
-        const held = all.reduce((sum, { held: bytes }) => sum + bytes, 0);
+        const heldBytes = all.reduce((sum, { held: bytes }) => sum + bytes, 0);
         const granted = live.reduce((sum, { outstanding }) => sum + Math.max(0, outstanding), 0);
-        expect(window.unreleased).toBeCloseTo(held, 6);
-        expect(held + granted).toBeLessThanOrEqual(windowBytes + all.length * (message + 1));
+        expect(window.unreleased).toBeCloseTo(heldBytes, 6);
+        expect(heldBytes + granted).toBeLessThanOrEqual(windowBytes + all.length * (message + 1));
         for (const other of live) if (other.held === 0) expect(other.outstanding).toBeGreaterThan(0);
       }
     }),

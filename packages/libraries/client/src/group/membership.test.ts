@@ -119,15 +119,15 @@ test('rebalances within 200 ms when a member joins or leaves, with few heartbeat
   await until(() => firstApplication.owned.size === 4);
   await until(() => false, 20_000).catch(() => undefined);
   const heartbeats = requests('ConsumerGroupHeartbeat');
-  const two = new Application();
-  const tookMs = await until(() => two.owned.size === 2 && firstApplication.owned.size === 2);
+  const secondApplication = new Application();
+  const tookMs = await until(() => secondApplication.owned.size === 2 && firstApplication.owned.size === 2);
   expect(tookMs).toBeLessThan(200);
   const heartbeatCount = heartbeats.length;
   expect(heartbeatCount).toBeLessThan(12);
   await until(() => false, 20_000).catch(() => undefined);
   expect(heartbeats.length - heartbeatCount).toBeLessThanOrEqual(12);
   expect(firstApplication.events.slice(2)).toEqual([expect.stringMatching(/^revoked t-\d t-\d$/)]);
-  await leave(two);
+  await leave(secondApplication);
   await until(() => firstApplication.owned.size === 4, 200);
   await leave(firstApplication);
 });
@@ -137,17 +137,17 @@ test('moves a partition to another member only after it is released', async () =
   const firstApplication = new Application();
   await until(() => firstApplication.owned.size === 4);
   firstApplication.releases = false;
-  const two = new Application();
+  const secondApplication = new Application();
   await until(() => firstApplication.events.length === 3);
   await until(() => false, 30_000).catch(() => undefined);
-  expect(two.owned.size).toBe(0);
+  expect(secondApplication.owned.size).toBe(0);
   const revoked = ['t-0', 't-1', 't-2', 't-3'].filter((name) => !firstApplication.owned.has(name));
   firstApplication.membership.released([{ topic: 't', partition: Number(revoked[0]?.slice(2)) }]);
   await until(() => false, 1_000).catch(() => undefined);
   // The other partitions are released automatically when the grace period expires.
-  await until(() => two.owned.size === 2);
-  expect([...two.owned].sort()).toEqual(revoked);
-  await leave(firstApplication, two);
+  await until(() => secondApplication.owned.size === 2);
+  expect([...secondApplication.owned].sort()).toEqual(revoked);
+  await leave(firstApplication, secondApplication);
 });
 
 test('a removed member loses all partitions and rejoins', async () => {
@@ -322,14 +322,14 @@ describe('commits', () => {
     const requested = firstApplication.membership.identity.memberEpoch;
     const outcomes = [5, 6].map((offset) => firstApplication.membership.commit([{ topic: 't', partition: 0, offset }]));
     await until(() => epochs.length === 1);
-    const two = new Application();
-    await until(() => firstApplication.owned.size === 2 && two.owned.size === 2);
+    const secondApplication = new Application();
+    await until(() => firstApplication.owned.size === 2 && secondApplication.owned.size === 2);
     expect(firstApplication.membership.identity.memberEpoch).toBeGreaterThan(requested);
     isHeld = false;
     await harness.run(Promise.all(outcomes));
     expect(epochs.length).toBeGreaterThan(2);
     expect(new Set(epochs)).toEqual(new Set([requested]));
-    await leave(firstApplication, two);
+    await leave(firstApplication, secondApplication);
   });
 
   test('retries the commit of an assigned partition that is not in the client metadata yet', async () => {
@@ -376,11 +376,11 @@ describe('commits', () => {
     const application = new Application();
     await until(() => application.owned.size === 4);
     let release: () => void = () => undefined;
-    const held = new Promise<void>((resolve) => {
+    const blocker = new Promise<void>((resolve) => {
       release = resolve;
     });
     harness.cluster.intercept(
-      times(1, ({ method }) => (method === 'CommitOffsets' ? { kind: 'hold', until: held } : undefined)),
+      times(1, ({ method }) => (method === 'CommitOffsets' ? { kind: 'hold', until: blocker } : undefined)),
     );
     const first = application.membership.commit([{ topic: 't', partition: 0, offset: 1 }]);
     const second = application.membership.commit([{ topic: 't', partition: 0, offset: 5 }]);
@@ -399,21 +399,21 @@ test('does not report a partition that is revoked before its committed offset wa
   start();
   const { cluster } = harness;
   let release: () => void = () => undefined;
-  const held = new Promise<void>((resolve) => {
+  const blocker = new Promise<void>((resolve) => {
     release = resolve;
   });
   const stop = cluster.intercept(({ method }) =>
-    method === 'FetchOffsets' ? { kind: 'hold', until: held } : undefined,
+    method === 'FetchOffsets' ? { kind: 'hold', until: blocker } : undefined,
   );
   const firstApplication = new Application();
   await until(() => firstApplication.events.length === 1);
-  const two = new Application();
+  const secondApplication = new Application();
   await until(() => cluster.groups.group('g').members.size === 2 && cluster.groups.group('g').isStable);
   stop();
   release();
-  await until(() => firstApplication.owned.size === 2 && two.owned.size === 2);
+  await until(() => firstApplication.owned.size === 2 && secondApplication.owned.size === 2);
   expect(firstApplication.events.filter((line) => line.startsWith('revoked'))).toEqual([]);
-  await leave(firstApplication, two);
+  await leave(firstApplication, secondApplication);
 });
 
 test('resumes a membership after its node fails, without moving partitions', async () => {

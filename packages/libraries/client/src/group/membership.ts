@@ -186,13 +186,13 @@ export class Membership {
    */
   async leave(timeoutMs: number): Promise<void> {
     this.#muteListener();
-    const left = new Promise<void>((resolve) => {
+    const leaveCompleted = new Promise<void>((resolve) => {
       this.#whenLeft = resolve;
     });
     this.#step(() => this.#member.leave(this.#now()));
     if (this.#member.isOver) this.#whenLeft?.();
     const timer = this.#router.environment.timers.after(timeoutMs, () => this.abandon());
-    await left;
+    await leaveCompleted;
     timer.cancel();
   }
 

@@ -501,22 +501,22 @@ describe('batches rejected because of individual records', () => {
 });
 
 describe('delivery.timeout.ms', () => {
-  const short: ProducerOptions = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 };
+  const shortTimeouts: ProducerOptions = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 };
 
   test('fails a record that no leader accepts within delivery.timeout.ms', async () => {
-    const producer = start(short);
+    const producer = start(shortTimeouts);
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(refuseEntries(1_000, 'NOT_ENOUGH_REPLICAS'));
     const startedMs = harness.environment.time.monotonic();
     const failure = await harness.run(failureOf(producer.send({ topic: 't', value: 'v' })));
-    const took = harness.environment.time.monotonic() - startedMs;
+    const elapsedMs = harness.environment.time.monotonic() - startedMs;
     expect(failure.errorName).toBe('REQUEST_TIMED_OUT');
-    expect(took).toBeGreaterThanOrEqual(3_000);
-    expect(took).toBeLessThan(3_100);
+    expect(elapsedMs).toBeGreaterThanOrEqual(3_000);
+    expect(elapsedMs).toBeLessThan(3_100);
   });
 
   test('reports that an expired record was never sent', async () => {
-    const producer = start(short);
+    const producer = start(shortTimeouts);
     await harness.run(sendBatches(producer, 1));
     harness.cluster.stopBroker(1);
     await settle();
@@ -527,7 +527,7 @@ describe('delivery.timeout.ms', () => {
 
   test('writes later batches exactly once after a batch with an unknown outcome', async () => {
     for (const kind of ['drop', 'drop-answer'] as const) {
-      const producer = start(short);
+      const producer = start(shortTimeouts);
       await harness.run(sendBatches(producer, 1));
       const stop = harness.cluster.intercept(onMethod('ProduceStream', { kind }));
       const failure = failureOf(producer.send({ topic: 't', value: 'lost' }));

@@ -92,10 +92,10 @@ describe('sending', () => {
     await settle();
     expect(produced.messages).toBe(1);
     await first;
-    const more = [...numbers(3)].map(() => producer.send({ topic: 't', value: Buffer.alloc(300) }));
+    const extraSends = [...numbers(3)].map(() => producer.send({ topic: 't', value: Buffer.alloc(300) }));
     await settle();
     expect(produced.entries).toBe(3);
-    await harness.run(Promise.all(more));
+    await harness.run(Promise.all(extraSends));
   });
 
   test('fails a send to a missing topic after max.block.ms, and not earlier', async () => {
@@ -174,8 +174,8 @@ describe('sending', () => {
 
   test('with acks 0, send and flush resolve only after a node has received the record', async () => {
     const producer = start({ acks: 0 });
-    const held = deferred<void>();
-    harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'hold', until: held.promise })));
+    const blocker = deferred<void>();
+    harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'hold', until: blocker.promise })));
     const done: string[] = [];
     const all = Promise.all([
       producer.send({ topic: 't', value: '0' }).then(() => done.push('send')),
@@ -183,7 +183,7 @@ describe('sending', () => {
     ]);
     await harness.pass(1_000);
     expect(done).toEqual([]);
-    held.resolve();
+    blocker.resolve();
     await harness.run(all);
     expect(values()).toEqual(['0']);
   });
@@ -251,7 +251,7 @@ describe('partitioning', () => {
     harness.cluster.intercept(({ method, nodeId }) =>
       method === 'ProduceStream' && nodeId === 2 ? { kind: 'hold', until: gate.promise } : undefined,
     );
-    const held = Array.from({ length: 200 }, (_, index) =>
+    const heldSends = Array.from({ length: 200 }, (_, index) =>
       producer.send({ topic: 't', partition: 1, value: `${index}`.padEnd(90) }),
     );
     await harness.pass(1_500);
@@ -259,7 +259,7 @@ describe('partitioning', () => {
     const partitions = (await harness.run(Promise.all(free))).map(({ partition }) => partition);
     expect(new Set(partitions)).toEqual(new Set([0]));
     gate.resolve();
-    await harness.run(Promise.all(held));
+    await harness.run(Promise.all(heldSends));
   });
 
   test('records without keys fill batches and reach all partitions', async () => {

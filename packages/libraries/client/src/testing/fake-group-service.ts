@@ -43,7 +43,7 @@ interface HeldHeartbeat {
 export class FakeGroups {
   readonly #ports: FakeGroupPorts;
   readonly #groups = new Map<string, FakeGroup>();
-  readonly #held = new Set<HeldHeartbeat>();
+  readonly #heldHeartbeats = new Set<HeldHeartbeat>();
 
   constructor(ports: FakeGroupPorts) {
     this.#ports = ports;
@@ -80,7 +80,8 @@ export class FakeGroups {
 
   /** Responds to the held heartbeats that now have an update. */
   nudge(): void {
-    for (const held of [...this.#held]) if (this.group(held.groupId).hasNews(held.request)) held.answer();
+    for (const heldRequest of [...this.#heldHeartbeats])
+      if (this.group(heldRequest.groupId).hasNews(heldRequest.request)) heldRequest.answer();
   }
 
   service(node: FakeNode): ServiceRegistration {
@@ -196,20 +197,20 @@ export class FakeGroups {
     }
     return new Promise((resolve, reject) => {
       const end = (run: () => void): void => {
-        this.#held.delete(held);
+        this.#heldHeartbeats.delete(heldHeartbeat);
         timer.cancel();
         forget();
         run();
       };
-      const held: HeldHeartbeat = {
+      const heldHeartbeat: HeldHeartbeat = {
         groupId: request.groupId,
         request,
         answer: () => end(() => resolve(this.#respond(node, request))),
       };
-      const timer = timers.after(request.maxWaitMs, () => held.answer());
+      const timer = timers.after(request.maxWaitMs, () => heldHeartbeat.answer());
       const forget = node.addStream({ cancel: () => end(() => reject(lost())) });
       signal.addEventListener('abort', () => end(() => reject(lost())), { once: true });
-      this.#held.add(held);
+      this.#heldHeartbeats.add(heldHeartbeat);
     });
   }
 

@@ -101,10 +101,10 @@ export class FakeGroup {
       clientHost: member.clientHost,
       subscription: { topics: [...topics], pattern },
       epoch: member.epoch,
-      assignment: [...assigned.values(), ...pending.values()].map(named),
+      assignment: [...assigned.values(), ...pending.values()].map(toGroupPartition),
       target: this.#topics()
         .filter((partition) => this.#target.get(keyOf(partition)) === id)
-        .map(named),
+        .map(toGroupPartition),
     }));
   }
 
@@ -443,7 +443,7 @@ function checkIncarnation(member: FakeGroupMember, incarnation: number): void {
   throw new BarnabasError('FENCED_MEMBER_EPOCH', `member ${member.id} goes on in a later stream`);
 }
 
-function named({ topic, topicId, partition }: FakeTopicPartition): v1.GroupPartition {
+function toGroupPartition({ topic, topicId, partition }: FakeTopicPartition): v1.GroupPartition {
   return { topic, topicId, partition };
 }
 

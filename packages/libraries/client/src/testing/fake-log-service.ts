@@ -62,8 +62,8 @@ function listOffsets(node: FakeNode, find: FindPartition, request: v1.ListOffset
         const { offset, timestampMs } = findOffset(found, entry);
         return { topic, partition, offset, timestampMs, leaderEpoch: -1, error: undefined };
       } catch (error) {
-        const nothing = { offset: -1, timestampMs: -1, leaderEpoch: -1 };
-        return { topic, partition, ...nothing, error: errorToProto(toBarnabasError(error)) };
+        const emptyResult = { offset: -1, timestampMs: -1, leaderEpoch: -1 };
+        return { topic, partition, ...emptyResult, error: errorToProto(toBarnabasError(error)) };
       }
     }),
   };

@@ -98,8 +98,8 @@ function append(
         if (payload?.$case !== 'batch') throw new BarnabasError('INVALID_REQUEST', 'a fake takes only batches');
         return { ...result, ...find(node, topic, partition).append(payload.batch, condition), error: undefined };
       } catch (error) {
-        const nothing = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
-        return { ...result, ...nothing, error: errorToProto(toBarnabasError(error)) };
+        const emptyResult = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
+        return { ...result, ...emptyResult, error: errorToProto(toBarnabasError(error)) };
       }
     }),
   };

@@ -128,7 +128,7 @@ export class FakeReplicaSets {
     this.ports.changed(false);
     const error = errorToProto(new BarnabasError('INVALID_REPLICATION_FACTOR', 'no other broker may take it'));
     const stuck = this.stuck.map((item) => ({ ...item, error }));
-    return { remainingPartitions: this.#held(brokerId), stuck };
+    return { remainingPartitions: this.#replicaCountOf(brokerId), stuck };
   }
 
   /** Throws if the broker is running or holds replicas. */
@@ -137,13 +137,13 @@ export class FakeReplicaSets {
     if (this.ports.isRunning(brokerId)) {
       throw new BarnabasError('INVALID_REQUEST', `broker ${brokerId} runs: stop it first`);
     }
-    const held = this.#held(brokerId);
+    const held = this.#replicaCountOf(brokerId);
     if (held > 0) {
       throw new BarnabasError('INVALID_REQUEST', `broker ${brokerId} holds ${held} replicas: decommission it first`);
     }
   }
 
-  #held(brokerId: number): number {
+  #replicaCountOf(brokerId: number): number {
     return this.ports.partitions().filter((partition) => this.of(partition).replicas.includes(brokerId)).length;
   }
 

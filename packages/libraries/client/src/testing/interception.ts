@@ -38,11 +38,11 @@ export type Interceptor = (request: InterceptedRequest) => Interception | undefi
 
 /** Applies an interceptor to the first `count` matching requests only. */
 export function times(count: number, interceptor: Interceptor): Interceptor {
-  let left = count;
+  let remaining = count;
   return (request) => {
-    if (left === 0) return undefined;
+    if (remaining === 0) return undefined;
     const action = interceptor(request);
-    if (action !== undefined) left--;
+    if (action !== undefined) remaining--;
     return action;
   };
 }
@@ -54,9 +54,9 @@ export function onMethod(method: string, action: Interception): Interceptor {
 
 /** Rejects the first `count` entries on produce streams. */
 export function refuseEntries(count: number, error: ErrorName): Interceptor {
-  let left = count;
+  let remaining = count;
   return ({ method }) =>
-    method === 'ProduceStream' ? { kind: 'entries', error: () => (left-- > 0 ? error : undefined) } : undefined;
+    method === 'ProduceStream' ? { kind: 'entries', error: () => (remaining-- > 0 ? error : undefined) } : undefined;
 }
 
 /** Records the batches sent from now on, in order, including retries. */

@@ -18,8 +18,8 @@ export function overridePolicy(name: string, allowed: readonly string[]): Overri
     Principal: (option) => PRINCIPAL.test(option),
     Allowlist: (option) => allowed.includes(option),
   };
-  const short = name.slice(name.lastIndexOf('.') + 1).replace(/ConnectorClientConfigOverridePolicy$/, '');
-  return Object.hasOwn(policies, short) ? policies[short] : undefined;
+  const shortName = name.slice(name.lastIndexOf('.') + 1).replace(/ConnectorClientConfigOverridePolicy$/, '');
+  return Object.hasOwn(policies, shortName) ? policies[shortName] : undefined;
 }
 
 /** Checks a connector's configuration key against the override policy. */

@@ -107,12 +107,14 @@ function isPassword(keys: readonly ConfigKey[], name: string): boolean {
 /** Replaces embedded secrets, except for references. These are set aside first, because they contain separators. */
 function masked(name: string, text: string, mask: Mask): string {
   const references: string[] = [];
-  const plain = text.replace(REFERENCE, (reference) => `\uE000${references.push(reference) - 1}\uE001`);
+  const maskedText = text.replace(REFERENCE, (reference) => `\uE000${references.push(reference) - 1}\uE001`);
   const restored = (part: string): string =>
     part.replace(/\uE000(\d+)\uE001/g, (all, at: string) => references[Number(at)] ?? all);
   const isOnlyReference = (secret: string): boolean =>
     /^(?:Bearer |Basic )?["']?(?:\uE000\d+\uE001)+["']?;?$/.test(secret);
-  return restored(maskEmbedded(name, plain, (secret) => (isOnlyReference(secret) ? secret : mask(restored(secret)))));
+  return restored(
+    maskEmbedded(name, maskedText, (secret) => (isOnlyReference(secret) ? secret : mask(restored(secret)))),
+  );
 }
 
 /** Masks the secrets inside the value of a key that is not a password, such as a URL. */

@@ -13,16 +13,16 @@ import {
   stringConverter,
 } from './simple-converters.js';
 
-const plain = new JsonConverter({ 'schemas.enable': 'false' });
+const schemalessConverter = new JsonConverter({ 'schemas.enable': 'false' });
 const withSchemas = new JsonConverter({ 'decimal.format': 'NUMERIC' });
 const text = (bytes: Uint8Array | null) => Buffer.from(bytes ?? []).toString();
 
 test.each(['9007199254740993', '{"a":[12345678901234567.25,-1e400,-0]}', '0.1234567890123456789'])(
   'round-trips %s unchanged as a value, a key or a header',
   (json) => {
-    for (const converter of [plain, simpleHeaderConverter]) {
+    for (const converter of [schemalessConverter, simpleHeaderConverter]) {
       const { schema, value } = converter.fromBytes('t', Buffer.from(json));
-      expect(text(plain.toBytes('t', undefined, value))).toBe(json);
+      expect(text(schemalessConverter.toBytes('t', undefined, value))).toBe(json);
       expect(text(stringConverter.toBytes('t', schema, value))).toBe(json);
     }
   },

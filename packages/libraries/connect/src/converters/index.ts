@@ -53,8 +53,8 @@ export const CONVERTERS: Readonly<Record<string, ConverterKind>> = {
 /** Finds a converter by fully qualified or simple class name. */
 export function findConverter(name: string): ConverterKind | undefined {
   if (name === '') return undefined;
-  const whole = Object.keys(CONVERTERS).find((known) => known === name || known.endsWith(`.${name}`));
-  return whole === undefined ? undefined : CONVERTERS[whole];
+  const fullName = Object.keys(CONVERTERS).find((known) => known === name || known.endsWith(`.${name}`));
+  return fullName === undefined ? undefined : CONVERTERS[fullName];
 }
 
 export interface Converters {

@@ -199,9 +199,9 @@ function scaleOf(schema: Schema): number {
 function schemaFromJson(json: unknown, valueOf: (schema: Schema, json: unknown) => unknown): Schema | undefined {
   if (json === null || json === undefined) return undefined;
   if (!isObject(json)) throw new Error('The "schema" field of a JSON record must be an object');
-  const named = String(json['type']);
-  const type = TYPES.find((known) => (JSON_TYPES[known] ?? known) === named);
-  if (type === undefined) throw new Error(`Unknown schema type: ${named}`);
+  const typeName = String(json['type']);
+  const type = TYPES.find((known) => (JSON_TYPES[known] ?? known) === typeName);
+  if (type === undefined) throw new Error(`Unknown schema type: ${typeName}`);
   const members = json['fields'];
   const values = schemaFromJson(type === 'array' ? json['items'] : json['values'], valueOf);
   const keys = schemaFromJson(json['keys'], valueOf);

@@ -21,9 +21,9 @@ export function decimalFromBytes(bytes: Uint8Array, scale: number): string {
   if (bytes.length === 0) return '0';
   const unscaled = BigInt.asIntN(bytes.length * 8, BigInt(`0x${Buffer.from(bytes).toString('hex')}`));
   const digits = (unscaled < 0n ? -unscaled : unscaled).toString().padStart(scale + 1, '0');
-  const whole = digits.slice(0, digits.length - scale);
+  const integerDigits = digits.slice(0, digits.length - scale);
   const sign = unscaled < 0n ? '-' : '';
-  return scale === 0 ? sign + whole : `${sign}${whole}.${digits.slice(-scale)}`;
+  return scale === 0 ? sign + integerDigits : `${sign}${integerDigits}.${digits.slice(-scale)}`;
 }
 
 /** More digits than any decimal may have. It keeps an exponent from producing an arbitrarily long string. */

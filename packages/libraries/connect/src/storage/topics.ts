@@ -61,8 +61,8 @@ export async function reachEnd(
 
 function stalledError([first]: readonly TopicPartition[]): BarnabasError {
   const topic = first?.topic ?? '';
-  const advice = `Check it with "barnabas topics describe ${topic}", then retry.`;
-  return new BarnabasError('REQUEST_TIMED_OUT', `Timed out reading topic ${topic} to its end. ${advice}`, { topic });
+  const remedy = `Check it with "barnabas topics describe ${topic}", then retry.`;
+  return new BarnabasError('REQUEST_TIMED_OUT', `Timed out reading topic ${topic} to its end. ${remedy}`, { topic });
 }
 
 /** Returns -1 while the position is being looked up. */

@@ -193,20 +193,22 @@ export class SinkRun {
 
   async #deliver(batch: readonly SinkRecord[]): Promise<void> {
     const { signal, listener, count, retrying } = this.#run;
-    for (let left = batch; left.length > 0; ) {
+    for (let remainingRecords = batch; remainingRecords.length > 0; ) {
       const startedMs = performance.now();
       try {
-        await this.task.put(left).finally(() => count('putSeconds', (performance.now() - startedMs) / 1_000));
-        count('sent', left.length);
+        await this.task
+          .put(remainingRecords)
+          .finally(() => count('putSeconds', (performance.now() - startedMs) / 1_000));
+        count('sent', remainingRecords.length);
         break;
       } catch (error) {
-        const open = left.filter((record) => !this.#taken.has(record));
-        count('sent', left.length - open.length);
+        const open = remainingRecords.filter((record) => !this.#taken.has(record));
+        count('sent', remainingRecords.length - open.length);
         if (!isRetriable(error) || signal.aborted) throw error;
-        if (open.length < left.length) this.#backoff.reset();
-        left = open;
+        if (open.length < remainingRecords.length) this.#backoff.reset();
+        remainingRecords = open;
         count('retries');
-        const description = `Retrying put with ${left.length === batch.length ? 'the same records' : 'the remaining records'}`;
+        const description = `Retrying put with ${remainingRecords.length === batch.length ? 'the same records' : 'the remaining records'}`;
         listener.onLog('warn', `${description}: ${String(error)}`);
         retrying.set('runtime', `retrying put: ${messageOf(error)}`);
         await sleep(this.#backoff.afterEnd(performance.now()), signal);

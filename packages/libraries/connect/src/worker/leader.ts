@@ -58,7 +58,7 @@ export class Leader {
   reconcile(): void {
     if (this.#isEnded || !this.parts.members.isLeader) return;
     this.#isDue = true;
-    this.#pass ??= this.#passes().finally(() => (this.#pass = undefined));
+    this.#pass ??= this.#runPasses().finally(() => (this.#pass = undefined));
   }
 
   async close(): Promise<void> {
@@ -67,7 +67,7 @@ export class Leader {
     await this.#pass;
   }
 
-  async #passes(): Promise<void> {
+  async #runPasses(): Promise<void> {
     while (this.#isDue && !this.#isEnded) {
       this.#isDue = false;
       try {

@@ -38,7 +38,7 @@ const RETRY_DELAY_MS = 5_000;
 
 export class GroupMembers implements Members {
   readonly worker: string;
-  #leads = false;
+  #isLeader = false;
   #isEnded = false;
   #membership: Membership;
 
@@ -48,7 +48,7 @@ export class GroupMembers implements Members {
   }
 
   get isLeader(): boolean {
-    return this.#leads && this.#membership.isSure;
+    return this.#isLeader && this.#membership.isSure;
   }
 
   async list(): Promise<readonly string[]> {
@@ -58,7 +58,7 @@ export class GroupMembers implements Members {
 
   async leave(): Promise<void> {
     this.#isEnded = true;
-    this.#leads = false;
+    this.#isLeader = false;
     await this.#membership.leave(LEAVE_MS);
   }
 
@@ -105,7 +105,7 @@ export class GroupMembers implements Members {
   }
 
   #lead(leads: boolean): void {
-    this.#leads = leads;
+    this.#isLeader = leads;
     if (leads) this.options.onLeader();
   }
 }

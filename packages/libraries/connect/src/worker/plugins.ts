@@ -43,8 +43,8 @@ export class Plugins {
   find(name: string): Plugin | undefined {
     const exact = this.#byClass.get(name);
     if (exact !== undefined) return exact;
-    const short = (text: string) => text.slice(text.lastIndexOf('.') + 1).replace(/Connector$/, '');
-    const matches = this.list().filter(({ className }) => short(className) === short(name));
+    const shortName = (text: string) => text.slice(text.lastIndexOf('.') + 1).replace(/Connector$/, '');
+    const matches = this.list().filter(({ className }) => shortName(className) === shortName(name));
     return matches.length === 1 ? matches[0] : undefined;
   }
 
@@ -78,11 +78,11 @@ export async function importConnectors(module: string): Promise<ConnectorModule[
 }
 
 function modulesAt(place: string, from: string): readonly string[] {
-  const whole = path.resolve(from, place);
-  if (!existsSync(whole)) return [resolvePackage(place, from)];
-  if (statSync(whole).isFile()) return [pathToFileURL(whole).href];
-  if (existsSync(path.join(whole, 'package.json'))) return [resolvePackage(whole, from)];
-  return packagesIn(whole).map((folder) => resolvePackage(folder, from));
+  const absolutePath = path.resolve(from, place);
+  if (!existsSync(absolutePath)) return [resolvePackage(place, from)];
+  if (statSync(absolutePath).isFile()) return [pathToFileURL(absolutePath).href];
+  if (existsSync(path.join(absolutePath, 'package.json'))) return [resolvePackage(absolutePath, from)];
+  return packagesIn(absolutePath).map((folder) => resolvePackage(folder, from));
 }
 
 function packagesIn(folder: string): readonly string[] {

@@ -91,8 +91,8 @@ const exact = (value: bigint): number | bigint => (Number.isSafeInteger(Number(v
 /** Formats a decimal as a string, with full precision. */
 function decimal(places: number, digits: number): string {
   const text = String(Math.abs(digits)).padStart(places + 1, '0');
-  const whole = text.slice(0, text.length - places);
-  return `${digits < 0 ? '-' : ''}${whole}${places === 0 ? '' : `.${text.slice(-places)}`}`;
+  const integerDigits = text.slice(0, text.length - places);
+  return `${digits < 0 ? '-' : ''}${integerDigits}${places === 0 ? '' : `.${text.slice(-places)}`}`;
 }
 
 /** Converts a header value to a form that amqplib writes losslessly. Returns undefined for values sent as strings. */

@@ -69,31 +69,32 @@ class ElasticsearchSinkTask implements SinkTask {
   /** Returns the documents that the server rejected. */
   async #write(actions: readonly Action[], signal: AbortSignal): Promise<Rejection[]> {
     const rejected: Rejection[] = [];
-    let left = actions;
+    let remaining = actions;
     let rejection: HttpResponse | undefined;
     await this.#retried(signal, async () => {
-      const body = left.map(({ lines }) => lines).join('');
+      const body = remaining.map(({ lines }) => lines).join('');
       const response = await this.#request({ method: 'POST', path: BULK, type: 'application/x-ndjson', body }, signal);
       if (isDocumentError(response.status)) {
         rejection = response;
         return;
       }
       assertSuccess(response);
-      const verdict = classifyResults(left, itemsOf(response.body, left));
+      const verdict = classifyResults(remaining, itemsOf(response.body, remaining));
       rejected.push(...verdict.rejected);
-      left = verdict.retry;
-      if (left.length > 0)
+      remaining = verdict.retry;
+      if (remaining.length > 0)
         throw new Error(
-          `Failed to write ${left.length} ${left.length === 1 ? 'document' : 'documents'}: ${verdict.reason}`,
+          `Failed to write ${remaining.length} ${remaining.length === 1 ? 'document' : 'documents'}: ${verdict.reason}`,
         );
     });
     if (rejection === undefined) return rejected;
-    const [first] = left;
-    if (left.length === 1 && first !== undefined)
+    const [first] = remaining;
+    if (remaining.length === 1 && first !== undefined)
       return [...rejected, { record: first.record, error: errorOf(rejection) }];
     // The whole request was rejected. Bisect it to find the invalid documents.
-    const middle = Math.ceil(left.length / 2);
-    for (const half of [left.slice(0, middle), left.slice(middle)]) rejected.push(...(await this.#write(half, signal)));
+    const middle = Math.ceil(remaining.length / 2);
+    for (const half of [remaining.slice(0, middle), remaining.slice(middle)])
+      rejected.push(...(await this.#write(half, signal)));
     return rejected;
   }
 

@@ -43,8 +43,8 @@ export function nameMatcher(pattern: string): (name: string) => boolean {
     .replace(/[.+^${}()|[\]\\]/g, '\\$&')
     .replaceAll('*', '.*')
     .replaceAll('?', '.');
-  const whole = new RegExp(`^${expression}$`, 'su');
-  return (name) => whole.test(name) && (!name.startsWith('.') || pattern.startsWith('.'));
+  const anchoredPattern = new RegExp(`^${expression}$`, 'su');
+  return (name) => anchoredPattern.test(name) && (!name.startsWith('.') || pattern.startsWith('.'));
 }
 
 export function nameMatches(name: string, pattern: string): boolean {

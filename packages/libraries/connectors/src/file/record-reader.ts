@@ -111,7 +111,7 @@ export class RecordReader {
       const first = this.options.start;
       if (first === undefined) emit(end);
       else {
-        if (this.#line > start && this.#begins(first, end)) emit(this.#line);
+        if (this.#line > start && this.#startsRecord(first, end)) emit(this.#line);
         if (end - start >= this.options.maxBytes) emit(end);
       }
       this.#line = end;
@@ -140,7 +140,7 @@ export class RecordReader {
     if (this.#remainder.length === 0) return leading;
     const first = this.options.start;
     const before =
-      first !== undefined && this.#line > 0 && this.#begins(first, this.#remainder.length) ? this.flush() : [];
+      first !== undefined && this.#line > 0 && this.#startsRecord(first, this.#remainder.length) ? this.flush() : [];
     this.#line = this.#remainder.length;
     return [...leading, ...before, ...this.flush()];
   }
@@ -161,7 +161,7 @@ export class RecordReader {
     return true;
   }
 
-  #begins(start: RegExp, lineEnd: number): boolean {
+  #startsRecord(start: RegExp, lineEnd: number): boolean {
     return start.test(withoutBreak(this.#decode(this.#line, lineEnd).text));
   }
 

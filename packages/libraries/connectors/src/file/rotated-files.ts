@@ -41,10 +41,10 @@ const MARK = /[-_.](?:\d[-_.:T\d]*|old)$/;
  * `app.2026-01-31.log`. An ambiguous suffix yields several names.
  */
 export function logsOf(name: string): string[] {
-  const plain = name.replace(/\.gz$/, '');
-  const dot = plain.lastIndexOf('.');
-  const logs = [...stemsOf(plain)];
-  if (dot > 0) logs.push(...stemsOf(plain.slice(0, dot)).map((stem) => stem + plain.slice(dot)));
+  const baseName = name.replace(/\.gz$/, '');
+  const dot = baseName.lastIndexOf('.');
+  const logs = [...stemsOf(baseName)];
+  if (dot > 0) logs.push(...stemsOf(baseName.slice(0, dot)).map((stem) => stem + baseName.slice(dot)));
   return [...new Set(logs)];
 }
 

@@ -259,9 +259,9 @@ test('after a crash, resumes after the last record that was written to the topic
   const lines = Array.from({ length: 50 }, (_, index) => `line ${index}${index % 3 === 0 ? '\n  more' : ''}`);
   fs.writeFileSync(pathOf('a.log'), `${lines.join('\n')}\n`);
   const config = { 'multiline.start.pattern': '^\\S', 'multiline.timeout.ms': '1', 'batch.size': '7' };
-  for (let left = lines.length; left > 0; left -= 10) {
+  for (let remaining = lines.length; remaining > 0; remaining -= 10) {
     const task = await runtime.run(config);
-    await task.take(left, 10);
+    await task.take(remaining, 10);
     await task.stop();
   }
   expect(runtime.values).toEqual(lines);

@@ -253,8 +253,11 @@ class FileSourceTask implements SourceTask {
   #updateStatus(context: SourceTaskContext): void {
     const missing = this.#missing.map((pattern) => `waiting for a file that matches ${pattern}`);
     const problems = [...missing, ...(this.#scheduler?.problems ?? [])];
-    const more = problems.length - MAX_PROBLEMS_IN_STATUS;
-    const listed = [...problems.slice(0, MAX_PROBLEMS_IN_STATUS), ...(more > 0 ? [`and ${more} more`] : [])];
+    const omittedCount = problems.length - MAX_PROBLEMS_IN_STATUS;
+    const listed = [
+      ...problems.slice(0, MAX_PROBLEMS_IN_STATUS),
+      ...(omittedCount > 0 ? [`and ${omittedCount} more`] : []),
+    ];
     const status = listed.length === 0 ? undefined : listed.join('; ');
     if (status !== this.#status) context.retrying?.(status);
     this.#status = status;
@@ -271,9 +274,9 @@ class FileSourceTask implements SourceTask {
     const found = await context.offsets(requested.map((filename) => ({ filename })));
     const offsets = new Map(requested.map((file, index) => [file, found[index] as FileOffset | undefined]));
     // A file that was followed before its live log appeared remains a separate log.
-    const isOwn = (file: string): boolean => live.has(file) || offsets.get(file) !== undefined;
-    const older = new Set(unknown.filter((file) => !isOwn(file)));
-    for (const file of requested.filter(isOwn)) {
+    const isOwnFile = (file: string): boolean => live.has(file) || offsets.get(file) !== undefined;
+    const older = new Set(unknown.filter((file) => !isOwnFile(file)));
+    for (const file of requested.filter(isOwnFile)) {
       context.log(`Following ${file}`);
       this.#followed.add(file);
       const folder = path.dirname(file);
@@ -290,10 +293,10 @@ class FileSourceTask implements SourceTask {
 
   async #find(context: SourceTaskContext): Promise<string[]> {
     const excluded = this.#settings.list('files.exclude').map(nameMatcher);
-    const isWanted = (file: string) => !excluded.some((matches) => matches(path.basename(file)));
+    const isIncluded = (file: string) => !excluded.some((matches) => matches(path.basename(file)));
     const [task, tasks] = [this.#settings.config[TASK_KEYS.task], this.#settings.config[TASK_KEYS.of]];
     const patterns = this.#settings.list('files');
-    const files = await Promise.all(patterns.map(async (pattern) => (await findFiles([pattern])).filter(isWanted)));
+    const files = await Promise.all(patterns.map(async (pattern) => (await findFiles([pattern])).filter(isIncluded)));
     this.#setMissing(
       context,
       patterns.filter((_, index) => files[index]?.length === 0),

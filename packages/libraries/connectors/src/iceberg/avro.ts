@@ -70,7 +70,7 @@ function typeOf(schema: AvroType): Avsc.Type {
   if (existingType !== undefined) return existingType;
   const avsc = require('avsc') as typeof Avsc;
   // avsc's own long loses digits above 2^53, and snapshot IDs are larger.
-  const long = avsc.types.LongType.__with({
+  const longType = avsc.types.LongType.__with({
     fromBuffer: (bytes: Buffer) => bytes.readBigInt64LE(),
     toBuffer(value: bigint | number) {
       const bytes = Buffer.alloc(8);
@@ -83,7 +83,7 @@ function typeOf(schema: AvroType): Avsc.Type {
     compare: (one: bigint, other: bigint) => Number(one > other) - Number(one < other),
   });
   const typeHook = (one: unknown) =>
-    one === 'long' || (one as { type?: unknown } | null)?.type === 'long' ? long : undefined;
+    one === 'long' || (one as { type?: unknown } | null)?.type === 'long' ? longType : undefined;
   const type = avsc.Type.forSchema(JSON.parse(text) as Avsc.Schema, { typeHook });
   if (types.size >= MAX_TYPES) types.clear();
   types.set(text, type);
@@ -119,7 +119,7 @@ export function readAvro(file: Buffer): AvroFile {
     const block = next(typeOf(BLOCK), input) as { count: bigint; data: Buffer; sync: Buffer };
     if (!block.sync.equals(sync)) throw new Error('is a corrupt Avro file');
     const records = { bytes: unpacked(String(meta['avro.codec'] ?? 'null'), block.data), offset: 0 };
-    for (let left = block.count; left > 0n; left--) rows.push(next(type, records) as Row);
+    for (let remaining = block.count; remaining > 0n; remaining--) rows.push(next(type, records) as Row);
   }
   const metadata = Object.entries(meta).filter(([name]) => !name.startsWith('avro.'));
   return { schema, rows, metadata: Object.fromEntries(metadata.map(([name, text]) => [name, String(text)])) };

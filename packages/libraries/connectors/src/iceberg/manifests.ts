@@ -138,8 +138,11 @@ const entries = (map: ReadonlyMap<number, unknown>): unknown[] => [...map].map((
 
 /** Avro names allow only letters, digits and underscores. Readers match fields by id. */
 function avroName(name: string): string {
-  const plain = name.replace(/\W/g, (character) => `_x${(character.codePointAt(0) ?? 0).toString(16).toUpperCase()}`);
-  return /^\d/.test(plain) ? `_${plain}` : plain;
+  const escapedName = name.replace(
+    /\W/g,
+    (character) => `_x${(character.codePointAt(0) ?? 0).toString(16).toUpperCase()}`,
+  );
+  return /^\d/.test(escapedName) ? `_${escapedName}` : escapedName;
 }
 
 /** `id` makes type names unique. */

@@ -88,9 +88,9 @@ function truncated(value: unknown, width: number): unknown {
   if (value instanceof Uint8Array) return value.subarray(0, width);
   // Wraps around at the smallest int, as in Iceberg's Java library.
   if (typeof value === 'number') return (value - (((value % width) + width) % width)) | 0;
-  const whole = value as bigint;
+  const integer = value as bigint;
   const by = BigInt(width);
-  return whole - (((whole % by) + by) % by);
+  return integer - (((integer % by) + by) % by);
 }
 
 /** The input to the bucket hash. Integers and times are hashed as 64-bit values. */
@@ -108,14 +108,14 @@ function hashed(type: string, value: unknown): Buffer {
 export function murmur3(bytes: Buffer): number {
   const rotated = (value: number, by: number): number => (value << by) | (value >>> (32 - by));
   const mixed = (word: number): number => Math.imul(rotated(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593);
-  const whole = bytes.length - (bytes.length % 4);
+  const alignedLength = bytes.length - (bytes.length % 4);
   let hash = 0;
-  for (let index = 0; index < whole; index += 4) {
+  for (let index = 0; index < alignedLength; index += 4) {
     hash = (Math.imul(rotated(hash ^ mixed(bytes.readInt32LE(index)), 13), 5) + 0xe6546b64) | 0;
   }
   let tail = 0;
-  for (let index = bytes.length - 1; index >= whole; index--) tail = (tail << 8) | (bytes[index] ?? 0);
-  if (whole < bytes.length) hash ^= mixed(tail);
+  for (let index = bytes.length - 1; index >= alignedLength; index--) tail = (tail << 8) | (bytes[index] ?? 0);
+  if (alignedLength < bytes.length) hash ^= mixed(tail);
   hash ^= bytes.length;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);

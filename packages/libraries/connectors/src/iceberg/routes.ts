@@ -31,10 +31,11 @@ export function routesOf({ tables, field, isDynamic }: RouteOptions, config: Con
     return { route, fixedTables: [], isDynamic };
   }
   // A dot would turn the first part of the topic name into a namespace.
-  const named = (table: string, record: SinkRecord): string =>
+  const expandTableName = (table: string, record: SinkRecord): string =>
     table.replaceAll(TOPIC, record.topic.replaceAll('.', '_'));
   const fixedTables = tables.filter((table) => !table.includes(TOPIC));
-  if (field === undefined) return { route: (record) => tables.map((table) => named(table, record)), fixedTables };
+  if (field === undefined)
+    return { route: (record) => tables.map((table) => expandTableName(table, record)), fixedTables };
   const patterns = tables.flatMap((table): [string, JavaPattern][] => {
     const pattern = config[`iceberg.table.${table}.route-regex`];
     return pattern === undefined ? [] : [[table, new JavaPattern(pattern)]];
@@ -42,7 +43,7 @@ export function routesOf({ tables, field, isDynamic }: RouteOptions, config: Con
   const route: Router = (record) => {
     const value = fieldOf(record.value, field);
     if (value === undefined) return [];
-    return patterns.flatMap(([table, pattern]) => (pattern.test(value) ? [named(table, record)] : []));
+    return patterns.flatMap(([table, pattern]) => (pattern.test(value) ? [expandTableName(table, record)] : []));
   };
   return { route, fixedTables };
 }

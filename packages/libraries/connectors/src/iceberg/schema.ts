@@ -98,8 +98,8 @@ export function merged(one: Shape | undefined, other: Shape | undefined): Shape 
   if (one.kind === 'struct' && other.kind === 'struct') {
     const fields = new Map(one.fields);
     for (const [name, shape] of other.fields) {
-      const both = merged(fields.get(name), shape);
-      if (both !== undefined) fields.set(name, both);
+      const mergedShape = merged(fields.get(name), shape);
+      if (mergedShape !== undefined) fields.set(name, mergedShape);
     }
     return { kind: 'struct', fields };
   }

@@ -115,18 +115,18 @@ export class TableWriter {
     const exists = this.#table !== undefined || (await this.#load());
     const isAlreadyWritten = (record: SinkRecord): boolean =>
       record.offset < (this.#offsets.get(partitionKey(record.original)) ?? 0n);
-    const taken = records.filter((record) => {
+    const takenRecords = records.filter((record) => {
       if (isAlreadyWritten(record)) return false;
       if (isStruct(record.value)) return true;
       rejected.push([record, new Error('The record value has no fields to map to table columns')]);
       return false;
     });
-    if (taken.length === 0) return rejected;
-    if (!exists) await this.#create(shapeOfAll(taken));
-    else if (this.options.evolvesSchemas) await this.#evolve(shapeOfAll(taken));
+    if (takenRecords.length === 0) return rejected;
+    if (!exists) await this.#create(shapeOfAll(takenRecords));
+    else if (this.options.evolvesSchemas) await this.#evolve(shapeOfAll(takenRecords));
     const { metadata } = this.#loaded();
     const [schema, spec] = [currentSchema(metadata), currentSpec(metadata)];
-    for (const record of taken) {
+    for (const record of takenRecords) {
       try {
         const row = rowFor(schema, record.value as Row);
         this.#keep(partitionOf(spec, schema, row), row, sizeOf(record.value) + 64);

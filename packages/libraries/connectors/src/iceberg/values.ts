@@ -77,8 +77,8 @@ function primitive(type: string, value: unknown): unknown {
     case 'boolean':
       return typeof value === 'boolean' ? value : value === 'true' ? true : value === 'false' ? false : undefined;
     case 'int': {
-      const whole = toInteger(value, 32);
-      return whole === undefined ? undefined : Number(whole);
+      const integer = toInteger(value, 32);
+      return integer === undefined ? undefined : Number(integer);
     }
     case 'long':
       return toInteger(value, 64);
@@ -118,8 +118,8 @@ function toInteger(value: unknown, bits: number): bigint | undefined {
   const isInteger =
     typeof value === 'bigint' || Number.isInteger(value) || (typeof value === 'string' && /^[+-]?\d+$/.test(value));
   if (!isInteger) return undefined;
-  const whole = BigInt(value as string | number | bigint);
-  return BigInt.asIntN(bits, whole) === whole ? whole : undefined;
+  const integer = BigInt(value as string | number | bigint);
+  return BigInt.asIntN(bits, integer) === integer ? integer : undefined;
 }
 
 /** Rejects a number that would lose precision. */

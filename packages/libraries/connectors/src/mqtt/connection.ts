@@ -351,6 +351,6 @@ const UNSPECIFIED_CODES = [0x80, 0x83];
 function reasonOf(code: number, packet: Packet): string {
   const { reasonString, serverReference } =
     'properties' in packet ? ((packet.properties ?? {}) as { reasonString?: string; serverReference?: string }) : {};
-  const more = [reasonString, serverReference && `set mqtt.url to the URL of ${serverReference}`].filter(Boolean);
-  return `${REASONS[code] ?? `reason ${code}`}${more.length === 0 ? '' : ` (${more.join('; ')})`}`;
+  const details = [reasonString, serverReference && `set mqtt.url to the URL of ${serverReference}`].filter(Boolean);
+  return `${REASONS[code] ?? `reason ${code}`}${details.length === 0 ? '' : ` (${details.join('; ')})`}`;
 }

@@ -166,10 +166,10 @@ class MqttSourceTask implements SourceTask {
       receiveMaximum: settings.number('mqtt.receive.maximum'),
     };
     // The broker may send messages immediately after CONNACK, before it is known whether the session was resumed.
-    let early: IPublishPacket[] | undefined = [];
+    let earlyPackets: IPublishPacket[] | undefined = [];
     const connection = await MqttConnection.open(
       options,
-      (packet) => (early === undefined ? this.#receive(packet) : early.push(packet)),
+      (packet) => (earlyPackets === undefined ? this.#receive(packet) : earlyPackets.push(packet)),
       () => this.#notifier.notify(),
     );
     this.#connection = connection;
@@ -181,8 +181,8 @@ class MqttSourceTask implements SourceTask {
         );
       this.#deliveries = new Deliveries();
     }
-    for (const packet of early) this.#receive(packet);
-    early = undefined;
+    for (const packet of earlyPackets) this.#receive(packet);
+    earlyPackets = undefined;
     const filters = settings.list('mqtt.topics');
     const old = this.#filters.filter((filter) => !filters.includes(filter));
     if (connection.greeting.sessionPresent && old.length > 0) await connection.unsubscribe(old);

@@ -395,7 +395,7 @@ class CdcTask implements SourceTask {
     const stream = await this.#openStream(place, (this.#serverId % (2 ** 32 - 1)) + 1);
     try {
       const transactions = new Transactions(place, this.#server?.isMariaDb === true);
-      const kept = new BufferedRows((text) => context.log(text, 'warn'));
+      const bufferedRows = new BufferedRows((text) => context.log(text, 'warn'));
       const bufferedEvents: BufferedEvent[] = [];
       while (!context.signal.aborted) {
         for (const logged of await this.#next(stream, 1_000, context)) {
@@ -403,7 +403,7 @@ class CdcTask implements SourceTask {
           transactions.next(logged);
           const isPrepared = logged.event.kind === 'prepare';
           const event = isPrepared ? ({ kind: 'commit' } as const) : logged.event;
-          bufferedEvents.push(...kept.next(event, transactions.current ?? before));
+          bufferedEvents.push(...bufferedRows.next(event, transactions.current ?? before));
           if (isPrepared) return bufferedEvents.map((event) => ({ ...event, transaction: by }));
         }
       }

@@ -78,11 +78,11 @@ function timeInUtc(text: string): string {
   // This also handles 0000-00-00, which is not a valid date elsewhere.
   if (/(Z|[+-]00(:?00)?)$/.test(text)) return text.replace('T', ' ').replace(/(Z|[+-]00(:?00)?)$/, '');
   const fraction = /\.\d+/.exec(text)?.[0] ?? '';
-  const plain = text
+  const isoText = text
     .replace(/\.\d+/, '')
     .replace(' ', 'T')
     .replace(/([+-]\d\d)$/, '$1:00');
-  const date = new Date(plain);
+  const date = new Date(isoText);
   if (Number.isNaN(date.getTime())) throw new Error(`${text} is not a valid timestamp`);
   return date.toISOString().slice(0, 19).replace('T', ' ') + fraction;
 }

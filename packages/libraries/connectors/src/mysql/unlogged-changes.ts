@@ -13,7 +13,7 @@ const CHANGE = new RegExp(
   'is',
 );
 
-function named(text: string, schema: string): Table {
+function parseTableName(text: string, schema: string): Table {
   const names = [...text.matchAll(new RegExp(NAME, 'g'))].map(([name]) =>
     name.startsWith('`') ? name.slice(1, -1).replaceAll('``', '`') : name,
   );
@@ -28,7 +28,7 @@ export function unloggedChange(
   const text = statement.replace(/^(\s|\/\*.*?\*\/)+/s, '');
   const findTable = (pattern: RegExp): Table | undefined => {
     const name = pattern.exec(text)?.[1];
-    return name === undefined ? undefined : named(name, schema);
+    return name === undefined ? undefined : parseTableName(name, schema);
   };
   const emptied = findTable(TRUNCATE);
   if (emptied !== undefined) return { table: emptied, description: 'was truncated, but its rows remain in the topic' };

@@ -125,8 +125,8 @@ function convert(type: string, value: unknown): unknown {
     case 'long':
       return toInteger(value, 64);
     case 'int': {
-      const whole = toInteger(value, 32);
-      return whole === undefined ? undefined : Number(whole);
+      const integer = toInteger(value, 32);
+      return integer === undefined ? undefined : Number(integer);
     }
     case 'float':
     case 'double':
@@ -144,6 +144,6 @@ function convert(type: string, value: unknown): unknown {
 
 function toInteger(value: unknown, bits: number): bigint | undefined {
   if (typeof value !== 'bigint' && !Number.isInteger(value)) return undefined;
-  const whole = BigInt(value as bigint | number);
-  return BigInt.asIntN(bits, whole) === whole ? whole : undefined;
+  const integer = BigInt(value as bigint | number);
+  return BigInt.asIntN(bits, integer) === integer ? integer : undefined;
 }

@@ -103,7 +103,7 @@ class LogicalTask implements SourceTask {
   #replication: Replication | undefined;
   #snapshot: AsyncGenerator<Event[]> | undefined;
   /** The snapshot's next records, kept back until it is known whether they are the last. */
-  #held: Event[] = [];
+  #heldEvents: Event[] = [];
   #slotStart: Lsn = 0n;
   #slot = '';
   #publication: Publication | undefined;
@@ -378,13 +378,13 @@ class LogicalTask implements SourceTask {
     context: SourceTaskContext,
   ): Promise<SourceRecord[]> {
     const next = await events.next();
-    const ready = this.#held;
+    const ready = this.#heldEvents;
     if (next.done !== true) {
-      this.#held = next.value;
+      this.#heldEvents = next.value;
       return ready.map((event) => this.#record(event, { snapshot: true }));
     }
     this.#snapshot = undefined;
-    this.#held = [];
+    this.#heldEvents = [];
     if (this.#publication !== undefined) {
       await this.#publication.markUnread([...this.#failed]);
       await this.#stream(replication, context, this.#publication);

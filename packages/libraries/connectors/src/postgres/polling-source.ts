@@ -256,13 +256,15 @@ class PollingTask implements SourceTask {
     const key = columns.filter((column) => column.isKey);
     const incrementing =
       this.#settings.optional('incrementing.column.name') ?? (key.length === 1 ? (key[0]?.name ?? '') : '');
-    const named = (name: string): TableColumn => {
+    const columnNamed = (name: string): TableColumn => {
       const column = columns.find((column) => column.name === name);
       if (column === undefined) throw new Error(`${table} has no column ${name || 'for incrementing.column.name'}`);
       return column;
     };
-    if (mode.endsWith('incrementing')) named(incrementing);
-    const timestamps = mode.startsWith('timestamp') ? this.#settings.list('timestamp.column.name').map(named) : [];
+    if (mode.endsWith('incrementing')) columnNamed(incrementing);
+    const timestamps = mode.startsWith('timestamp')
+      ? this.#settings.list('timestamp.column.name').map(columnNamed)
+      : [];
     return {
       mode,
       incrementing,

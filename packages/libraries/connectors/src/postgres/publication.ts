@@ -251,8 +251,8 @@ export class Publication {
   /** Marks the snapshots of these tables as written to the topic. */
   async read(tables: readonly string[]): Promise<void> {
     const unread = await this.unread();
-    const left = unread.filter((name) => !tables.includes(name));
-    if (left.length < unread.length) await this.#note(left);
+    const remaining = unread.filter((name) => !tables.includes(name));
+    if (remaining.length < unread.length) await this.#note(remaining);
   }
 
   #note(unread: readonly string[]): Promise<void> {

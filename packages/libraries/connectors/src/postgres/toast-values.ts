@@ -79,8 +79,8 @@ export async function completed(
   if (result === undefined) return filled;
   // A row last written by this transaction is unchanged since. After a savepoint, the row has a different transaction
   // id.
-  const isOwn = result.writer === String(transaction);
-  if (!isOwn && !(await replication.hasReached(result.lsn, signal))) return filled;
+  const isOwnWrite = result.writer === String(transaction);
+  if (!isOwnWrite && !(await replication.hasReached(result.lsn, signal))) return filled;
   upcoming.record(batch, 0);
   upcoming.record(replication.waiting, batch.length);
   if (upcoming.isChangedAfter(change, place)) return filled;
@@ -94,10 +94,10 @@ async function currentRow(
   names: readonly string[],
   key: readonly { readonly column: EventTable['columns'][number]; readonly text: string | null | undefined }[],
 ): Promise<{ readonly writer: string; readonly lsn: Lsn; readonly values: readonly (string | null)[] } | undefined> {
-  const where = key.map(({ column }, index) => `${quoteName(column.name)} = $${index + 1}::${typeOf(column)}`);
+  const whereClause = key.map(({ column }, index) => `${quoteName(column.name)} = $${index + 1}::${typeOf(column)}`);
   try {
     const { rows } = await client.query<(string | null)[]>({
-      text: `SELECT xmin::text, pg_current_wal_flush_lsn()::text, ${names.map(quoteName).join(', ')} FROM ${tableOf(table.schema, table.name).sql} WHERE ${where.join(' AND ')}`,
+      text: `SELECT xmin::text, pg_current_wal_flush_lsn()::text, ${names.map(quoteName).join(', ')} FROM ${tableOf(table.schema, table.name).sql} WHERE ${whereClause.join(' AND ')}`,
       values: key.map(({ text }) => text),
       rowMode: 'array',
     });

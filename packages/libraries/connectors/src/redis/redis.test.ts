@@ -169,8 +169,8 @@ class RedisServer {
       name,
       find(this.stream(name), places[names.length + index] ?? '').slice(0, count),
     ]);
-    const some = found.filter(([, entries]) => entries.length > 0);
-    return some.length === 0 ? null : some;
+    const nonEmpty = found.filter(([, entries]) => entries.length > 0);
+    return nonEmpty.length === 0 ? null : nonEmpty;
   }
 }
 

@@ -345,13 +345,13 @@ export class TableSinkTask implements SinkTask {
     const table = quoteName(OFFSETS);
     const columns = offsetColumns(dialect);
     const key = [this.#name(), to.topic, to.partition];
-    const where = (name: string, index: number): string =>
+    const conditionOf = (name: string, index: number): string =>
       `${quoteName(name)} = ${parameter(index + 2, columns[index]?.type ?? '')}`;
     const changed =
       from === undefined
         ? await change(insertRows(dialect, table, columns, 1, 'ignore', OFFSET_KEY), [...key, to.offset.toString()])
         : await change(
-            `UPDATE ${table} SET ${quoteName('next_offset')} = ${parameter(1, columns[3]?.type ?? '')} WHERE ${OFFSET_COLUMNS.map(([name], index) => where(name, index)).join(' AND ')}`,
+            `UPDATE ${table} SET ${quoteName('next_offset')} = ${parameter(1, columns[3]?.type ?? '')} WHERE ${OFFSET_COLUMNS.map(([name], index) => conditionOf(name, index)).join(' AND ')}`,
             [to.offset.toString(), ...key, from.offset.toString()],
           );
     if (changed !== 1) throw new Error(`Another task has written records from ${to.topic}-${to.partition}`);

@@ -43,9 +43,9 @@ export interface Dialect {
 export function parseTableName(text: string): TableName {
   const match = /^(?:("(?:[^"]|"")+"|[^".]+)\.)?("(?:[^"]|"")+"|[^".]+)$/u.exec(text.trim());
   if (match === null) throw new Error(`Invalid table name ${text}: expected NAME or SCHEMA.NAME`);
-  const plain = (name: string): string => (name.startsWith('"') ? name.slice(1, -1).replaceAll('""', '"') : name);
+  const unquote = (name: string): string => (name.startsWith('"') ? name.slice(1, -1).replaceAll('""', '"') : name);
   const [, schema, name = ''] = match;
-  return schema === undefined ? { name: plain(name) } : { schema: plain(schema), name: plain(name) };
+  return schema === undefined ? { name: unquote(name) } : { schema: unquote(schema), name: unquote(name) };
 }
 
 export function quoteTable({ quoteName }: Pick<Dialect, 'quoteName'>, { schema, name }: TableName): string {

@@ -128,7 +128,7 @@ const FIELD_ATTRIBUTES = new Set(['name', 'type', 'aliases', 'order', 'default',
 const NAMED_KINDS = new Set(['record', 'error', 'enum', 'fixed']);
 
 class Reader {
-  readonly #named = new Map<string, AvroType>();
+  readonly #namedTypes = new Map<string, AvroType>();
 
   constructor(private readonly isNew: boolean) {}
 
@@ -169,7 +169,7 @@ class Reader {
 
   #find(name: string, namespace: string): readonly [string, AvroType] {
     for (const full of name.includes('.') || namespace === '' ? [name] : [`${namespace}.${name}`, name]) {
-      const type = this.#named.get(full);
+      const type = this.#namedTypes.get(full);
       if (type !== undefined) return [full, type];
     }
     throw new Error(
@@ -195,7 +195,7 @@ class Reader {
   #define(kind: string, json: JsonObject, outer: string): Read {
     const name = fullNameOf(json, outer);
     const namespace = name.slice(0, Math.max(0, name.lastIndexOf('.')));
-    if (this.#named.has(name)) throw new Error(`${name} is defined twice`);
+    if (this.#namedTypes.has(name)) throw new Error(`${name} is defined twice`);
     const aliases = namesOf(json['aliases'], `the aliases of ${name}`).map((alias) => qualified(alias, namespace));
     const typeMismatch = aliases.find((alias) => !alias.split('.').every((part) => NAME.test(part)));
     if (this.isNew && typeMismatch !== undefined)
@@ -221,7 +221,7 @@ class Reader {
       return this.#remember({ kind, name, aliases, symbols, hasDefault: fallback !== undefined }, sorted(written));
     }
     const record: AvroRecord = { kind: 'record', name, aliases, fields: [] };
-    this.#named.set(name, record);
+    this.#namedTypes.set(name, record);
     const fields = json['fields'];
     if (!Array.isArray(fields)) throw new Error(`record ${name} requires a "fields" array`);
     const names = new Set<string>();
@@ -230,7 +230,7 @@ class Reader {
   }
 
   #remember(type: AvroType & Named, canonical: unknown): Read {
-    this.#named.set(type.name, type);
+    this.#namedTypes.set(type.name, type);
     return { type, canonical };
   }
 

@@ -82,9 +82,9 @@ function toAvro(type: AvroType, value: unknown, path: string): unknown {
     case 'long': {
       const given =
         value instanceof Date && type.unitMs !== undefined ? Math.floor(value.getTime() / type.unitMs) : value;
-      const whole = toInteger(given, type.kind === 'int' ? 32 : 64);
-      if (whole === undefined) throw reject(`an integer (${type.kind})`);
-      return type.kind === 'int' ? Number(whole) : whole;
+      const integer = toInteger(given, type.kind === 'int' ? 32 : 64);
+      if (integer === undefined) throw reject(`an integer (${type.kind})`);
+      return type.kind === 'int' ? Number(integer) : integer;
     }
     case 'float':
     case 'double':

@@ -189,7 +189,7 @@ const decimal = (precision: number, scale: number, more: object = { type: 'bytes
   scale,
 });
 const fixed = { type: 'fixed', name: 'F', size: 8 };
-const long = (logicalType: string) => ({ type: 'long', logicalType });
+const longType = (logicalType: string) => ({ type: 'long', logicalType });
 test.each<[reader: unknown, writer: unknown, isCompatible: boolean]>([
   [decimal(10, 3), decimal(10, 2), false],
   [decimal(9, 2), decimal(10, 2), false],
@@ -197,11 +197,11 @@ test.each<[reader: unknown, writer: unknown, isCompatible: boolean]>([
   [decimal(10, 3, fixed), decimal(10, 2, fixed), false],
   [['null', decimal(10, 3)], ['null', decimal(10, 2)], false],
   ['bytes', decimal(10, 2), true],
-  [long('timestamp-micros'), long('timestamp-millis'), false],
-  [long('timestamp-millis'), { type: 'int', logicalType: 'date' }, false],
-  [long('local-timestamp-millis'), long('timestamp-millis'), true],
-  [long('timestamp-millis'), 'long', true],
-  [long('unknown'), long('timestamp-millis'), true],
+  [longType('timestamp-micros'), longType('timestamp-millis'), false],
+  [longType('timestamp-millis'), { type: 'int', logicalType: 'date' }, false],
+  [longType('local-timestamp-millis'), longType('timestamp-millis'), true],
+  [longType('timestamp-millis'), 'long', true],
+  [longType('unknown'), longType('timestamp-millis'), true],
 ])('logical type %j can read %j: %s', (reader, writer, isCompatible) => {
   expect(avro.problems(parse(recordWith(reader)), parse(recordWith(writer)), names)).toHaveLength(isCompatible ? 0 : 1);
 });

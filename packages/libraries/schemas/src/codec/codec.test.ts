@@ -78,8 +78,12 @@ test('can decode Avro time types as dates', () => {
 test('treats an Avro map as a map even if its only key is the name of a union branch', () => {
   const map = { type: 'map', values: 'int' };
   const codec = avroCodec({ references: [], text: JSON.stringify(['null', 'string', map]) });
-  const same = (value: unknown): unknown => codec.decode(codec.encode(value));
-  expect([{ map: 1 }, { string: 2 }, { map: { map: 3 } }].map(same)).toEqual([{ map: 1 }, { string: 2 }, { map: 3 }]);
+  const roundTrip = (value: unknown): unknown => codec.decode(codec.encode(value));
+  expect([{ map: 1 }, { string: 2 }, { map: { map: 3 } }].map(roundTrip)).toEqual([
+    { map: 1 },
+    { string: 2 },
+    { map: 3 },
+  ]);
   expect(() => codec.encode({ map: { a: 'x' } })).toThrow('field a must be an integer (int)');
 });
 

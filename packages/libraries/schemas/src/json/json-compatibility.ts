@@ -58,11 +58,11 @@ const MAX_STEPS = 200_000;
 const MAX_PROBLEMS = 20;
 
 class Budget {
-  #left = MAX_STEPS;
+  #remainingSteps = MAX_STEPS;
 
   spend(steps: number): void {
-    this.#left -= steps;
-    if (this.#left < 0) throw new Error('the schemas have too many alternatives or patterns');
+    this.#remainingSteps -= steps;
+    if (this.#remainingSteps < 0) throw new Error('the schemas have too many alternatives or patterns');
   }
 }
 
@@ -246,8 +246,8 @@ class Comparison {
     return [
       ...others.flatMap((located) => this.compare(othersOf(reader), located, `${path}{}`)),
       ...[...patterns].flatMap(([pattern, node]) => {
-        const same = before.get(pattern);
-        const met = same === undefined ? [...before.values(), othersOf(writer)] : [same];
+        const counterpart = before.get(pattern);
+        const met = counterpart === undefined ? [...before.values(), othersOf(writer)] : [counterpart];
         return met.flatMap((located) => this.compare(node, located, `${path}{${pattern}}`));
       }),
     ];
@@ -256,11 +256,11 @@ class Comparison {
   #dependencies(own: JsonObject, before: JsonObject, path: string): readonly string[] {
     return ['dependencies', 'dependentRequired', 'dependentSchemas'].flatMap((keyword) =>
       Object.entries(objectOf(own[keyword])).flatMap(([name, now]) => {
-        const then = objectOf(before[keyword])[name];
+        const previous = objectOf(before[keyword])[name];
         const isWider =
-          Array.isArray(now) && Array.isArray(then)
-            ? now.every((needed) => then.includes(needed))
-            : JSON.stringify(now) === JSON.stringify(then);
+          Array.isArray(now) && Array.isArray(previous)
+            ? now.every((needed) => previous.includes(needed))
+            : JSON.stringify(now) === JSON.stringify(previous);
         if (isWider) return [];
         return [
           `${place(path)} has a narrower ${keyword} of ${name} in ${this.names.reader} than in ${this.names.writer}`,

@@ -90,8 +90,8 @@ const MAX_VALUES = 5_000;
 
 function checkByDraft(root: Node): void {
   for (const { enum: values, pattern, patternProperties } of nodesIn(root)) {
-    const named = isObject(patternProperties) ? Object.keys(patternProperties) : [];
-    const invalidPattern = [...(typeof pattern === 'string' ? [pattern] : []), ...named].find(
+    const patterns = isObject(patternProperties) ? Object.keys(patternProperties) : [];
+    const invalidPattern = [...(typeof pattern === 'string' ? [pattern] : []), ...patterns].find(
       (item) => !isPattern(item),
     );
     if (invalidPattern !== undefined)
@@ -113,13 +113,13 @@ function checkByDraft(root: Node): void {
  * engines.
  */
 function isPattern(text: string): boolean {
-  const plain = text
+  const simplifiedSource = text
     .replaceAll(/\(\?[a-zA-Z-]+\)/g, '')
     .replaceAll(/\(\?(?:[a-zA-Z-]+:|>)/g, '(?:')
     .replaceAll('(?P<', '(?<')
     .replaceAll(/([*+?}])\+/g, '$1');
   try {
-    return new RegExp(plain) instanceof RegExp;
+    return new RegExp(simplifiedSource) instanceof RegExp;
   } catch {
     return false;
   }

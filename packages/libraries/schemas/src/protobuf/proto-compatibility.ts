@@ -52,18 +52,18 @@ class Comparison {
     const byName = new Map(own.map((message) => [message.name, message]));
     return before.flatMap((message) => {
       const name = `${outer}${message.name}`;
-      const same = byName.get(message.name);
-      return same === undefined
+      const counterpart = byName.get(message.name);
+      return counterpart === undefined
         ? [`message ${name} of ${this.names.writer} is missing in ${this.names.reader}`]
-        : this.#message(same, message, name);
+        : this.#message(counterpart, message, name);
     });
   }
 
   #message(own: ProtoMessage, before: ProtoMessage, name: string): readonly string[] {
     const { reader, writer } = this.names;
     const fields = before.fields.flatMap((field) => {
-      const same = own.fields.find(({ number }) => number === field.number);
-      if (same !== undefined) return this.#field(same, field, `${name}.${field.name}`);
+      const counterpart = own.fields.find(({ number }) => number === field.number);
+      if (counterpart !== undefined) return this.#field(counterpart, field, `${name}.${field.name}`);
       if (field.label === 'required')
         return [`field ${name}.${field.name}, required in ${writer}, is missing in ${reader}`];
       const rest = before.fields.filter(({ oneof }) => oneof !== undefined && oneof === field.oneof);
@@ -115,8 +115,8 @@ class Comparison {
     if (isMessage(type) && isMessage(typeBefore)) {
       if (this.#localName(own.type, this.reader) !== this.#localName(before.type, this.writer)) return differ;
       // The file's own messages are compared anyway.
-      const isOwn = this.#isOwn(own.type, this.reader) && this.#isOwn(before.type, this.writer);
-      if (isOwn || this.#seen.has(own.type)) return [];
+      const isOwnType = this.#isOwnType(own.type, this.reader) && this.#isOwnType(before.type, this.writer);
+      if (isOwnType || this.#seen.has(own.type)) return [];
       this.#seen.add(own.type);
       return this.#message(type, typeBefore, own.type.slice(1));
     }
@@ -124,7 +124,7 @@ class Comparison {
     return isRepeated(own) !== isRepeated(before) && now !== 'bytes' ? differ : [];
   }
 
-  #isOwn(type: string, { file }: ProtoSide): boolean {
+  #isOwnType(type: string, { file }: ProtoSide): boolean {
     const prefix = file.package === '' ? '.' : `.${file.package}.`;
     const [outermost] = type.slice(prefix.length).split('.');
     return type.startsWith(prefix) && this.#outermostOf(file).has(outermost ?? '');

@@ -148,9 +148,9 @@ function enumOf({ name = '', value = [], options }: EnumDescriptor): ProtoEnum {
 
 /** Converts option names to the snake case used in .proto files. */
 function snakeOptions(options: Options = {}): Options {
-  const plain = Object.entries(options).filter(([, value]) => typeof value !== 'object' && value !== null);
+  const scalarOptions = Object.entries(options).filter(([, value]) => typeof value !== 'object' && value !== null);
   return Object.fromEntries(
-    plain.map(([key, value]) => [key.replace(/[A-Z]/g, (one) => `_${one.toLowerCase()}`), value]),
+    scalarOptions.map(([key, value]) => [key.replace(/[A-Z]/g, (one) => `_${one.toLowerCase()}`), value]),
   );
 }
 

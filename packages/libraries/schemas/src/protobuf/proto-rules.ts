@@ -60,12 +60,12 @@ class Rules {
     for (const protoEnum of enums) this.#enum(protoEnum, name);
     for (const service of services) {
       this.#define(service.name, name, 'service');
-      for (const method of service.methods) this.#define(method.name, within(name, service.name), 'method');
+      for (const method of service.methods) this.#define(method.name, qualify(name, service.name), 'method');
     }
   }
 
   #define(name: string, scope: string, kind: string): void {
-    const full = within(scope, name);
+    const full = qualify(scope, name);
     if (this.#defined.has(full)) {
       throw new Error(`${JSON.stringify(name)} is already defined in ${JSON.stringify(scope || this.file.package)}`);
     }
@@ -74,7 +74,7 @@ class Rules {
 
   #message(message: ProtoMessage, scope: string): void {
     const { name, fields, messages, enums, oneofs = [], reserved, extensionRanges } = message;
-    const full = within(scope, name);
+    const full = qualify(scope, name);
     this.#define(name, scope, 'message');
     checkOptions(message.options, 'message', `message ${full}`);
     for (const field of fields) this.#define(field.name, full, 'field');
@@ -163,7 +163,7 @@ class Rules {
   }
 
   #enum({ name, values, reserved = [], options }: ProtoEnum, scope: string): void {
-    const full = within(scope, name);
+    const full = qualify(scope, name);
     this.#define(name, scope, 'enum');
     checkOptions(options, 'enum', `enum ${full}`);
     const [first] = values;
@@ -209,8 +209,9 @@ class Rules {
       }
     }
     const names = reserved.filter((item) => typeof item === 'string');
-    const twice = names.find((name, index) => names.indexOf(name) !== index);
-    if (twice !== undefined) throw new Error(`message ${message}: the name ${JSON.stringify(twice)} is reserved twice`);
+    const duplicate = names.find((name, index) => names.indexOf(name) !== index);
+    if (duplicate !== undefined)
+      throw new Error(`message ${message}: the name ${JSON.stringify(duplicate)} is reserved twice`);
   }
 
   /** Rejects names that collide in JSON, such as `foo_bar` and `fooBar`. */
@@ -232,5 +233,5 @@ class Rules {
 }
 
 const isInteger = (type: string): boolean => /^(?:[su]?int|s?fixed)(?:32|64)$/.test(type);
-const within = (scope: string, name: string): string => (scope === '' ? name : `${scope}.${name}`);
+const qualify = (scope: string, name: string): string => (scope === '' ? name : `${scope}.${name}`);
 const isIn = (number: number, [from, to]: readonly [number, number]): boolean => number >= from && number <= to;

@@ -148,9 +148,9 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
     }
     default: {
       const bits = type.endsWith('64') ? 64 : 32;
-      const whole = toInteger(value, bits, UNSIGNED.test(type));
-      if (whole === undefined) throw typeMismatch(path, `an integer (${type})`, value);
-      return bits === 64 ? String(whole) : Number(whole);
+      const integer = toInteger(value, bits, UNSIGNED.test(type));
+      if (integer === undefined) throw typeMismatch(path, `an integer (${type})`, value);
+      return bits === 64 ? String(integer) : Number(integer);
     }
   }
 }

@@ -127,9 +127,9 @@ export class RegistryState {
     this.#unidentified.delete(stored);
     for (const reference of stored.references) this.#references.get(versionKey(reference))?.delete(stored);
     const byId = this.#idsOf(stored);
-    const same = byId.get(stored.id);
-    same?.delete(stored);
-    if (same?.size === 0) byId.delete(stored.id);
+    const counterpart = byId.get(stored.id);
+    counterpart?.delete(stored);
+    if (counterpart?.size === 0) byId.delete(stored.id);
   }
 
   /** The highest id known to have been assigned. */

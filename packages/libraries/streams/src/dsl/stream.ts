@@ -49,8 +49,8 @@ export class KStream<K, V> {
 
   /** Maps each value to a new value. Keys are unchanged, so no repartition is needed. */
   mapValues<V2>(mapper: (value: V, key: K) => MaybePromise<V2>, name?: string): KStream<K, V2> {
-    const supply = () => steps.mapValues((key: never, value: never) => mapper(value, key));
-    return this.#changed<K, V2>('KSTREAM-MAPVALUES-', name, supply, { value: undefined });
+    const processorSupplier = () => steps.mapValues((key: never, value: never) => mapper(value, key));
+    return this.#changed<K, V2>('KSTREAM-MAPVALUES-', name, processorSupplier, { value: undefined });
   }
 
   /** Gives each record a new key. A later aggregation or join repartitions the stream. */
@@ -71,8 +71,8 @@ export class KStream<K, V> {
 
   /** Maps each value to zero or more values with the same key. */
   flatMapValues<V2>(mapper: (value: V, key: K) => MaybePromise<Iterable<V2>>, name?: string): KStream<K, V2> {
-    const supply = () => steps.flatMapValues((key: never, value: never) => mapper(value, key));
-    return this.#changed<K, V2>('KSTREAM-FLATMAPVALUES-', name, supply, { value: undefined });
+    const processorSupplier = () => steps.flatMapValues((key: never, value: never) => mapper(value, key));
+    return this.#changed<K, V2>('KSTREAM-FLATMAPVALUES-', name, processorSupplier, { value: undefined });
   }
 
   /** Calls `action` for each record and forwards the record unchanged. */
@@ -241,10 +241,16 @@ export class KStream<K, V> {
       const { view } = other as GlobalKTable<unknown, unknown>;
       if (isLeft) this.build.keepNullKeys(this.state.node);
       const joiner = third as (value: unknown, found: unknown, key: unknown) => unknown;
-      const supply = () => joinTable(view, second as never, (key, value, found) => joiner(value, found, key), isLeft);
-      const next = this.#changed<K, never>(isLeft ? 'KSTREAM-LEFTJOIN-' : 'KSTREAM-JOIN-', undefined, supply, {
-        value: undefined,
-      });
+      const processorSupplier = () =>
+        joinTable(view, second as never, (key, value, found) => joiner(value, found, key), isLeft);
+      const next = this.#changed<K, never>(
+        isLeft ? 'KSTREAM-LEFTJOIN-' : 'KSTREAM-JOIN-',
+        undefined,
+        processorSupplier,
+        {
+          value: undefined,
+        },
+      );
       this.build.topology.connectProcessorAndStateStores(next.state.node, ...view.stores());
       return next;
     }
@@ -450,8 +456,8 @@ export class BranchedKStream<K, V> {
     private readonly stream: KStream<K, V>,
     private readonly node: string,
   ) {
-    const supply = () => steps.branch(this.#branches, () => this.#default);
-    stream.build.topology.addProcessor(node, supply, stream.state.node);
+    const processorSupplier = () => steps.branch(this.#branches, () => this.#default);
+    stream.build.topology.addProcessor(node, processorSupplier, stream.state.node);
   }
 
   /** Adds a branch for the records that match the predicate. The default name is the branch's number. */

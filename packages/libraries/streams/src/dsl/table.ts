@@ -225,8 +225,8 @@ export class KTable<K, V> {
     // because they may end the validity of an earlier value.
     const drops = dropsRedundant && this.view.isVersioned !== true;
     if (dropsRedundant) traits.sendsOldValues = this.traits.enableOldValues(false);
-    const supply = () => steps.tableMap(compute, store, traits, drops);
-    return this.#derived(node, supply, traits, computedView(this.view, compute), materialized, value);
+    const processorSupplier = () => steps.tableMap(compute, store, traits, drops);
+    return this.#derived(node, processorSupplier, traits, computedView(this.view, compute), materialized, value);
   }
 
   /** Derives a table from this one, row by row. Lookups use `view` if the new table has no store. */
@@ -364,9 +364,9 @@ export class KGroupedTable<K, V> {
     materialized: Materialized<K, V> = {},
   ): KTable<K, V> {
     const value = materialized.value ?? this.grouped.value;
-    const supply = (store: string, traits: TableTraits) =>
+    const processorSupplier = (store: string, traits: TableTraits) =>
       steps.reduceTable(store, adder as never, subtractor as never, traits);
-    return this.#add('KTABLE-REDUCE-', supply, { ...materialized, value });
+    return this.#add('KTABLE-REDUCE-', processorSupplier, { ...materialized, value });
   }
 
   /** Like `reduce`, but starts from the result of `initializer`, so the aggregate can have a different type. */

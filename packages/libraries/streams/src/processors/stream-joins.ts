@@ -86,7 +86,7 @@ export const joinStreams = (join: StreamJoin): AnyProcessor =>
         unjoined.remove(waiting.time, waiting.name);
         const key = join.key.deserialize(waiting.name.subarray(1));
         const count = waiting.value.readUInt32BE();
-        for (let index = 4, left = count; left > 0; left--) {
+        for (let index = 4, remaining = count; remaining > 0; remaining--) {
           const end = index + 4 + waiting.value.readUInt32BE(index);
           const bytes = waiting.value.subarray(index + 4, end);
           const value =

@@ -5,12 +5,12 @@ const CLICKS = { topic: 'clicks', partition: 0 };
 
 /** Returns the responses in order. The member may have rejoined between a request and its response. */
 function consumerWith(responses: readonly (number | BarnabasError | 'rejoins')[]) {
-  const left = [...responses];
+  const remaining = [...responses];
   let incarnation = 1;
   return {
     groupMetadata: () => ({ groupId: 'app', memberId: 'm', memberEpoch: 1, groupInstanceId: '', incarnation }),
     committed: async () => {
-      const response = left.shift();
+      const response = remaining.shift();
       if (response instanceof BarnabasError) throw response;
       if (response === 'rejoins') incarnation += 1;
       return [{ ...CLICKS, offset: typeof response === 'number' ? response : -7, leaderEpoch: -1, metadata: '' }];

@@ -88,7 +88,7 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
         await raceWithAbort(reader.assign([{ ...from, position: { offset: startOffset } }]), signal);
         next = batches.next();
       }
-      const read = await Promise.race([next, later(POLL_MS)]);
+      const read = await Promise.race([next, delay(POLL_MS)]);
       if (read === undefined) {
         // No batch arrived. The position may still have advanced past transaction markers.
         done = Math.max(done, positionOf(reader, from));
@@ -149,6 +149,6 @@ async function raceWithAbort<T>(work: Promise<T>, signal: AbortSignal): Promise<
   }
 }
 
-function later(ms: number): Promise<undefined> {
+function delay(ms: number): Promise<undefined> {
   return new Promise((resolve) => setTimeout(resolve, ms, undefined));
 }

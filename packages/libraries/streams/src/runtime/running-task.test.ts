@@ -38,20 +38,20 @@ test('a task that is closed during startup leaves no store open', async () => {
 test('a commit includes the records that processors have buffered, even after asynchronous steps', async () => {
   class Newest implements Processor<string, string, string, string> {
     #context: ProcessorContext<string, string> | undefined;
-    #held: StreamRecord<string, string> | undefined;
+    #heldRecord: StreamRecord<string, string> | undefined;
 
     init(context: ProcessorContext<string, string>): void {
       this.#context = context;
     }
 
     process(record: StreamRecord<string, string>): void {
-      this.#held = record;
+      this.#heldRecord = record;
     }
 
     flush(): boolean {
-      const held = this.#held;
+      const held = this.#heldRecord;
       if (held === undefined) return false;
-      this.#held = undefined;
+      this.#heldRecord = undefined;
       this.#context?.forward(held);
       return true;
     }

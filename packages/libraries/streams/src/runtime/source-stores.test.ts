@@ -86,7 +86,7 @@ function pricing(onPrice: (price: string) => void = () => undefined, writes = fa
       },
     };
   });
-  const supply = () => {
+  const processorSupplier = () => {
     let context: ProcessorContext<string, string> | undefined;
     let store: KeyValueStore<string, string> | undefined;
     return {
@@ -102,7 +102,7 @@ function pricing(onPrice: (price: string) => void = () => undefined, writes = fa
   };
   builder
     .stream('orders')
-    .process(supply, { stores: ['prices'] })
+    .process(processorSupplier, { stores: ['prices'] })
     .to('out', text);
   return builder.build();
 }

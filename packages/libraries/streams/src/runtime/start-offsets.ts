@@ -11,8 +11,8 @@ export function heldBy(
   consumer: Pick<Consumer, 'assignment'>,
   partitions: readonly TopicPartition[],
 ): readonly TopicPartition[] {
-  const held = new Set(consumer.assignment().map(({ topic, partition }) => `${topic}-${partition}`));
-  return partitions.filter(({ topic, partition }) => held.has(`${topic}-${partition}`));
+  const heldPartitions = new Set(consumer.assignment().map(({ topic, partition }) => `${topic}-${partition}`));
+  return partitions.filter(({ topic, partition }) => heldPartitions.has(`${topic}-${partition}`));
 }
 
 export async function seekToStart(

@@ -13,7 +13,7 @@ import { until } from '../../../../../test/support/until.js';
 import { Serdes, Streams, StreamsBuilder, StreamsError, Suppressed, TimeWindows, queryHandler } from '../index.js';
 import type { RestoreProgress, StreamsOptions, Topology } from '../index.js';
 
-const long = { key: Serdes.string, value: Serdes.long };
+const longSerdes = { key: Serdes.string, value: Serdes.long };
 
 let directory: string;
 let cluster: FakeCluster;
@@ -54,7 +54,7 @@ function wordCount(): Topology {
     .groupBy((_key, word) => word, { key: Serdes.string, value: Serdes.string })
     .count({ name: 'counts' })
     .toStream()
-    .to('words', long);
+    .to('words', longSerdes);
   return builder.build();
 }
 
@@ -180,7 +180,7 @@ test('a processing error stops the application, or sends the record to the dead-
         if (value === 'poison') throw new Error('no');
         return value.length;
       })
-      .to('words', long);
+      .to('words', longSerdes);
     return builder.build();
   };
   const strict = await start(topology());
@@ -210,7 +210,7 @@ test('joins tables by a foreign key regardless of their partitioning', async () 
       (order, age) => Number(age) + order.length,
     )
     .toStream()
-    .to('words', long);
+    .to('words', longSerdes);
   await start(builder.build());
   const producer = client.producer();
   const rows = Array.from({ length: 8 }, (_, index) => `${index}`);
@@ -397,7 +397,7 @@ test.each([
 
 test('stops the application when a global table can no longer be read', async () => {
   const builder = new StreamsBuilder();
-  builder.globalTable('words', long);
+  builder.globalTable('words', longSerdes);
   const streams = await start(builder.build());
   const producer = client.producer();
   await producer.send({ topic: 'words', key: 'short', value: 'x' });
@@ -412,7 +412,7 @@ test('reads repartition topics from the start, and lets a source override auto.o
     .groupBy((_key, word) => word, { key: Serdes.string, value: Serdes.string })
     .count()
     .toStream()
-    .to('words', long);
+    .to('words', longSerdes);
   await produceLines('a', 'a', 'b');
   await start(builder.build(), 'a', { autoOffsetReset: 'latest' });
   await waitForLatest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
@@ -426,7 +426,7 @@ test('reads all topics that match a pattern, including topics created later', as
       .groupByKey()
       .count()
       .toStream()
-      .to('words', long);
+      .to('words', longSerdes);
     return builder.build();
   };
   const streams = await start(build(), 'a', { metadataMaxAgeMs: 10 });
@@ -478,17 +478,17 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
 test('rejects generated names when explicit names are required', () => {
   const build = (name?: string) => {
     const builder = new StreamsBuilder();
-    const named = (suffix: string) => (name === undefined ? {} : { name: `${name}-${suffix}` });
+    const nameWithSuffix = (suffix: string) => (name === undefined ? {} : { name: `${name}-${suffix}` });
     const texts = { key: Serdes.string, value: Serdes.string };
-    const tables = ['customers', 'orders'].map((topic) => builder.table(topic, texts, named(topic)));
+    const tables = ['customers', 'orders'].map((topic) => builder.table(topic, texts, nameWithSuffix(topic)));
     const [customers, orders] = tables as [(typeof tables)[0], (typeof tables)[0]];
-    orders.join(customers, (order) => order, String, undefined, named('join'));
+    orders.join(customers, (order) => order, String, undefined, nameWithSuffix('join'));
     const words = builder.stream('words').selectKey((_key, word) => word);
-    words.toTable(named('words'), named('to-table').name);
-    const windows = words.groupByKey(named('grouped')).windowedBy(TimeWindows.ofSizeWithNoGrace(10));
-    const suppressed = Suppressed.untilWindowCloses({ whenFull: 'shut-down' }, named('final').name);
+    words.toTable(nameWithSuffix('words'), nameWithSuffix('to-table').name);
+    const windows = words.groupByKey(nameWithSuffix('grouped')).windowedBy(TimeWindows.ofSizeWithNoGrace(10));
+    const suppressed = Suppressed.untilWindowCloses({ whenFull: 'shut-down' }, nameWithSuffix('final').name);
     windows
-      .count(named('counts'))
+      .count(nameWithSuffix('counts'))
       .suppress(suppressed)
       .toStream()
       .foreach(() => undefined);

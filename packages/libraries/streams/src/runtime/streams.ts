@@ -584,8 +584,8 @@ export class Streams {
     const leaving = this.#leave(timeoutMs, isFailed, leavesGroup);
     leaving.catch(() => undefined);
     let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<'late'>((resolve) => (timer = setTimeout(resolve, timeoutMs, 'late')));
-    const outcome = await Promise.race([leaving, late]);
+    const timeout = new Promise<'late'>((resolve) => (timer = setTimeout(resolve, timeoutMs, 'late')));
+    const outcome = await Promise.race([leaving, timeout]);
     clearTimeout(timer);
     await this.#client.close(0);
     // Abandon pending cluster requests, but always close the stores.

@@ -80,7 +80,7 @@ export class TaskSet {
         task.add({ topic, partition, offset, key, value, timestamp, headers });
       }
       if (task.waiting(topic) >= bufferedRecords) {
-        consumer.pause(this.#held([{ topic: batch.topic, partition }]));
+        consumer.pause(this.#heldPartitions([{ topic: batch.topic, partition }]));
         this.#paused.add(name);
       }
       idleInputs.filled({ topic: batch.topic, partition });
@@ -149,13 +149,13 @@ export class TaskSet {
       if (sub === undefined || first === undefined) continue;
       const task = makeTask(sub, first.partition);
       this.#tasks.set(id, task);
-      consumer.pause(this.#held(of));
+      consumer.pause(this.#heldPartitions(of));
       // Restoration can be slow. Run it in the background, so that the member stays responsive and other tasks
       // continue.
       task.start().then(
         () => {
           if (this.#tasks.get(id) !== task) return;
-          consumer.resume(this.#held(of));
+          consumer.resume(this.#heldPartitions(of));
           this.#parts.onProgress();
         },
         (error: unknown) => this.#tasks.get(id) === task && this.#parts.onFailure(error),
@@ -190,12 +190,12 @@ export class TaskSet {
     this.#paused.clear();
     await outputs.abort();
     const committed = await committedOffsets(consumer, partitions);
-    const held = new Set(this.#held(partitions));
+    const heldPartitions = new Set(this.#heldPartitions(partitions));
     for (const [index, partition] of partitions.entries()) {
       const offset = committed[index]?.offset ?? this.#firstRead.get(`${partition.topic}-${partition.partition}`);
-      if (offset !== undefined && held.has(partition)) consumer.seek(partition, offset);
+      if (offset !== undefined && heldPartitions.has(partition)) consumer.seek(partition, offset);
     }
-    this.assigned([...held]);
+    this.assigned([...heldPartitions]);
   }
 
   async close(): Promise<void> {
@@ -207,7 +207,7 @@ export class TaskSet {
   }
 
   /** Filters out partitions that have been revoked in the meantime. `lost` or `released` handles those later. */
-  #held(partitions: readonly TopicPartition[]): readonly TopicPartition[] {
+  #heldPartitions(partitions: readonly TopicPartition[]): readonly TopicPartition[] {
     return heldBy(this.#parts.consumer, partitions);
   }
 

@@ -19,13 +19,13 @@ export async function waitForCluster(
     await admin.describeCluster({ timeoutMs });
   } catch (error) {
     const { errorName, message, facts } = toBarnabasError(error);
-    const advice =
+    const remedy =
       errorName === 'SASL_AUTHENTICATION_FAILED'
         ? 'Set sasl.username and sasl.password in client.security.'
         : 'Start the cluster, or correct client.bootstrap.';
     throw new BarnabasError(
       errorName,
-      `Cannot connect to the cluster at ${address}: ${message.replace(/\.$/, '')}. ${advice}`,
+      `Cannot connect to the cluster at ${address}: ${message.replace(/\.$/, '')}. ${remedy}`,
       facts,
       {
         cause: error,

@@ -170,8 +170,8 @@ export class TimeBlocks {
 
   /** The key range, with an exclusive end, of the blocks that cover this time range. */
   keysOf(from: number, to: number): readonly [first: Buffer, end: Buffer] {
-    const none = Buffer.alloc(0);
-    return [this.blockKey(none, this.#span(from)), this.blockKey(none, this.#span(to) + 1)];
+    const emptyBuffer = Buffer.alloc(0);
+    return [this.blockKey(emptyBuffer, this.#span(from)), this.blockKey(emptyBuffer, this.#span(to) + 1)];
   }
 
   /** Decodes a stored block, for external queries. */

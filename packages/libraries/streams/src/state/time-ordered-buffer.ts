@@ -114,16 +114,16 @@ export class TimeOrderedBuffer implements StateStore {
     const id = idOf(time, name);
     const text = textOf(name);
     this.#times.set(text, Math.max(time, this.#times.get(text) ?? time));
-    const kept: BufferedEntry = { time, name, value, id };
+    const bufferedEntry: BufferedEntry = { time, name, value, id };
     const existing = this.#byId.get(id);
-    this.#byId.set(id, kept);
+    this.#byId.set(id, bufferedEntry);
     this.#bytes += name.length + value.length;
     if (existing === undefined) {
-      this.#waiting.splice(this.#indexOf(time, name), 0, kept);
+      this.#waiting.splice(this.#indexOf(time, name), 0, bufferedEntry);
       return;
     }
     this.#bytes -= existing.name.length + existing.value.length;
-    this.#waiting[this.#indexOf(time, name)] = kept;
+    this.#waiting[this.#indexOf(time, name)] = bufferedEntry;
   }
 
   #forget({ id, time, name, value }: BufferedEntry): void {

@@ -113,14 +113,14 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
       this.#putNewest(keyBytes, bytes, timestamp);
       return 'latest';
     }
-    const later = this.#history.find(keyBytes, timestamp, this.#history.newest);
-    const changes = [newest?.timestamp, ...later.flatMap(({ time, second }) => [time, second])];
+    const laterEntries = this.#history.find(keyBytes, timestamp, this.#history.newest);
+    const changes = [newest?.timestamp, ...laterEntries.flatMap(({ time, second }) => [time, second])];
     const end = Math.min(...changes.filter((at) => at !== undefined && at > timestamp).map(Number));
     if (end === Number.POSITIVE_INFINITY) {
       this.#putNewest(keyBytes, bytes, timestamp);
       return 'latest';
     }
-    const overlapping = later.find((interval) => interval.second < timestamp && interval.time > timestamp);
+    const overlapping = laterEntries.find((interval) => interval.second < timestamp && interval.time > timestamp);
     if (overlapping !== undefined) this.#history.set(keyBytes, { ...overlapping, time: timestamp });
     this.#keep(keyBytes, timestamp, end, bytes);
     return 'earlier';

@@ -99,8 +99,10 @@ test('a session that closed before a restart accepts no more records', () => {
 
 test('a join takes its stream time from its own state, not from a previous task', () => {
   const builder = new StreamsBuilder();
-  const left = builder.stream('left');
-  left.leftJoin(builder.stream('right'), (a, b) => `${a}+${b}`, JoinWindows.ofTimeDifferenceWithNoGrace(10)).to('out');
+  const leftStream = builder.stream('left');
+  leftStream
+    .leftJoin(builder.stream('right'), (a, b) => `${a}+${b}`, JoinWindows.ofTimeDifferenceWithNoGrace(10))
+    .to('out');
   const topology = builder.build();
   for (let run = 0; run < 2; run++) {
     const driver = new TopologyTestDriver(topology);

@@ -54,14 +54,14 @@ function serve(address: string, brokerId?: number) {
 
 function replicaResult(brokerId: number, name: string, partition: number): v1.DescribeReplicasResult {
   requested.push(`${name}-${partition}@${brokerId}`);
-  const leads = source.image.topics.named(name)?.partitions[partition]?.leader === brokerId;
+  const isLeader = source.image.topics.named(name)?.partitions[partition]?.leader === brokerId;
   const error = new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'not here');
   return v1.DescribeReplicasResult.create({
     topic: name,
     partition,
     leader: brokerId,
     logEndOffset: 7,
-    ...(leads ? {} : { error: errorToProto(error) }),
+    ...(isLeader ? {} : { error: errorToProto(error) }),
   });
 }
 

@@ -108,14 +108,14 @@ test.each<[string, string, Partial<v1.PushTelemetryRequest>]>([
 });
 
 test('drops new client metrics at capacity, until others expire', () => {
-  const kept = new ClientMetricsStore();
+  const metricsStore = new ClientMetricsStore();
   const all = new Map(Array.from({ length: MAX_VALUES / 2 }, (_, index) => [`m${index}`, index]));
   const client = (untilMs: number) => ({ principal: 'User:ada', clientId: 'c', values: all, untilMs });
-  kept.keep('one', client(10), 0);
-  kept.keep('two', client(20), 0);
-  kept.keep('three', client(20), 0);
-  expect([kept.clients, kept.leftOut]).toEqual([2, 1]);
-  kept.keep('two', client(30), 0);
-  kept.keep('three', client(30), 10);
-  expect([kept.clients, kept.leftOut]).toEqual([2, 1]);
+  metricsStore.keep('one', client(10), 0);
+  metricsStore.keep('two', client(20), 0);
+  metricsStore.keep('three', client(20), 0);
+  expect([metricsStore.clients, metricsStore.leftOut]).toEqual([2, 1]);
+  metricsStore.keep('two', client(30), 0);
+  metricsStore.keep('three', client(30), 10);
+  expect([metricsStore.clients, metricsStore.leftOut]).toEqual([2, 1]);
 });

@@ -140,13 +140,13 @@ describe('a broken stream', () => {
     const firstMember = nodes.open();
     await nodes.joined(firstMember);
     firstMember.stream.cancel();
-    const two = nodes.open({ resume: firstMember.resumption() });
-    await nodes.joined(two);
+    const secondMember = nodes.open({ resume: firstMember.resumption() });
+    await nodes.joined(secondMember);
     const late = nodes.open({ resume: { ...firstMember.resumption(), incarnation: 1 } }, 2);
     await nodes.until(() => late.isEnded);
     expect(late.error?.errorName).toBe('INVALID_REQUEST');
-    expect(two.of('lost')).toEqual([]);
-    await nodes.leave(two);
+    expect(secondMember.of('lost')).toEqual([]);
+    await nodes.leave(secondMember);
   });
 
   test('accepts the positions that it reported on resume, including partitions without a position', async () => {
@@ -156,13 +156,13 @@ describe('a broken stream', () => {
     await nodes.joined(firstMember);
     expect(firstMember.positions.get(0)?.offset).toBe(-1);
     firstMember.stream.cancel();
-    const two = nodes.open({ ...start, resume: firstMember.resumption() });
-    await nodes.joined(two);
-    expect(two.joined?.memberId).toBe(firstMember.joined?.memberId);
-    expect(two.of('partitionError')).toHaveLength(4);
-    two.seek(1, 0, -2);
-    await nodes.until(() => two.values.length === 2);
-    await nodes.leave(two);
+    const secondMember = nodes.open({ ...start, resume: firstMember.resumption() });
+    await nodes.joined(secondMember);
+    expect(secondMember.joined?.memberId).toBe(firstMember.joined?.memberId);
+    expect(secondMember.of('partitionError')).toHaveLength(4);
+    secondMember.seek(1, 0, -2);
+    await nodes.until(() => secondMember.values.length === 2);
+    await nodes.leave(secondMember);
   });
 
   test('a stream that resumes after its member expired loses its partitions and rejoins', async () => {
@@ -188,7 +188,7 @@ describe('partition revocation', () => {
     await nodes.joined(firstMember);
     for (const partition of [0, 1, 2, 3]) nodes.produce(partition, numbers(partition * 10, 3));
     await nodes.until(() => firstMember.values.length === 12);
-    const two = nodes.open({}, 2);
+    const secondMember = nodes.open({}, 2);
     await nodes.until(() => firstMember.of('revoked').length === 1);
     const revoked = firstMember.of('revoked')[0]?.revoked;
     const revokedPartitions = revoked?.partitions.map(({ partition }) => partition) ?? [];
@@ -198,14 +198,14 @@ describe('partition revocation', () => {
     await nodes.pass(30_000);
     // Records produced from now on go to the other member.
     expect(firstMember.values).not.toContain('late');
-    expect(two.positions.size).toBe(0);
+    expect(secondMember.positions.size).toBe(0);
     for (const partition of revokedPartitions) firstMember.ack(partition, 2);
     firstMember.release(...revokedPartitions);
-    await nodes.until(() => two.values.length === 4);
-    expect(two.values.sort()).toEqual(
+    await nodes.until(() => secondMember.values.length === 4);
+    expect(secondMember.values.sort()).toEqual(
       [...revokedPartitions.map((partition) => String(partition * 10 + 2)), 'late', 'late'].sort(),
     );
-    await nodes.leave(firstMember, two);
+    await nodes.leave(firstMember, secondMember);
   });
 
   test('revokes a fully acknowledged partition without waiting for the client', async () => {
@@ -215,19 +215,19 @@ describe('partition revocation', () => {
     await nodes.joined(firstMember);
     nodes.produce(0, numbers(0, 3));
     await nodes.until(() => firstMember.values.length === 3);
-    const two = nodes.open({}, 2);
-    expect(await nodes.until(() => two.positions.size === 2)).toBeLessThan(12_000);
-    await nodes.leave(firstMember, two);
+    const secondMember = nodes.open({}, 2);
+    expect(await nodes.until(() => secondMember.positions.size === 2)).toBeLessThan(12_000);
+    await nodes.leave(firstMember, secondMember);
   });
 
   test('a revocation times out if the client does not respond', async () => {
     const firstMember = nodes.open({ maxPollIntervalMs: 20_000, autoCommitIntervalMs: -1 });
     firstMember.releases = false;
     await nodes.joined(firstMember);
-    const two = nodes.open({}, 2);
-    expect(await nodes.until(() => two.positions.size === 2)).toBeLessThan(25_000);
+    const secondMember = nodes.open({}, 2);
+    expect(await nodes.until(() => secondMember.positions.size === 2)).toBeLessThan(25_000);
     expect(firstMember.isEnded).toBe(false);
-    await nodes.leave(firstMember, two);
+    await nodes.leave(firstMember, secondMember);
   });
 });
 
@@ -266,26 +266,26 @@ test('a static member leaves the group only temporarily', async () => {
   await nodes.joined(firstMember);
   await nodes.leave(firstMember);
   expect(nodes.memberCount()).toBe(1);
-  const two = nodes.open({ instanceId: 'i' });
-  await nodes.joined(two);
-  expect(two.joined?.memberId).not.toBe(firstMember.joined?.memberId);
+  const secondMember = nodes.open({ instanceId: 'i' });
+  await nodes.joined(secondMember);
+  expect(secondMember.joined?.memberId).not.toBe(firstMember.joined?.memberId);
   expect(nodes.memberCount()).toBe(1);
-  await nodes.leave(two);
+  await nodes.leave(secondMember);
 });
 
 test('tells a duplicate static member why it is waiting', async () => {
   const firstMember = nodes.open({ instanceId: 'i' });
   await nodes.joined(firstMember);
-  const two = nodes.open({ instanceId: 'i' });
-  await nodes.until(() => two.received.length > 0, 1_000);
-  const [reported] = two.of('partitionError');
+  const secondMember = nodes.open({ instanceId: 'i' });
+  await nodes.until(() => secondMember.received.length > 0, 1_000);
+  const [reported] = secondMember.of('partitionError');
   expect(errorNameOf(reported?.partitionError.error?.code ?? 0)).toBe('UNRELEASED_INSTANCE_ID');
   expect(reported?.partitionError).toMatchObject({ partition: undefined });
   await nodes.pass(5_000);
-  expect(two.received).toHaveLength(1);
+  expect(secondMember.received).toHaveLength(1);
   await nodes.leave(firstMember);
-  await nodes.joined(two);
-  await nodes.leave(two);
+  await nodes.joined(secondMember);
+  await nodes.leave(secondMember);
 });
 
 test('removes a client that makes no progress from the group, and reports the reason', async () => {

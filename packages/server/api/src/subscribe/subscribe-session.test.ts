@@ -78,10 +78,10 @@ test('a group that starts at the log end skips no records if its first member fa
   await nodes.until(() => firstMember.values.length === 3);
   firstMember.stream.cancel();
   nodes.harness.cluster.groups.remove('g', firstMember.joined?.memberId ?? '');
-  const two = nodes.open(start);
-  await nodes.until(() => two.values.length === 3);
-  expect(two.values).toEqual(numbers(2, 3));
-  await nodes.leave(two);
+  const secondMember = nodes.open(start);
+  await nodes.until(() => secondMember.values.length === 3);
+  expect(secondMember.values).toEqual(numbers(2, 3));
+  await nodes.leave(secondMember);
 });
 
 test('responds to manual commits, and does not auto-commit in manual mode', async () => {
@@ -332,17 +332,22 @@ describe('log changes', () => {
     firstMember.ack(0, 1);
     await nodes.leave(firstMember);
     nodes.harness.cluster.partition('t', 0).deleteRecordsBefore(3);
-    const two = nodes.open();
-    await nodes.until(() => two.values.length === 2);
-    expect(two.values).toEqual(['3', '4']);
-    expect(two.of('sought')[0]?.sought).toMatchObject({ correlationId: 0, positions: [{ partition: 0, offset: 3 }] });
-    await nodes.leave(two);
-    const three = nodes.open({ groupId: 'h', autoOffsetReset: v1.AutoOffsetReset.NONE });
-    await nodes.until(() => three.of('partitionError').length === 4);
-    expect(errorNameOf(three.of('partitionError')[0]?.partitionError.error?.code ?? 0)).toBe('OFFSET_OUT_OF_RANGE');
-    three.seek(1, 0, -2);
-    await nodes.until(() => three.values.length === 2);
-    await nodes.leave(three);
+    const secondMember = nodes.open();
+    await nodes.until(() => secondMember.values.length === 2);
+    expect(secondMember.values).toEqual(['3', '4']);
+    expect(secondMember.of('sought')[0]?.sought).toMatchObject({
+      correlationId: 0,
+      positions: [{ partition: 0, offset: 3 }],
+    });
+    await nodes.leave(secondMember);
+    const thirdMember = nodes.open({ groupId: 'h', autoOffsetReset: v1.AutoOffsetReset.NONE });
+    await nodes.until(() => thirdMember.of('partitionError').length === 4);
+    expect(errorNameOf(thirdMember.of('partitionError')[0]?.partitionError.error?.code ?? 0)).toBe(
+      'OFFSET_OUT_OF_RANGE',
+    );
+    thirdMember.seek(1, 0, -2);
+    await nodes.until(() => thirdMember.values.length === 2);
+    await nodes.leave(thirdMember);
   });
 
   test.each([
@@ -355,12 +360,12 @@ describe('log changes', () => {
     firstMember.ack(0, 1);
     await nodes.leave(firstMember);
     nodes.harness.cluster.partition('t', 0).deleteRecordsBefore(3);
-    const two = nodes.open({ autoOffsetReset: v1.AutoOffsetReset[reset] });
-    await nodes.until(() => two.of('sought').length === 1);
+    const secondMember = nodes.open({ autoOffsetReset: v1.AutoOffsetReset[reset] });
+    await nodes.until(() => secondMember.of('sought').length === 1);
     if (reset === 'LATEST') nodes.produce(0, ['5']);
-    await nodes.until(() => two.values.length === expected.length);
-    expect(two.values).toEqual(expected);
-    await nodes.leave(two);
+    await nodes.until(() => secondMember.values.length === expected.length);
+    expect(secondMember.values).toEqual(expected);
+    await nodes.leave(secondMember);
   });
 
   test('a group that consumed a deleted topic reads the recreated topic from its first record', async () => {
@@ -372,10 +377,10 @@ describe('log changes', () => {
     nodes.harness.cluster.deleteTopic('t');
     nodes.harness.cluster.createTopic('t', 4);
     nodes.produce(0, numbers(10, 2));
-    const two = nodes.open();
-    await nodes.until(() => two.values.length === 2);
-    expect(two.values).toEqual(numbers(10, 2));
-    await nodes.leave(two);
+    const secondMember = nodes.open();
+    await nodes.until(() => secondMember.values.length === 2);
+    expect(secondMember.values).toEqual(numbers(10, 2));
+    await nodes.leave(secondMember);
   });
 
   test('keeps reading a partition after a leader change', async () => {
@@ -392,11 +397,11 @@ describe('log changes', () => {
 
 describe('invalid input', () => {
   const start = (fields: Partial<v1.SubscribeStart>): Partial<v1.SubscribeStart> => fields;
-  const long = 'x'.repeat(256);
+  const longText = 'x'.repeat(256);
   const resume = { memberId: 'm', memberEpoch: 1, incarnation: 2, owned: [] };
   test.each<[string, Partial<v1.SubscribeStart>, ErrorName, string]>([
     ['no group', start({ groupId: '' }), 'INVALID_GROUP_ID', 'group_id'],
-    ['an overlong group id', start({ groupId: long }), 'INVALID_GROUP_ID', '255'],
+    ['an overlong group id', start({ groupId: longText }), 'INVALID_GROUP_ID', '255'],
     ['no topics', start({ topics: [] }), 'INVALID_REQUEST', 'topic'],
     ['a bad topic name', start({ topics: ['a b'] }), 'INVALID_TOPIC_EXCEPTION', 'a b'],
     [
@@ -406,8 +411,8 @@ describe('invalid input', () => {
       'pattern',
     ],
     ['an overlong pattern', start({ pattern: 'x'.repeat(1_001) }), 'INVALID_REQUEST', 'pattern'],
-    ['an overlong instance id', start({ instanceId: long }), 'INVALID_REQUEST', 'instance_id'],
-    ['an overlong rack id', start({ rackId: long }), 'INVALID_REQUEST', 'rack_id'],
+    ['an overlong instance id', start({ instanceId: longText }), 'INVALID_REQUEST', 'instance_id'],
+    ['an overlong rack id', start({ rackId: longText }), 'INVALID_REQUEST', 'rack_id'],
     ['a negative interval', start({ maxPollIntervalMs: -1 }), 'INVALID_REQUEST', 'max_poll_interval_ms'],
     ['a commit interval of -2', start({ autoCommitIntervalMs: -2 }), 'INVALID_REQUEST', 'auto_commit_interval_ms'],
     ['negative credit', start({ credit: { records: -1, bytes: 1 } }), 'INVALID_REQUEST', 'Credit'],

@@ -169,8 +169,8 @@ export class Wrapping {
     const body = message.subarray(HEADER_BYTES);
     // Undo the rotation, which may have moved trailing bytes to the front.
     const rotation = message.readUInt16BE(6) % body.length;
-    const whole = Buffer.concat([body.subarray(rotation), body.subarray(0, rotation)]);
-    const [text, signature] = [whole.subarray(0, -length), whole.subarray(-length)];
+    const buffer = Buffer.concat([body.subarray(rotation), body.subarray(0, rotation)]);
+    const [text, signature] = [buffer.subarray(0, -length), buffer.subarray(-length)];
     const header = Buffer.from(message.subarray(0, HEADER_BYTES));
     header.fill(0, 4, 8);
     if (timingSafeEqual(this.key.checksum(USAGE.initiatorSeal, Buffer.concat([text, header])), signature)) return text;

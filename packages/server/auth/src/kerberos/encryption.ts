@@ -55,20 +55,20 @@ export class KerberosKey {
   }
 
   encrypt(usage: number, plaintext: Buffer): Buffer {
-    const whole = Buffer.concat([randomBytes(BLOCK), plaintext]);
-    const ciphertext = encryptCts(this.#derived(usage, 0xaa), whole);
-    return Buffer.concat([ciphertext, this.#proof(usage, whole, ciphertext)]);
+    const buffer = Buffer.concat([randomBytes(BLOCK), plaintext]);
+    const ciphertext = encryptCts(this.#derived(usage, 0xaa), buffer);
+    return Buffer.concat([ciphertext, this.#proof(usage, buffer, ciphertext)]);
   }
 
   decrypt(usage: number, message: Buffer): Buffer {
     const length = message.length - this.#type.macBytes;
     if (length < BLOCK) throw new RangeError('the ciphertext is too short');
     const ciphertext = message.subarray(0, length);
-    const whole = decryptCts(this.#derived(usage, 0xaa), ciphertext);
-    if (!timingSafeEqual(this.#proof(usage, whole, ciphertext), message.subarray(length))) {
+    const decrypted = decryptCts(this.#derived(usage, 0xaa), ciphertext);
+    if (!timingSafeEqual(this.#proof(usage, decrypted, ciphertext), message.subarray(length))) {
       throw new RangeError('the ciphertext was encrypted with a different key');
     }
-    return whole.subarray(BLOCK);
+    return decrypted.subarray(BLOCK);
   }
 
   /** RFC 3961 signs the plaintext. RFC 8009 signs the initialization vector followed by the ciphertext. */

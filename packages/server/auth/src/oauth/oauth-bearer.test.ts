@@ -102,8 +102,8 @@ describe('OAUTHBEARER', () => {
 
   test('does not use a key that is restricted to another algorithm or purpose', async () => {
     const key = { ...rsa.publicKey.export({ format: 'jwk' }), kid: 'one' };
-    for (const more of [{ alg: 'PS256' }, { use: 'enc' }, { key_ops: ['encrypt'] }]) {
-      writeSet({ ...key, ...more }, { ...ec.publicKey.export({ format: 'jwk' }), kid: 'two' });
+    for (const overrides of [{ alg: 'PS256' }, { use: 'enc' }, { key_ops: ['encrypt'] }]) {
+      writeSet({ ...key, ...overrides }, { ...ec.publicKey.export({ format: 'jwk' }), kid: 'two' });
       await expect(mechanism().authenticate(token(claims()))).rejects.toMatchObject(AUTHENTICATION_FAILED);
     }
   });

@@ -198,9 +198,12 @@ export class ControllerClient {
         await this.#requireQuorum(call.what, Math.min(deadline, clock.monotonic() + call.quorumWaitMs), options.signal);
       }
       const target = this.#target ?? this.options.controllers.at(this.#next++);
-      const left = deadline - clock.monotonic();
+      const remainingMs = deadline - clock.monotonic();
       try {
-        const response = await call.send(this.#channel(target), callOptions(left, options.signal, options.onBehalfOf));
+        const response = await call.send(
+          this.#channel(target),
+          callOptions(remainingMs, options.signal, options.onBehalfOf),
+        );
         this.#target = target;
         return response;
       } catch (caught) {

@@ -165,7 +165,7 @@ export class AccessControl {
     const isShareService = definition.fullName === v1.ShareServiceDefinition.fullName;
     const guarded = Object.entries(definition.methods).map(([name, method]) => {
       const handler = handlers[name] as Handler;
-      const needs = requiredPermissions(definition.fullName, name) as (
+      const permissionsFor = requiredPermissions(definition.fullName, name) as (
         message: unknown,
         topics: TopicsImage,
       ) => readonly Access[];
@@ -174,7 +174,7 @@ export class AccessControl {
         method: method.name,
         message: (message, { caller }) => {
           const topics = this.options.image()?.topics ?? TopicsImage.empty;
-          return this.#check(caller, needs(message, topics), method.name, message);
+          return this.#check(caller, permissionsFor(message, topics), method.name, message);
         },
         state: (message, context) =>
           isShareService

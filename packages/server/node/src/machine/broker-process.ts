@@ -89,7 +89,7 @@ function wholeLines(): Transform {
 
 class SpawnedBroker implements BrokerProcess {
   readonly ended: Promise<ProcessExit>;
-  readonly #serves: Deferred<Address> = deferred<Address>();
+  readonly #servingAddress: Deferred<Address> = deferred<Address>();
   readonly #ready: Deferred<void> = deferred<void>();
   readonly #pendingRequests = new Map<number, (page: string | undefined) => void>();
   #requests = 0;
@@ -122,7 +122,7 @@ class SpawnedBroker implements BrokerProcess {
   }
 
   get serves(): Promise<Address> {
-    return this.#serves.promise;
+    return this.#servingAddress.promise;
   }
 
   get ready(): Promise<void> {
@@ -169,7 +169,7 @@ class SpawnedBroker implements BrokerProcess {
   #handleMessage(message: BrokerEvent): void {
     switch (message.news) {
       case 'serves':
-        return this.#serves.resolve(message.address);
+        return this.#servingAddress.resolve(message.address);
       case 'ready':
         return this.#ready.resolve();
       case 'metrics':

@@ -49,8 +49,8 @@ export function brokersOfMachine(options: MachineOptions): MachineBrokers | unde
     environment,
     startProcess: ({ id, values }) => {
       const ownLayer: ConfigLayer = { source: 'flag', values: { ...shared, ...values } };
-      const plain = [...layers, ownLayer].map(toPlainLayer);
-      return startBrokerProcess({ order: 'start', nodeId: id, dataDir, layers: plain, logLevel }, count);
+      const plainLayers = [...layers, ownLayer].map(toPlainLayer);
+      return startBrokerProcess({ order: 'start', nodeId: id, dataDir, layers: plainLayers, logLevel }, count);
     },
   });
 }

@@ -5,10 +5,10 @@ import type { BrokerProcess, ProcessExit } from './broker-process.js';
 import { MachineBrokers } from './brokers.js';
 
 class FakeProcess implements BrokerProcess {
-  readonly #serves: Deferred<Address> = deferred<Address>();
+  readonly #servingAddress: Deferred<Address> = deferred<Address>();
   readonly #ready: Deferred<void> = deferred<void>();
   readonly #exit: Deferred<ProcessExit> = deferred<ProcessExit>();
-  readonly serves = this.#serves.promise;
+  readonly serves = this.#servingAddress.promise;
   readonly ready = this.#ready.promise;
   readonly ended = this.#exit.promise;
 
@@ -18,7 +18,7 @@ class FakeProcess implements BrokerProcess {
   ) {}
 
   serve(): void {
-    this.#serves.resolve({ host: 'h', port: this.pid });
+    this.#servingAddress.resolve({ host: 'h', port: this.pid });
     this.#ready.resolve();
   }
 

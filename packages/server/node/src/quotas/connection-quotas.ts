@@ -38,7 +38,7 @@ export class ConnectionQuotas implements ConnectionGate {
   }
 
   opened(peer: string): number | undefined {
-    const address = plain(peer);
+    const address = unmappedAddress(peer);
     const { overrides, perAddress, clock } = this.#options;
     const open = this.#open.get(address) ?? 0;
     if (open >= (overrides.get(address) ?? perAddress)) return undefined;
@@ -51,9 +51,9 @@ export class ConnectionQuotas implements ConnectionGate {
   }
 
   closed(peer: string): void {
-    const address = plain(peer);
-    const left = (this.#open.get(address) ?? 0) - 1;
-    if (left > 0) this.#open.set(address, left);
+    const address = unmappedAddress(peer);
+    const remaining = (this.#open.get(address) ?? 0) - 1;
+    if (remaining > 0) this.#open.set(address, remaining);
     else this.#open.delete(address);
   }
 
@@ -67,6 +67,6 @@ export class ConnectionQuotas implements ConnectionGate {
 }
 
 /** Strips the prefix with which a dual-stack listener maps IPv4 addresses to IPv6. */
-function plain(address: string): string {
+function unmappedAddress(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/, '');
 }

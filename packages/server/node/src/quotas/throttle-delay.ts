@@ -44,8 +44,8 @@ export class ThrottleDelay {
     this.#timer = this.timers.after(Math.min(leftMs, RECHECK_MS), () => {
       this.#timer = undefined;
       // Other callers sharing the quota may have overdrawn it since. That delays them, and does not extend this hold.
-      const left = Math.min(this.#untilMs - this.debt.now(), this.debt.waitMs());
-      if (left > 0) this.#arm(left);
+      const remainingMs = Math.min(this.#untilMs - this.debt.now(), this.debt.waitMs());
+      if (remainingMs > 0) this.#arm(remainingMs);
       else this.release();
     });
   }

@@ -64,7 +64,7 @@ function findTenantQuota(tenants: Tenants, key: CallerQuotaKey, principal: strin
 
 /** The token bucket for one caller and quota key. */
 export class QuotaAccount {
-  #left: number;
+  #remaining: number;
   #filledAtMs: number;
   #rate: number;
 
@@ -75,7 +75,7 @@ export class QuotaAccount {
     nowMs: number,
   ) {
     this.#rate = rate;
-    this.#left = rate * windowSeconds;
+    this.#remaining = rate * windowSeconds;
     this.#filledAtMs = nowMs;
   }
 
@@ -84,30 +84,30 @@ export class QuotaAccount {
     if (rate === this.#rate) return;
     this.#fill(nowMs);
     const full = rate * this.windowSeconds;
-    this.#left = this.#left === this.#rate * this.windowSeconds ? full : Math.min(this.#left, full);
+    this.#remaining = this.#remaining === this.#rate * this.windowSeconds ? full : Math.min(this.#remaining, full);
     this.#rate = rate;
   }
 
   take(amount: number, nowMs: number): void {
     this.#fill(nowMs);
-    this.#left -= amount;
+    this.#remaining -= amount;
   }
 
   /** Returns the milliseconds until the account is no longer overdrawn, or 0 if it is not. */
   waitMs(nowMs: number): number {
     this.#fill(nowMs);
-    return this.#left >= 0 ? 0 : Math.ceil((-this.#left / this.#rate) * 1000);
+    return this.#remaining >= 0 ? 0 : Math.ceil((-this.#remaining / this.#rate) * 1000);
   }
 
   /** Whether the bucket is full, and so equivalent to a new one. */
   isFullyRefilled(nowMs: number): boolean {
     this.#fill(nowMs);
-    return this.#left >= this.#rate * this.windowSeconds;
+    return this.#remaining >= this.#rate * this.windowSeconds;
   }
 
   #fill(nowMs: number): void {
     const refill = ((nowMs - this.#filledAtMs) / 1000) * this.#rate;
-    this.#left = Math.min(this.#rate * this.windowSeconds, this.#left + refill);
+    this.#remaining = Math.min(this.#rate * this.windowSeconds, this.#remaining + refill);
     this.#filledAtMs = nowMs;
   }
 }

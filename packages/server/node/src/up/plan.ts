@@ -72,11 +72,11 @@ export function planCluster(
     dataDir: path.join(dataDir, `${role}-${id}`),
     logFile: path.join(dataDir, 'logs', `${role}-${id}.log`),
   });
-  const many = (role: RoleName, count: number) => Array.from({ length: count }, (_, index) => node(role, index + 1));
+  const nodesOf = (role: RoleName, count: number) => Array.from({ length: count }, (_, index) => node(role, index + 1));
 
-  const controllers = many('controller', shape.controllers);
-  const brokers = many('broker', shape.brokers);
-  const gateways = many('gateway', shape.gateways);
+  const controllers = nodesOf('controller', shape.controllers);
+  const brokers = nodesOf('broker', shape.brokers);
+  const gateways = nodesOf('gateway', shape.gateways);
   return {
     nodes: [...controllers, ...brokers, ...gateways],
     voters: controllers.map(({ id, host, port: at }) => `${id}@${host}:${at}`).join(','),

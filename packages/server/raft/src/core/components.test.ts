@@ -174,24 +174,24 @@ describe('ReadBarriers', () => {
 });
 
 describe('configurations', () => {
-  const three = votersNamed(1, 2, 3);
-  const withLearner = { ...three, learners: [memberNamed(4)] };
+  const threeVoters = votersNamed(1, 2, 3);
+  const withLearner = { ...threeVoters, learners: [memberNamed(4)] };
 
   it.each([
-    ['a new learner', { kind: 'addLearner', member: memberNamed(4) } as const, three, withLearner],
+    ['a new learner', { kind: 'addLearner', member: memberNamed(4) } as const, threeVoters, withLearner],
     ['a promotion', { kind: 'promote', id: 4 } as const, withLearner, votersNamed(1, 2, 3, 4)],
-    ['the removal of a voter', { kind: 'remove', id: 2 } as const, three, votersNamed(1, 3)],
-    ['the removal of a learner', { kind: 'remove', id: 4 } as const, withLearner, three],
-    ['adding an existing member', { kind: 'addLearner', member: memberNamed(3) } as const, three, 'exists'],
+    ['the removal of a voter', { kind: 'remove', id: 2 } as const, threeVoters, votersNamed(1, 3)],
+    ['the removal of a learner', { kind: 'remove', id: 4 } as const, withLearner, threeVoters],
+    ['adding an existing member', { kind: 'addLearner', member: memberNamed(3) } as const, threeVoters, 'exists'],
     [
       'adding an existing member with a new disk',
       { kind: 'addLearner', member: memberNamed(3, 2) } as const,
-      three,
+      threeVoters,
       'exists',
     ],
-    ['a promotion of a voter', { kind: 'promote', id: 3 } as const, three, 'exists'],
-    ['a promotion of an unknown node', { kind: 'promote', id: 9 } as const, three, 'unknown'],
-    ['the removal of an unknown node', { kind: 'remove', id: 9 } as const, three, 'unknown'],
+    ['a promotion of a voter', { kind: 'promote', id: 3 } as const, threeVoters, 'exists'],
+    ['a promotion of an unknown node', { kind: 'promote', id: 9 } as const, threeVoters, 'unknown'],
+    ['the removal of an unknown node', { kind: 'remove', id: 9 } as const, threeVoters, 'unknown'],
     ['the removal of the last voter', { kind: 'remove', id: 1 } as const, votersNamed(1), 'lastVoter'],
   ])('applies or rejects a membership change: %s', (_, change, from, to) => {
     expect(changed(from, change)).toEqual(to);
@@ -199,7 +199,7 @@ describe('configurations', () => {
 
   it('updates a member’s endpoint only if its directory ID matches', () => {
     const moved = { ...memberNamed(4), endpoint: 'elsewhere:1' };
-    expect(changed(withLearner, { kind: 'update', member: moved })).toEqual({ ...three, learners: [moved] });
+    expect(changed(withLearner, { kind: 'update', member: moved })).toEqual({ ...threeVoters, learners: [moved] });
     expect(changed(withLearner, { kind: 'update', member: memberNamed(4, 2) })).toBe('unknown');
   });
 

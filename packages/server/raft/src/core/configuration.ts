@@ -37,7 +37,8 @@ export function memberOf({ voters, learners }: Configuration, id: NodeId): Membe
 /** Returns the configuration that results from a change, or the reason to reject the change. */
 export function changed(from: Configuration, change: MembershipChange): Configuration | ChangeRejection {
   const { voters, learners } = from;
-  const without = (members: readonly Member[], id: NodeId): Member[] => members.filter((member) => member.id !== id);
+  const withoutMember = (members: readonly Member[], id: NodeId): Member[] =>
+    members.filter((member) => member.id !== id);
   switch (change.kind) {
     case 'addLearner': {
       if (memberOf(from, change.member.id) !== undefined) return 'exists';
@@ -46,12 +47,12 @@ export function changed(from: Configuration, change: MembershipChange): Configur
     case 'promote': {
       const learner = learners.find(({ id }) => id === change.id);
       if (learner === undefined) return memberOf(from, change.id) === undefined ? 'unknown' : 'exists';
-      return { voters: [...voters, learner], learners: without(learners, change.id) };
+      return { voters: [...voters, learner], learners: withoutMember(learners, change.id) };
     }
     case 'remove': {
       if (memberOf(from, change.id) === undefined) return 'unknown';
       if (voters.length === 1 && voters[0]?.id === change.id) return 'lastVoter';
-      return { voters: without(voters, change.id), learners: without(learners, change.id) };
+      return { voters: withoutMember(voters, change.id), learners: withoutMember(learners, change.id) };
     }
     case 'update': {
       const existingMember = memberOf(from, change.member.id);
@@ -106,12 +107,12 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration | undefine
   const u16 = (): number => u8() * 0x100 + u8();
   const text = (): string => {
     let value = '';
-    for (let left = u16(); left > 0 && isIntact; left--) value += String.fromCharCode(u8());
+    for (let remaining = u16(); remaining > 0 && isIntact; remaining--) value += String.fromCharCode(u8());
     return value;
   };
   const members = (): Member[] => {
     const list: Member[] = [];
-    for (let left = u16(); left > 0 && isIntact; left--) {
+    for (let remaining = u16(); remaining > 0 && isIntact; remaining--) {
       list.push({ id: u16() * 0x1_0000 + u16(), directoryId: text(), endpoint: text() });
     }
     return list;

@@ -106,9 +106,9 @@ export class RaftCore {
   /** Appends one entry per command. Returns undefined if this node is not the leader or is transferring leadership. */
   propose(commands: readonly Uint8Array[]): { firstIndex: number; lastIndex: number; term: number } | undefined {
     if (!(this.#role instanceof Leader)) return undefined;
-    const placed = this.#role.propose(commands);
+    const proposal = this.#role.propose(commands);
     this.#check();
-    return placed && { ...placed, term: this.#node.term };
+    return proposal && { ...proposal, term: this.#node.term };
   }
 
   /** Appends a membership change, which takes effect immediately. */

@@ -170,9 +170,9 @@ export class RaftLog {
   takeCommitted(): Entry[] {
     const end = Math.min(this.#commitIndex, this.#stableIndex);
     if (end <= this.#takenIndex) return [];
-    const taken = this.#entries.slice(this.#takenIndex - this.#base.index, end - this.#base.index);
+    const takenEntries = this.#entries.slice(this.#takenIndex - this.#base.index, end - this.#base.index);
     this.#takenIndex = end;
-    return taken;
+    return takenEntries;
   }
 
   /** Discards the entries covered by a persisted local snapshot, except for about keepBytes of the newest. */

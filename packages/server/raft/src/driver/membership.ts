@@ -137,10 +137,10 @@ export class Membership {
   async #applyChange(change: MembershipChange, term: number): Promise<void> {
     const { core, wake } = this.ports;
     if (core.status.term !== term) throw this.ports.notController();
-    const placed = core.changeMembership(change);
-    if (typeof placed === 'string') throw this.#rejectionError(placed);
+    const changeResult = core.changeMembership(change);
+    if (typeof changeResult === 'string') throw this.#rejectionError(changeResult);
     wake();
-    await this.#committed(placed);
+    await this.#committed(changeResult);
   }
 
   #committed(placed: { readonly index: number; readonly term: number }): Promise<unknown> {
@@ -163,14 +163,14 @@ export class Membership {
         if (role !== 'leader' || now !== term || learner === undefined) throw unknownOutcome();
         return core.isCaughtUp(learner) || undefined;
       });
-      const placed = core.changeMembership({ kind: 'promote', id });
-      if (typeof placed !== 'string') {
+      const changeResult = core.changeMembership({ kind: 'promote', id });
+      if (typeof changeResult !== 'string') {
         this.ports.wake();
-        await this.#committed(placed);
+        await this.#committed(changeResult);
         return;
       }
       // On 'behind', the learner has just fallen behind again, so retry.
-      if (placed !== 'behind') throw this.#rejectionError(placed);
+      if (changeResult !== 'behind') throw this.#rejectionError(changeResult);
     }
   }
 

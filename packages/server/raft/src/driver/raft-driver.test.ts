@@ -11,8 +11,8 @@ describe('a quorum of one', () => {
     const quorum = await TestQuorum.started(1);
     const { node, stateMachine } = await quorum.untilLeader();
     expect(node.nextIndex).toBe(2);
-    const placed = await node.propose(bytes('x', 'y'), { term: 1 });
-    expect(placed).toEqual({ firstIndex: 2, lastIndex: 3, term: 1 });
+    const proposal = await node.propose(bytes('x', 'y'), { term: 1 });
+    expect(proposal).toEqual({ firstIndex: 2, lastIndex: 3, term: 1 });
     expect(stateMachine.commands).toEqual(['x', 'y']);
     expect(await node.readBarrier()).toBe(3);
     expect(node.status).toMatchObject({
@@ -74,8 +74,8 @@ describe('a quorum of one', () => {
 
   it('immediately rejects a proposal that is empty, too large, for another term or over the backlog limit', async () => {
     const quorum = await TestQuorum.started(1, { maxCommandBytes: 10, maxUncommittedBytes: 20 });
-    const early = quorum.get(1).node.propose(bytes('x'));
-    await expect(early).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
+    const earlyProposal = quorum.get(1).node.propose(bytes('x'));
+    await expect(earlyProposal).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
     await expect(quorum.get(1).node.readBarrier()).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
     const { node, stateMachine, store } = await quorum.untilLeader();
     await expect(node.propose([])).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });

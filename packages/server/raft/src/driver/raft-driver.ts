@@ -70,7 +70,7 @@ export class RaftDriver implements RaftNode {
   readonly #discovery: Discovery;
   readonly #membership: Membership;
   readonly #observers: Observers;
-  readonly #held = new HeldProposals();
+  readonly #heldProposals = new HeldProposals();
   #state: 'running' | 'stopped' | 'failed' = 'running';
   #timer: Timer | undefined;
   #passDue = false;
@@ -162,7 +162,7 @@ export class RaftDriver implements RaftNode {
     if (rejection !== undefined) return Promise.reject(rejection);
     const { term, transferringTo } = this.parts.core.status;
     // Hold proposals during a leadership transfer. They are appended if the transfer fails.
-    if (transferringTo !== undefined) return this.#held.add(commands, bytes, term);
+    if (transferringTo !== undefined) return this.#heldProposals.add(commands, bytes, term);
     return this.#append(commands, bytes);
   }
 
@@ -191,7 +191,7 @@ export class RaftDriver implements RaftNode {
   }
 
   get nextIndex(): number {
-    return this.parts.core.status.lastIndex + 1 + this.#held.commands;
+    return this.parts.core.status.lastIndex + 1 + this.#heldProposals.commands;
   }
 
   get status(): RaftStatus {
@@ -229,11 +229,11 @@ export class RaftDriver implements RaftNode {
 
   #append(commands: readonly Uint8Array[], bytes: number): Promise<Committed> {
     try {
-      const placed = this.parts.core.propose(commands);
-      if (placed === undefined) return Promise.reject(this.#notController());
-      this.#proposals.dropOthers(placed.term);
+      const proposal = this.parts.core.propose(commands);
+      if (proposal === undefined) return Promise.reject(this.#notController());
+      this.#proposals.dropOthers(proposal.term);
       this.#wake();
-      return this.#proposals.add(placed, bytes);
+      return this.#proposals.add(proposal, bytes);
     } catch (error) {
       this.#fail(error);
       return this.failed;
@@ -262,7 +262,7 @@ export class RaftDriver implements RaftNode {
       );
     }
     // A proposal that exceeds the whole limit is accepted if nothing else is waiting.
-    const waiting = this.#proposals.bytes + this.#held.bytes;
+    const waiting = this.#proposals.bytes + this.#heldProposals.bytes;
     if (waiting > 0 && waiting + bytes > config.maxUncommittedBytes) {
       return new BarnabasError(
         'THROTTLING_QUOTA_EXCEEDED',
@@ -355,15 +355,15 @@ export class RaftDriver implements RaftNode {
 
   #pass(): void {
     const { core } = this.parts;
-    for (let more = true; more; ) {
+    for (let hasMore = true; hasMore; ) {
       const ready = core.ready();
       for (const message of ready.messages) this.#send(message);
       this.#settle(ready);
-      more = false;
+      hasMore = false;
       if (ready.persist !== undefined) {
         if (isEmpty(ready.persist)) {
           this.#stored(ready.persist);
-          more = true;
+          hasMore = true;
         } else {
           this.#persist(ready.persist).catch((error: unknown) => this.#fail(error));
         }
@@ -382,10 +382,10 @@ export class RaftDriver implements RaftNode {
 
   /** Releases the held proposals once the transfer has succeeded or failed. */
   #releaseHeld(): void {
-    if (this.#held.commands === 0) return;
+    if (this.#heldProposals.commands === 0) return;
     const { role, term, transferringTo } = this.parts.core.status;
     if (transferringTo !== undefined) return;
-    for (const { commands, bytes, term: heldTerm, done } of this.#held.take()) {
+    for (const { commands, bytes, term: heldTerm, done } of this.#heldProposals.take()) {
       const isSameLeadership = role === 'leader' && term === heldTerm;
       if (isSameLeadership) this.#append(commands, bytes).then(done.resolve, done.reject);
       else done.reject(this.#notController());
@@ -453,7 +453,7 @@ export class RaftDriver implements RaftNode {
     this.#discovery.stop();
     this.parts.transport?.stop();
     this.#membership.end();
-    for (const { done } of this.#held.take()) done.reject(this.#notController());
+    for (const { done } of this.#heldProposals.take()) done.reject(this.#notController());
     this.#proposals.dropOthers(undefined);
     this.#barriers.dropAll(new BarnabasError('NOT_CONTROLLER', 'This controller has stopped. Use another controller.'));
   }

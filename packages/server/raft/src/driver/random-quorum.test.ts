@@ -46,7 +46,7 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
     const running = quorum.nodes.get(id);
     if (event < 50) {
       const leader = quorum.leader;
-      for (let left = 1 + random.below(5); leader !== undefined && left > 0; left--) {
+      for (let remaining = 1 + random.below(5); leader !== undefined && remaining > 0; remaining--) {
         const text = `p${++proposals}`;
         acknowledgedBefore.set(text, acknowledged.length);
         const done = leader.node.propose([Buffer.from(text)]).then(

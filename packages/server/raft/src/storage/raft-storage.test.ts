@@ -67,8 +67,8 @@ describe('RaftStorage', () => {
 
   it('recovers the identity and initial voters of a newly formatted disk', async () => {
     const { recovered, storage } = await open();
-    const nothing = { hardState: { term: 0, votedFor: undefined }, snapshot: { index: 0, term: 0 }, entries: [] };
-    expect(recovered).toEqual({ ...nothing, configuration: FIRST });
+    const emptyState = { hardState: { term: 0, votedFor: undefined }, snapshot: { index: 0, term: 0 }, entries: [] };
+    expect(recovered).toEqual({ ...emptyState, configuration: FIRST });
     expect(storage.identity).toEqual({ ...IDENTITY, directoryId: 'seventh-disk' });
     expect((await crashAndOpen()).recovered).toEqual(recovered);
   });

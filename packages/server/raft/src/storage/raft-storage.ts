@@ -149,9 +149,9 @@ export class RaftStorage {
   }
 
   async #releaseReader(id: number): Promise<void> {
-    const left = (this.#readers.get(id) ?? 1) - 1;
-    if (left > 0) {
-      this.#readers.set(id, left);
+    const remaining = (this.#readers.get(id) ?? 1) - 1;
+    if (remaining > 0) {
+      this.#readers.set(id, remaining);
       return;
     }
     this.#readers.delete(id);

@@ -145,12 +145,12 @@ export class TestQuorum {
 
   /** Advances time until a promise settles. */
   async settled<T>(promise: Promise<T>): Promise<T> {
-    let over = false;
+    let isFinished = false;
     const watched = promise.finally(() => {
-      over = true;
+      isFinished = true;
     });
     watched.catch(() => undefined);
-    await this.until('a promise is settled', () => over);
+    await this.until('a promise is settled', () => isFinished);
     return watched;
   }
 

@@ -191,11 +191,11 @@ describe('a quorum over gRPC', () => {
     const connector = createConnector();
     const endpoint = present(quorum.voters[2], 'voter').endpoint;
     const stream = connector.channel(endpoint).client(internal.RaftServiceDefinition).connect();
-    const over = new Promise((resolve) => stream.handle({ onMessage: () => undefined, onClose: resolve }));
+    const closed = new Promise((resolve) => stream.handle({ onMessage: () => undefined, onClose: resolve }));
     const vote = { $case: 'vote', vote: { lastIndex: 1000, lastTerm: 1000, force: true } } as const;
     stream.write({ part: { $case: 'message', message: { term: term + 1000, body: vote } } });
     stream.end();
-    await over;
+    await closed;
     await leader.node.propose([Buffer.from('a')]);
     await quorum.agree(['a']);
     expect([...quorum.running.values()].every(({ node }) => node.status.term < term + 1000)).toBe(true);

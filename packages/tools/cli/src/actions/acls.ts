@@ -112,13 +112,13 @@ async function rulesInForce(client: BarnabasClient): Promise<readonly v1.AccessR
 /** Undefined means all resources. */
 function resourceNames(flags: ListFlags): readonly (Resource | undefined)[] {
   const { topic = [], group = [], transactionalId = [], cluster } = flags;
-  const named: readonly Resource[] = [
+  const namedResources: readonly Resource[] = [
     ...topic.map((name) => ['TOPIC', name] as const),
     ...group.map((name) => ['GROUP', name] as const),
     ...transactionalId.map((name) => ['TRANSACTIONAL_ID', name] as const),
     ...(cluster === true ? [CLUSTER] : []),
   ];
-  return named.length === 0 ? [undefined] : named;
+  return namedResources.length === 0 ? [undefined] : namedResources;
 }
 
 const belongsTo = (rule: v1.AccessRule, principals: readonly string[] | undefined): boolean =>
@@ -190,7 +190,7 @@ function rulesFromFlags(flags: RuleFlags): readonly AccessRule[] {
 function grantsOf(flags: RuleFlags): readonly Grant[] {
   const { operation: operations, producer = false, consumer = false } = flags;
   const { topic: topics = [], group: groups = [], transactionalId: ids = [], cluster = false } = flags;
-  const on = (resources: readonly Omit<Grant, 'operation'>[], operation: string) =>
+  const grantsOn = (resources: readonly Omit<Grant, 'operation'>[], operation: string) =>
     resources.map((resource): Grant => ({ ...resource, operation }));
   const [topicResources, groupResources] = [topics.map((topic) => ({ topic })), groups.map((group) => ({ group }))];
   const transactionalIdResources = ids.map((transactionalId) => ({ transactionalId }));
@@ -202,7 +202,7 @@ function grantsOf(flags: RuleFlags): readonly Grant[] {
       ...(cluster ? [{ cluster }] : []),
     ];
     // An ACL without a resource is rejected with an error that lists the resource options.
-    return on(resources.length === 0 ? [{}] : resources, operations.join(','));
+    return grantsOn(resources.length === 0 ? [{}] : resources, operations.join(','));
   }
   if (!producer && !consumer)
     throw new UsageError('No operation specified. Use --operation, --producer or --consumer.');
@@ -210,8 +210,8 @@ function grantsOf(flags: RuleFlags): readonly Grant[] {
   if (consumer && groups.length === 0) throw new UsageError('--consumer requires --group');
   return [
     ...(producer
-      ? [...on(topicResources, 'write,describe,create'), ...on(transactionalIdResources, 'write,describe')]
+      ? [...grantsOn(topicResources, 'write,describe,create'), ...grantsOn(transactionalIdResources, 'write,describe')]
       : []),
-    ...(consumer ? [...on(topicResources, 'read,describe'), ...on(groupResources, 'read')] : []),
+    ...(consumer ? [...grantsOn(topicResources, 'read,describe'), ...grantsOn(groupResources, 'read')] : []),
   ];
 }

@@ -64,9 +64,18 @@ test('acls lists the ACLs that match a topic or a principal, and removes them al
 });
 
 test('acls honours every repeated option, like kafka-acls', async () => {
-  const both = ['--principal', 'User:ann', '--principal', 'User:bob'];
+  const principalArgs = ['--principal', 'User:ann', '--principal', 'User:bob'];
   const topics = ['--topic', 'a', '--topic', 'b'];
-  const denied = [...both, ...topics, '--operation', 'read', '--operation', 'write,delete', '--host', '10.0.0.1'];
+  const denied = [
+    ...principalArgs,
+    ...topics,
+    '--operation',
+    'read',
+    '--operation',
+    'write,delete',
+    '--host',
+    '10.0.0.1',
+  ];
   expect(await done('acls', 'add', '--deny', ...denied)).toBe('12 ACLs are in effect\n');
   const rules = await runJson('acls', 'list', '--topic', 'a', '--topic', 'b', '--principal', 'User:bob');
   expect(rules.map((rule) => `${rule['resourceName']} ${rule['operation']}`).sort()).toEqual([
@@ -75,10 +84,10 @@ test('acls honours every repeated option, like kafka-acls', async () => {
   expect(rules[0]).toMatchObject({ host: '10.0.0.1', allow: false });
   expect(await done('acls', 'remove', ...denied)).toBe('12 ACLs were removed\n');
 
-  const member = [...both, ...topics, '--group', 'g', '--group', 'h', '--consumer'];
+  const member = [...principalArgs, ...topics, '--group', 'g', '--group', 'h', '--consumer'];
   expect(await done('acls', 'add', ...member)).toBe('12 ACLs are in effect\n');
-  expect(await done('acls', 'remove', ...both, '--all')).toBe('12 ACLs were removed\n');
-  expect(await barnabas('acls', 'add', ...both, '--operation', 'read')).toMatchObject({
+  expect(await done('acls', 'remove', ...principalArgs, '--all')).toBe('12 ACLs were removed\n');
+  expect(await barnabas('acls', 'add', ...principalArgs, '--operation', 'read')).toMatchObject({
     code: 2,
     err: expect.stringContaining('requires a resource') as string,
   });

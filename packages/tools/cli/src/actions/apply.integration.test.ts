@@ -115,15 +115,15 @@ test('apply reports an impossible change with its line number and applies the ot
     ].join(''),
   });
   const { code, out, err } = await barnabas(['apply', '-f', files]);
-  const where = path.join(files, 'topics.yaml');
+  const topicsFile = path.join(files, 'topics.yaml');
   expect(code).toBe(1);
   expect(out).toMatch(/^Topic good created: .*\n1 created, 3 failed, 2 invalid\n$/);
   expect(err.split('\n')).toEqual([
-    `${where}:23: Topic mistyped: unknown field spec.partition; did you mean partitions?`,
-    `${where}:25: Topic mistyped: Unknown configuration key "retention.m": the nearest known key is retention.ms`,
-    expect.stringContaining(`${where}:2: Topic wide: spec.partitions is 2, but the topic has 3`),
-    expect.stringContaining(`${where}:30: Topic unkept: `),
-    `${where}:53: User nobody: environment variable NOT_SET is not set`,
+    `${topicsFile}:23: Topic mistyped: unknown field spec.partition; did you mean partitions?`,
+    `${topicsFile}:25: Topic mistyped: Unknown configuration key "retention.m": the nearest known key is retention.ms`,
+    expect.stringContaining(`${topicsFile}:2: Topic wide: spec.partitions is 2, but the topic has 3`),
+    expect.stringContaining(`${topicsFile}:30: Topic unkept: `),
+    `${topicsFile}:53: User nobody: environment variable NOT_SET is not set`,
     '',
   ]);
   expect((await barnabas(['configs', 'describe', '--topic', 'wide'])).err).toContain('no overrides');

@@ -37,8 +37,8 @@ const QUOTA_PARTS: ReadonlyMap<string, keyof ClientQuotaFilter> = new Map([
 ]);
 
 export function entityOf(flags: EntityFlags): ConfigEntity {
-  const named = namedEntities(flags);
-  const [first, second] = named;
+  const entities = namedEntities(flags);
+  const [first, second] = entities;
   if (first === undefined) {
     throw new UsageError(
       'No entity specified. Use --topic NAME, --broker ID, --group ID, --user NAME, --client ID, --ip ADDRESS or --client-metrics NAME.',
@@ -64,11 +64,11 @@ export function entityOf(flags: EntityFlags): ConfigEntity {
     const resource = { type: type === 'topics' ? ('topic' as const) : ('broker' as const), name: name ?? '' };
     return { kind: 'resource', resource };
   }
-  const types = named.map(([one]) => one);
+  const types = entities.map(([one]) => one);
   const isPair = types.length === 2 && types.includes('users') && types.includes('clients');
   if (second !== undefined && !isPair)
     throw new UsageError('Only a user and a client id can be combined in one quota entity');
-  return { kind: 'quotas', filter: Object.fromEntries(named.map(([one, of]) => [QUOTA_PARTS.get(one), of])) };
+  return { kind: 'quotas', filter: Object.fromEntries(entities.map(([one, of]) => [QUOTA_PARTS.get(one), of])) };
 }
 
 export const missingEntityNameError = (type: string): Error =>

@@ -244,9 +244,9 @@ async function explainReadOnlyError(error: unknown, ops: readonly AlterConfigOp[
     ({ key }) => brokerConfig.names.has(key) && message.includes(`nknown configuration key "${key}"`),
   );
   if (fixed === undefined) return error;
-  const advice = "Set it in the broker's configuration and restart the broker.";
+  const remedy = "Set it in the broker's configuration and restart the broker.";
   return new CliError(
-    `${fixed.key} cannot be changed while the broker is running. ${advice}`,
+    `${fixed.key} cannot be changed while the broker is running. ${remedy}`,
     EXIT_FAILED,
     'INVALID_CONFIG',
   );

@@ -30,7 +30,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-function as(username: string, password: string, mechanism = 'PLAIN'): BarnabasClient {
+function clientAs(username: string, password: string, mechanism = 'PLAIN'): BarnabasClient {
   const security = {
     'security.protocol': 'SASL_PLAINTEXT',
     'sasl.mechanism': mechanism,
@@ -47,23 +47,23 @@ const errorNamed = (errorName: string) => expect.objectContaining({ errorName })
 test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])(
   'a delegation token authenticates as its owner with %s',
   async (mechanism) => {
-    const { tokenId, hmac } = await tokens(as('ann', 'a')).create();
-    const process = as(tokenId, hmac, mechanism);
+    const { tokenId, hmac } = await tokens(clientAs('ann', 'a')).create();
+    const process = clientAs(tokenId, hmac, mechanism);
     // Only a super user may do this.
     await process.admin().createTopics([{ name: `made-by-${mechanism}` }]);
     await expect(tokens(process).create()).rejects.toEqual(errorNamed('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED'));
-    await expect(as(tokenId, 'wrong', mechanism).admin().listTopics()).rejects.toEqual(
+    await expect(clientAs(tokenId, 'wrong', mechanism).admin().listTopics()).rejects.toEqual(
       errorNamed('SASL_AUTHENTICATION_FAILED'),
     );
-    await tokens(as('ann', 'a')).expire(tokenId);
-    await expect(as(tokenId, hmac, mechanism).admin().listTopics()).rejects.toEqual(
+    await tokens(clientAs('ann', 'a')).expire(tokenId);
+    await expect(clientAs(tokenId, hmac, mechanism).admin().listTopics()).rejects.toEqual(
       errorNamed('SASL_AUTHENTICATION_FAILED'),
     );
   },
 );
 
 test('only the owner and the renewers of a token can see, renew and expire it', async () => {
-  const [ann, bob, eve] = [tokens(as('ann', 'a')), tokens(as('bob', 'b')), tokens(as('eve', 'e'))];
+  const [ann, bob, eve] = [tokens(clientAs('ann', 'a')), tokens(clientAs('bob', 'b')), tokens(clientAs('eve', 'e'))];
   const { tokenId, maxTimestampMs, issueTimestampMs, expiryTimestampMs } = await bob.create({
     renewers: ['User:eve'],
     maxLifetimeMs: 172_800_000,

@@ -19,23 +19,23 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
     const before = await admin.groupLag(ids);
     const startedAt = performance.now();
     // One sample is enough for a group that has no members or no lag.
-    const behind = before
+    const laggingGroups = before
       .filter(({ members, partitions }) => members.length > 0 && totalsOf(partitions).lag > 0)
       .map(({ groupId }) => groupId);
-    if (behind.length > 0) {
+    if (laggingGroups.length > 0) {
       if (context.terminal.stderrIsTerminal)
-        context.note(`watching ${behind.join(', ')} for ${flags.watchMs / 1_000} s`);
+        context.note(`watching ${laggingGroups.join(', ')} for ${flags.watchMs / 1_000} s`);
       await sleep(flags.watchMs, undefined, { signal: context.terminal.interrupted }).catch(() => undefined);
     }
     const now = new Map(
-      (behind.length === 0 ? [] : await admin.groupLag(behind)).map((group) => [group.groupId, group]),
+      (laggingGroups.length === 0 ? [] : await admin.groupLag(laggingGroups)).map((group) => [group.groupId, group]),
     );
     const seconds = Math.max(1, performance.now() - startedAt) / 1_000;
     before.forEach((first, index) => {
       const group = now.get(first.groupId) ?? first;
-      const pace = paceOf(first, group, seconds);
-      const sentences = explainLag(group, pace).map(({ text }) => text);
-      if (context.json) context.output.json({ groupId: group.groupId, lag: pace.lag, sentences });
+      const rates = paceOf(first, group, seconds);
+      const sentences = explainLag(group, rates).map(({ text }) => text);
+      if (context.json) context.output.json({ groupId: group.groupId, lag: rates.lag, sentences });
       else context.output.line(`${index === 0 ? '' : '\n'}${group.groupId}: ${sentences.join('\n')}`);
     });
   });

@@ -53,7 +53,7 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
   checkScope(flags);
   return context.withClient(async (client) => {
     const admin = client.admin();
-    const named = await namedGroups(admin, args, flags);
+    const selectedGroups = await namedGroups(admin, args, flags);
     const file = flags.fromFile === undefined ? undefined : await fileOffsets(context, flags.fromFile);
     // Validate the file's partitions first, because an offset lookup for an unknown partition would block.
     if (file !== undefined)
@@ -62,7 +62,7 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
         file.map(({ topic, partition }) => ({ topic, partitions: [partition] })),
       );
     const unexpected = file?.find(({ groupId }) =>
-      groupId === undefined ? named.length > 1 : !named.includes(groupId),
+      groupId === undefined ? selectedGroups.length > 1 : !selectedGroups.includes(groupId),
     );
     if (unexpected !== undefined) {
       const problem =
@@ -72,7 +72,7 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
       throw new CliError(`${flags.fromFile}: ${problem}`);
     }
     // A group that the file does not mention is left unchanged, and may have members.
-    const ids = named.filter(
+    const ids = selectedGroups.filter(
       (groupId) => file?.some((candidate) => (candidate.groupId ?? groupId) === groupId) ?? true,
     );
     if (ids.length === 0) context.note('no groups found; nothing to reset');
@@ -194,9 +194,9 @@ export async function assertGroupEmpty(admin: Admin, groupId: string): Promise<b
     const [group] = await admin.describeGroups([groupId]);
     if (group === undefined || group.members.length === 0) return group !== undefined && group.state !== 'Dead';
     const members = count(group.members.length, 'member');
-    const advice = `Stop them and wait until the group is Empty (it is ${group.state}); otherwise their commits would overwrite the new offsets.`;
+    const remedy = `Stop them and wait until the group is Empty (it is ${group.state}); otherwise their commits would overwrite the new offsets.`;
     throw new CliError(
-      `Cannot reset offsets: group ${groupId} has ${members}. ${advice}`,
+      `Cannot reset offsets: group ${groupId} has ${members}. ${remedy}`,
       undefined,
       'NON_EMPTY_GROUP',
     );

@@ -232,8 +232,8 @@ class JsonPrinter implements Printer {
 
   record({ offset, timestamp, key, value, headers }: StoredRecord, content: DecodedContent): void {
     const record = { kind: 'record', offset, timestamp, ...jsonBytes('key', key), ...jsonBytes('value', value) };
-    const named = headers.map((header) => ({ key: header.key, ...jsonBytes('value', header.value) }));
-    this.context.output.line(stringifyJson({ ...record, headers: named, ...content }));
+    const namedHeaders = headers.map((header) => ({ key: header.key, ...jsonBytes('value', header.value) }));
+    this.context.output.line(stringifyJson({ ...record, headers: namedHeaders, ...content }));
   }
 
   end({ batches, records, bytes, corrupt, gaps, unreadable, firstOffset, endOffset }: Totals): void {

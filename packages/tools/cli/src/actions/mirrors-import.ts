@@ -22,9 +22,11 @@ export const importFile: Action<ImportFlags> = async (context, [file = ''], { in
     await context.withClient(async (client) => {
       const admin = client.admin();
       const existing = new Set((await admin.describeMirrors()).links.map(({ name }) => name));
-      const taken = links.find(({ name }) => existing.has(name));
-      if (taken !== undefined) {
-        throw new CliError(`Link ${taken.name} already exists. Change it with "barnabas mirrors alter ${taken.name}".`);
+      const conflictingLink = links.find(({ name }) => existing.has(name));
+      if (conflictingLink !== undefined) {
+        throw new CliError(
+          `Link ${conflictingLink.name} already exists. Change it with "barnabas mirrors alter ${conflictingLink.name}".`,
+        );
       }
       await admin.incrementalAlterConfigs(
         links.map(({ name, settings }) => ({

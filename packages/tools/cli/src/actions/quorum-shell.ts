@@ -36,8 +36,8 @@ export const shell: Action<ShellFlags> = async (context, words, flags) => {
 
 async function readMetadata({ directory, encryptionKeys }: ShellFlags): Promise<StoredMetadata> {
   const absolutePath = path.resolve(directory);
-  const inside = path.join(absolutePath, 'controller');
-  const log = existsSync(inside) ? inside : absolutePath;
+  const controllerDirectory = path.join(absolutePath, 'controller');
+  const log = existsSync(controllerDirectory) ? controllerDirectory : absolutePath;
   const owner = ownerOf(path.dirname(log)) ?? ownerOf(log);
   if (owner !== undefined) {
     throw new CliError(

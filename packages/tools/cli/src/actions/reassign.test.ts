@@ -88,9 +88,9 @@ test('executes and lists a plan, and verifies it until it completes', async () =
     err: `check its progress with: barnabas reassign verify --plan ${file}\n`,
   });
   expect((await reassign('list')).out).toMatch(/^TOPIC .*\na +0 +3,2,1 +3 +1\n/);
-  const early = await reassign('verify', '--plan', file);
-  expect(early.code).toBe(1);
-  expect(early.out).toMatch(/a +0 +3,2 +3,2,1 +under way\n/);
+  const earlyResult = await reassign('verify', '--plan', file);
+  expect(earlyResult.code).toBe(1);
+  expect(earlyResult.out).toMatch(/a +0 +3,2 +3,2,1 +under way\n/);
   cli.cluster.replicas.completeReassignments();
   expect(await reassign('verify', '--plan', file)).toMatchObject({
     code: 0,

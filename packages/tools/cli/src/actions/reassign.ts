@@ -27,15 +27,16 @@ interface GenerateFlags {
 export const generate: Action<GenerateFlags> = async (context, _args, flags) => {
   const { topics, brokers } = await context.withClient(async (client) => {
     const admin = client.admin();
-    const named = flags.topic === undefined ? admin.listTopics({ internal: true }) : admin.describeTopics(flags.topic);
-    return { topics: await named, brokers: (await admin.describeCluster()).brokers };
+    const selectedTopics =
+      flags.topic === undefined ? admin.listTopics({ internal: true }) : admin.describeTopics(flags.topic);
+    return { topics: await selectedTopics, brokers: (await admin.describeCluster()).brokers };
   });
   const before = topics.flatMap(placesOf);
   if (before.length === 0) throw new CliError('There are no topics to reassign');
   const moving = before.filter(({ isMoving }) => isMoving).length;
   if (moving > 0) {
-    const advice = 'Wait for the reassignments to finish ("barnabas reassign list"), or cancel them.';
-    throw new CliError(`These topics already have ${count(moving, 'partition')} being reassigned. ${advice}`);
+    const remedy = 'Wait for the reassignments to finish ("barnabas reassign list"), or cancel them.';
+    throw new CliError(`These topics already have ${count(moving, 'partition')} being reassigned. ${remedy}`);
   }
   const unknown = flags.brokers?.find((id) => !brokers.some((broker) => broker.id === id));
   if (unknown !== undefined) throw new UsageError(`Broker ${unknown} does not exist. See "barnabas brokers list".`);

@@ -48,9 +48,9 @@ export const rebalance: Action<RebalanceFlags> = (context, _args, flags) =>
 async function once(context: CommandContext, admin: Admin, flags: RebalanceFlags): Promise<number> {
   const ongoing = await admin.listPartitionReassignments();
   if (ongoing.length > 0) {
-    const advice = 'Wait for the reassignments to finish ("barnabas reassign list").';
+    const remedy = 'Wait for the reassignments to finish ("barnabas reassign list").';
     if (flags.everyMs === undefined)
-      throw new CliError(`The cluster already has ${count(ongoing.length, 'partition')} being reassigned. ${advice}`);
+      throw new CliError(`The cluster already has ${count(ongoing.length, 'partition')} being reassigned. ${remedy}`);
     context.note(`${count(ongoing.length, 'partition')} already being reassigned; retrying later`);
     return EXIT_OK;
   }

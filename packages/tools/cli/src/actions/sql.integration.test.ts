@@ -30,7 +30,7 @@ const start = () =>
   });
 
 function connect(): void {
-  const as = (user: string, password: string): BarnabasClient => {
+  const clientAs = (user: string, password: string): BarnabasClient => {
     const security = {
       'security.protocol': 'SASL_PLAINTEXT',
       'sasl.username': user,
@@ -40,7 +40,7 @@ function connect(): void {
     clients.push(client);
     return client;
   };
-  [admin, ann] = [as('admin', 'a'), as('ann', 'b')];
+  [admin, ann] = [clientAs('admin', 'a'), clientAs('ann', 'b')];
 }
 
 beforeAll(async () => {
@@ -143,13 +143,13 @@ test('merges streams with UNION ALL and with a query that inserts into a stream'
     CREATE STREAM old (page VARCHAR, user VARCHAR) WITH (partitions=1);
     INSERT INTO web VALUES ('ann', '/'); INSERT INTO app VALUES ('home', 'bob');
     INSERT INTO old VALUES ('/old', 'eve')`);
-  const both = "SELECT user, page FROM web UNION ALL SELECT account, 'app ' || screen FROM app";
-  expect(await print(`${both} ORDER BY user`)).toEqual([
+  const unionSql = "SELECT user, page FROM web UNION ALL SELECT account, 'app ' || screen FROM app";
+  expect(await print(`${unionSql} ORDER BY user`)).toEqual([
     { user: 'ann', page: '/' },
     { user: 'bob', page: 'app home' },
   ]);
   messages.length = 0;
-  await print(`CREATE STREAM visits AS ${both}; INSERT INTO visits SELECT * FROM old EMIT CHANGES`);
+  await print(`CREATE STREAM visits AS ${unionSql}; INSERT INTO visits SELECT * FROM old EMIT CHANGES`);
   expect(messages[1]).toMatch(/query insert_into_visits_1\b.* into visits\b.* TERMINATE insert_into_visits_1$/);
   const visits = () => rowsOf(admin, 'SELECT * FROM visits ORDER BY user');
   await until(async () => (await visits()).length === 3);
@@ -161,7 +161,7 @@ test('merges streams with UNION ALL and with a query that inserts into a stream'
   expect((await rowsOf(admin, 'SHOW STREAMS')).length).toBe(4);
   expect(await rowsOf(admin, 'SHOW QUERIES')).toMatchObject([
     { name: 'insert_into_visits_1', query: 'INSERT INTO visits SELECT * FROM old EMIT CHANGES' },
-    { name: 'visits', query: both },
+    { name: 'visits', query: unionSql },
   ]);
   for (const [sql, why] of [
     ['INSERT INTO old SELECT * FROM visits', 'would read its own output'],

@@ -146,11 +146,11 @@ class CsvView {
   }
 
   gone(key: Readonly<Record<string, unknown>>): void {
-    this.context.note(`deleted: ${plain(stringifyJson(key))}`);
+    this.context.note(`deleted: ${escapeControls(stringifyJson(key))}`);
   }
 
   printMessage(message: string): void {
-    this.context.note(plain(message));
+    this.context.note(escapeControls(message));
   }
 
   end(): void {
@@ -196,7 +196,7 @@ class RowView {
   printMessage(message: string): void {
     this.end();
     if (this.context.json) this.context.output.json({ message });
-    else this.context.output.line(plain(message));
+    else this.context.output.line(escapeControls(message));
     this.#pushSoon();
   }
 
@@ -205,7 +205,7 @@ class RowView {
     if (this.#columns.length > 0 && this.#widths === undefined && this.#rows.length === 0 && !this.context.json) {
       this.context.output.line(
         formatTable(
-          this.#columns.map(({ name }) => plain(name)),
+          this.#columns.map(({ name }) => escapeControls(name)),
           [],
         ),
       );
@@ -236,7 +236,7 @@ class RowView {
     if (rows.length === 0) return;
     this.#rows = [];
     const { output } = this.context;
-    const head = this.#columns.map(({ name }) => plain(name));
+    const head = this.#columns.map(({ name }) => escapeControls(name));
     if (this.#widths === undefined) {
       output.line(formatTable(head, rows));
       this.#widths = columnWidths(head, rows);
@@ -249,9 +249,9 @@ class RowView {
 
 const formatValue = (value: unknown): string => {
   if (value === null || value === undefined) return 'NULL';
-  return plain(typeof value === 'string' ? value : stringifyJson(value));
+  return escapeControls(typeof value === 'string' ? value : stringifyJson(value));
 };
 
 /** Escapes control characters, which could move the cursor or change colors. */
-const plain = (text: string): string =>
+const escapeControls = (text: string): string =>
   text.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);

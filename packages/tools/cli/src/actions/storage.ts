@@ -99,8 +99,9 @@ async function firstUsersOf(
       '--add-scram applies only to the initial controllers of a cluster. Add users later with "barnabas users set".',
     );
   }
-  const twice = named.find((candidate, index) => named.findIndex((two) => isSame(candidate, two)) !== index);
-  if (twice !== undefined) throw new UsageError(`User ${twice.name} has two passwords for ${twice.mechanism}`);
+  const duplicate = named.find((candidate, index) => named.findIndex((two) => isSame(candidate, two)) !== index);
+  if (duplicate !== undefined)
+    throw new UsageError(`User ${duplicate.name} has two passwords for ${duplicate.mechanism}`);
   const requested = [...new Set(named.filter(({ password }) => password === undefined).map(({ name }) => name))];
   const typed = requested.length === 0 ? [] : await passwordsFrom(context, requested);
   return Promise.all(

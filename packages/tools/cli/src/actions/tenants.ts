@@ -46,8 +46,8 @@ export const create: Action<CreateFlags> = async (
     }
     await change(admin, name, ops);
   });
-  const who = users.length === 0 ? 'no users yet (see "barnabas tenants alter")' : users.join(', ');
-  context.output.line(`created tenant ${name}: prefix ${prefix} is reserved for ${who}`);
+  const usersText = users.length === 0 ? 'no users yet (see "barnabas tenants alter")' : users.join(', ');
+  context.output.line(`created tenant ${name}: prefix ${prefix} is reserved for ${usersText}`);
   return undefined;
 };
 

@@ -26,11 +26,13 @@ export const describeTopics: Action<DescribeFlags> = async (context, names, flag
   const described = await context.withClient(async (client): Promise<readonly TopicView[]> => {
     const admin = client.admin();
     // Health filters include internal topics, because groups stall without theirs.
-    const named = await namedTopics(admin, names, flags);
-    const topics = await chosen(admin, named, flags);
+    const selectedTopics = await namedTopics(admin, names, flags);
+    const topics = await chosen(admin, selectedTopics, flags);
     if (flags.unavailable === true && flags.underMinIsr !== true && !context.json) {
-      const below = (await chosen(admin, named, { underMinIsr: true })).flatMap(({ partitions }) => partitions);
-      belowMinIsr = below.filter(({ leader }) => leader >= 0).length;
+      const underMinIsr = (await chosen(admin, selectedTopics, { underMinIsr: true })).flatMap(
+        ({ partitions }) => partitions,
+      );
+      belowMinIsr = underMinIsr.filter(({ leader }) => leader >= 0).length;
     }
     if (flags.withOverrides !== true) return Promise.all(topics.map((topic) => withReplicas(admin, topic)));
     const configs = await configOverrides(admin, topics);
@@ -173,9 +175,9 @@ function offlineFact({ error, writeError }: Partial<PartitionReplicas> = {}): Pi
 }
 
 async function withReplicas(admin: Admin, topic: TopicDescription) {
-  const led = topic.partitions.filter(({ leader }) => leader >= 0).map(({ partition }) => partition);
+  const ledPartitions = topic.partitions.filter(({ leader }) => leader >= 0).map(({ partition }) => partition);
   const find = async (spec: 'earliest' | 'latest') => {
-    const questions = led.map((partition) => ({ topic: topic.name, partition, spec }));
+    const questions = ledPartitions.map((partition) => ({ topic: topic.name, partition, spec }));
     const offsets = await admin.listOffsets(questions, { timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
     return new Map(offsets.map(({ partition, offset }) => [partition, offset]));
   };

@@ -152,9 +152,11 @@ function print(context: CommandContext, verified: readonly Verified[]): void {
         const where = fromOffset === toOffset ? `offset ${fromOffset}` : `offsets ${fromOffset} to ${toOffset}`;
         context.note(`${name}: broker ${brokerId} differs from its leader at ${where}: ${difference.why}`);
       }
-      const more = differences.length - MAX_SHOWN;
-      if (more > 0)
-        context.note(`${name}: broker ${brokerId} differs in ${count(more, 'more range')}; use --json to list all`);
+      const omittedCount = differences.length - MAX_SHOWN;
+      if (omittedCount > 0)
+        context.note(
+          `${name}: broker ${brokerId} differs in ${count(omittedCount, 'more range')}; use --json to list all`,
+        );
       if (why !== undefined) context.note(`${name}: broker ${brokerId} cannot be read: ${why.message}`);
     }
   }

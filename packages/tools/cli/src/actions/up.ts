@@ -70,12 +70,12 @@ async function makePlan(flags: UpFlags, dataDir: string): Promise<ClusterPlan> {
   const ports = basePort === 0 ? { free: await freePorts(HOST, portsNeeded(flags)) } : { basePort };
   const plan = planCluster(flags, dataDir, ports);
   const kafkaPorts = new Set(plan.nodes.flatMap((node) => kafkaPortOf(node, flags) ?? []));
-  const taken = plan.nodes
+  const conflictingPort = plan.nodes
     .flatMap(({ port, httpPort }) => [port, httpPort ?? port])
     .find((candidate) => kafkaPorts.has(candidate));
-  if (taken === undefined) return plan;
+  if (conflictingPort === undefined) return plan;
   throw new UsageError(
-    `--kafka-port ${flags.kafkaPort} needs port ${taken}, which a node of the cluster uses. Choose another port.`,
+    `--kafka-port ${flags.kafkaPort} needs port ${conflictingPort}, which a node of the cluster uses. Choose another port.`,
   );
 }
 

@@ -52,8 +52,8 @@ export const groups: Action<GroupsFlags> = async (context, [name = ''], flags) =
         `User ${name} is not in group ${JSON.stringify(absent)}. See "barnabas users groups ${name}".`,
       );
     }
-    const kept = flags.clear === true ? [] : before.filter((group) => !removed.includes(group));
-    const wanted = [...new Set([...kept, ...added])].sort();
+    const retainedGroups = flags.clear === true ? [] : before.filter((group) => !removed.includes(group));
+    const wanted = [...new Set([...retainedGroups, ...added])].sort();
     if (wanted.join() !== before.join()) await users.setGroups(name, wanted);
     return wanted;
   });

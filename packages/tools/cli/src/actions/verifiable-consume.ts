@@ -44,11 +44,11 @@ export const verifiableConsume: Action<ConsumeFlags> = async (context, topics, f
       for (const signal of signals) signal.addEventListener('abort', wake);
       emit('startup_complete');
       try {
-        for (let left = maxMessages; left > 0 && signals.every(({ aborted }) => !aborted); ) {
+        for (let remaining = maxMessages; remaining > 0 && signals.every(({ aborted }) => !aborted); ) {
           output.push();
-          const records = (await consumer.poll(POLL_MS)).slice(0, left);
+          const records = (await consumer.poll(POLL_MS)).slice(0, remaining);
           if (records.length === 0) continue;
-          left -= records.length;
+          remaining -= records.length;
           const ends = emitRecords(emit, records, flags.verbose === true);
           if (enableAutocommit) continue;
           await commit(consumer, emit, ends);

@@ -12,8 +12,8 @@ const NAMED_TIMES = [
 ] as const;
 
 function offsetTime(text: string): (typeof NAMED_TIMES)[number] | { readonly timestamp: number } {
-  const named = NAMED_TIMES.find((name, index) => text === name || text === `-${index + 1}`);
-  return named ?? { timestamp: momentFlag(text) };
+  const namedTime = NAMED_TIMES.find((name, index) => text === name || text === `-${index + 1}`);
+  return namedTime ?? { timestamp: momentFlag(text) };
 }
 
 const actions = () => import('../actions/topics.js');

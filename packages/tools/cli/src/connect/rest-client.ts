@@ -27,10 +27,10 @@ export function splitCredentials(url: string): { readonly url: string; readonly 
 
 export async function callWorker<Result>(given: string, method: Method, path: string, body?: unknown): Promise<Result> {
   const { url, headers } = splitCredentials(given);
-  const where = `${url.replace(/\/$/, '')}${path}`;
+  const requestUrl = `${url.replace(/\/$/, '')}${path}`;
   let response: Response;
   try {
-    response = await fetch(where, {
+    response = await fetch(requestUrl, {
       method,
       signal: AbortSignal.timeout(TIMEOUT_MS),
       headers: { ...headers, 'content-type': 'application/json' },

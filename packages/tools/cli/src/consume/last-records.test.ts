@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { newest } from './last-records.js';
 import type { PlacedRecord } from './last-records.js';
 
-const placed = (partition: number, offset: number, timestamp: number): PlacedRecord => ({
+const placedRecord = (partition: number, offset: number, timestamp: number): PlacedRecord => ({
   topic: 't',
   partition,
   record: { offset, timestamp, key: null, value: null, headers: [] },
@@ -13,7 +13,9 @@ test('selects the tail of each partition in order, and never omits a newer recor
   fc.assert(
     fc.property(timestamps, fc.nat(20), (times, count) => {
       const partitions = times.map((all, partition) =>
-        [...all].sort((one, other) => one - other).map((timestamp, offset) => placed(partition, offset, timestamp)),
+        [...all]
+          .sort((one, other) => one - other)
+          .map((timestamp, offset) => placedRecord(partition, offset, timestamp)),
       );
       const chosen = newest(partitions, count);
       const all = partitions.flat();
@@ -23,8 +25,8 @@ test('selects the tail of each partition in order, and never omits a newer recor
         expect(own).toEqual(own.length === 0 ? [] : records.slice(-own.length));
       });
       const oldest = Math.min(...chosen.map(({ record }) => record.timestamp));
-      const left = all.filter((item) => !chosen.includes(item));
-      expect(count === 0 || left.every(({ record }) => record.timestamp <= oldest)).toBe(true);
+      const remaining = all.filter((item) => !chosen.includes(item));
+      expect(count === 0 || remaining.every(({ record }) => record.timestamp <= oldest)).toBe(true);
     }),
     { seed: 7 },
   );

@@ -67,19 +67,19 @@ async function readToEnds(
 
 /** Selects the newest records by timestamp, preserving the order within each partition. */
 export function newest(partitions: readonly (readonly PlacedRecord[])[], count: number): readonly PlacedRecord[] {
-  const left = partitions.map((records) => records.length);
+  const remaining = partitions.map((records) => records.length);
   const chosen: PlacedRecord[] = [];
   while (chosen.length < count) {
     let latest: { readonly at: number; readonly one: PlacedRecord } | undefined;
     for (const [at, records] of partitions.entries()) {
-      const one = records[(left[at] ?? 0) - 1];
+      const one = records[(remaining[at] ?? 0) - 1];
       if (one !== undefined && (latest === undefined || one.record.timestamp > latest.one.record.timestamp)) {
         latest = { at, one };
       }
     }
     if (latest === undefined) break;
     chosen.push(latest.one);
-    left[latest.at] = (left[latest.at] ?? 0) - 1;
+    remaining[latest.at] = (remaining[latest.at] ?? 0) - 1;
   }
   return chosen.reverse();
 }

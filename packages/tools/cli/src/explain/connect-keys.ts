@@ -44,8 +44,8 @@ function connectors(): readonly Section[] {
     Object.entries((createRequire(__filename)(module) as ConnectorModule).connectors).map(
       ([className, { type, config }]) => {
         const name = shortName(className);
-        const about = `Keys of this ${type}, in addition to those of "connector" and "${type}-connector".`;
-        return { ...section(name, about, config), aliases: [className, name.replace(/Connector$/, '')] };
+        const description = `Keys of this ${type}, in addition to those of "connector" and "${type}-connector".`;
+        return { ...section(name, description, config), aliases: [className, name.replace(/Connector$/, '')] };
       },
     ),
   );

@@ -26,19 +26,23 @@ export function find(sections: readonly Section[], requested: string): Found {
   if (jmxNames.length > 0) return findMetric(sections, jmxNames);
   const wanted = spellingsOf(requested);
   const exact = sections.flatMap((section): Match[] => {
-    const isWhole = namesOf(section).some((name) => wanted.has(plain(name)) || wanted.has(`${plain(name)}s`));
-    const entries = section.entries.filter((entry) => namesOf(entry).some((name) => wanted.has(plain(name))));
+    const isWhole = namesOf(section).some((name) => wanted.has(normalize(name)) || wanted.has(`${normalize(name)}s`));
+    const entries = section.entries.filter((entry) => namesOf(entry).some((name) => wanted.has(normalize(name))));
     if (isWhole) return [{ section, isWhole, entries: section.entries }];
     return entries.length > 0 ? [{ section, isWhole, entries }] : [];
   });
-  const part = plain(requested);
+  const part = normalize(requested);
   if (exact.length > 0)
     return { isExact: true, matches: exact, longer: part.includes('.') ? longer(sections, part) : [] };
   if (part === '') return NO_MATCHES;
-  const byName = some(sections, (entry) => namesOf(entry).some((name) => plain(name).includes(part)), part);
+  const byName = filterSections(
+    sections,
+    (entry) => namesOf(entry).some((name) => normalize(name).includes(part)),
+    part,
+  );
   if (byName.length > 0) return { ...NO_MATCHES, matches: byName };
   const text = requested.toLowerCase();
-  return { ...NO_MATCHES, matches: some(sections, ({ meaning }) => meaning.toLowerCase().includes(text)) };
+  return { ...NO_MATCHES, matches: filterSections(sections, ({ meaning }) => meaning.toLowerCase().includes(text)) };
 }
 
 /** Looks up the first of the names that matches a metric. */
@@ -58,12 +62,16 @@ function findMetric(sections: readonly Section[], names: readonly string[]): Fou
 function longer(sections: readonly Section[], part: string): readonly string[] {
   const keys = sections.flatMap(({ entries }) => entries.filter(({ kind }) => kind === 'key'));
   const names = keys.map(({ name }) => name);
-  return [...new Set(names)].filter((name) => plain(name).endsWith(`.${part}`));
+  return [...new Set(names)].filter((name) => normalize(name).endsWith(`.${part}`));
 }
 
-function some(sections: readonly Section[], isMatch: (entry: Entry) => boolean, part?: string): readonly Match[] {
+function filterSections(
+  sections: readonly Section[],
+  isMatch: (entry: Entry) => boolean,
+  part?: string,
+): readonly Match[] {
   return sections.flatMap((section) => {
-    const isNamed = part !== undefined && namesOf(section).some((name) => plain(name).includes(part));
+    const isNamed = part !== undefined && namesOf(section).some((name) => normalize(name).includes(part));
     const entries = section.entries.filter(isMatch);
     return isNamed || entries.length > 0 ? [{ section, entries, isWhole: isNamed }] : [];
   });
@@ -72,7 +80,7 @@ function some(sections: readonly Section[], isMatch: (entry: Entry) => boolean, 
 const namesOf = ({ name, aliases = [] }: Entry | Section): readonly string[] => [name, ...aliases];
 
 /** Ignores case and separators, since environment variables use underscores for dots. */
-const plain = (name: string): string =>
+const normalize = (name: string): string =>
   name
     .trim()
     .toLowerCase()
@@ -86,5 +94,5 @@ function spellingsOf(requested: string): ReadonlySet<string> {
   // Strip a series' labels and a histogram's suffix.
   const metric = name.replace(/\{.*$/, '');
   const histogram = metric.replace(/_(bucket|sum|count)$/, '');
-  return new Set([name, variable, unprefixedName, metric, histogram].map(plain));
+  return new Set([name, variable, unprefixedName, metric, histogram].map(normalize));
 }

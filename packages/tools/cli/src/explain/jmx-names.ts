@@ -23,8 +23,8 @@ export function namesInJmx(text: string): readonly string[] {
 /** Tries every suffix, because underscores both separate the type from the name and can occur within either. */
 function namesInSeries(series: string): readonly string[] {
   if (!/^kafka_[a-z]+_[a-z]/.test(series)) return [];
-  const whole = series.replace(/\{.*$/s, '');
-  return [whole, whole.replace(FIGURE, '')].flatMap((item) => {
+  const metricName = series.replace(/\{.*$/s, '');
+  return [metricName, metricName.replace(FIGURE, '')].flatMap((item) => {
     const words = item.split('_');
     return words.slice(2).map((_, index) => words.slice(index + 2).join(''));
   });

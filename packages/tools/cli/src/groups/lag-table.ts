@@ -5,7 +5,7 @@ import { formatDuration } from '../text/times.js';
 
 const NONE = '-';
 const formatNumber = (value: number | undefined): string => (value === undefined ? NONE : String(value));
-const named = (text: string | undefined): string => (text === undefined || text === '' ? NONE : text);
+const nameOrNone = (text: string | undefined): string => (text === undefined || text === '' ? NONE : text);
 
 const OFFSETS_HEAD = [
   ...['group', 'topic', 'partition', 'current-offset', 'log-end-offset', 'lag', 'lag-time'],
@@ -25,10 +25,10 @@ export function offsetsTable(groups: readonly GroupLag[]): TableParts {
       ...[
         formatNumber(partition.lag),
         lagTime(partition),
-        named(partition.member?.memberId),
-        named(partition.member?.clientHost),
+        nameOrNone(partition.member?.memberId),
+        nameOrNone(partition.member?.clientHost),
       ],
-      named(partition.member?.clientId),
+      nameOrNone(partition.member?.clientId),
     ]),
   );
   return [OFFSETS_HEAD, rows];
@@ -40,9 +40,15 @@ const AWAY = -2;
 export function membersTable(groups: readonly GroupDescription[]): TableParts {
   const rows = groups.flatMap(({ groupId, members }) =>
     members.map((member) => [
-      ...[groupId, member.memberId, named(member.instanceId), named(member.clientHost), named(member.clientId)],
       ...[
-        named(member.rackId),
+        groupId,
+        member.memberId,
+        nameOrNone(member.instanceId),
+        nameOrNone(member.clientHost),
+        nameOrNone(member.clientId),
+      ],
+      ...[
+        nameOrNone(member.rackId),
         member.epoch === AWAY ? 'away' : String(member.epoch),
         String(member.assignment.length),
         assignmentOf(member.assignment),
@@ -65,7 +71,7 @@ export function membersTable(groups: readonly GroupDescription[]): TableParts {
 
 export function statesTable(groups: readonly GroupDescription[]): TableParts {
   const rows = groups.map(({ groupId, coordinatorId, assignor, state, epoch, targetEpoch, members }) => [
-    ...[groupId, String(coordinatorId), named(assignor), state, String(epoch), String(targetEpoch)],
+    ...[groupId, String(coordinatorId), nameOrNone(assignor), state, String(epoch), String(targetEpoch)],
     String(members.length),
   ]);
   const head = ['group', 'coordinator', 'assignment-strategy', 'state', 'group-epoch', 'target-epoch', '#members'];

@@ -47,8 +47,8 @@ export function checkCertificate(
 ): readonly Finding[] {
   const items = [address];
   const days = Math.floor((validToMs - nowMs) / DAY_MS);
-  const advice = 'write a new certificate to the ssl.keystore.location file; nodes reload it automatically';
-  const about = (severity: Finding['severity'], text: string, what = advice): Finding => ({
+  const remedy = 'write a new certificate to the ssl.keystore.location file; nodes reload it automatically';
+  const findingOf = (severity: Finding['severity'], text: string, what = remedy): Finding => ({
     check: 'certificates',
     severity,
     text,
@@ -59,15 +59,19 @@ export function checkCertificate(
   if (nowMs < validFromMs) {
     const when = new Date(validFromMs).toISOString();
     findings.push(
-      about('critical', `the certificate of ${name} is not valid until ${when}`, 'synchronize both clocks with NTP'),
+      findingOf(
+        'critical',
+        `the certificate of ${name} is not valid until ${when}`,
+        'synchronize both clocks with NTP',
+      ),
     );
-  } else if (nowMs >= validToMs) findings.push(about('critical', `the certificate of ${name} has expired`));
+  } else if (nowMs >= validToMs) findings.push(findingOf('critical', `the certificate of ${name} has expired`));
   else if (days < MIN_VALIDITY_DAYS)
-    findings.push(about('warning', `the certificate of ${name} expires in ${days} days`));
+    findings.push(findingOf('warning', `the certificate of ${name} expires in ${days} days`));
   if (wrongName !== undefined) {
     const text = `the certificate of ${name} is not valid for ${address}: ${wrongName}`;
     findings.push(
-      about('critical', text, "issue a certificate for this name, or correct the node's advertised.listeners"),
+      findingOf('critical', text, "issue a certificate for this name, or correct the node's advertised.listeners"),
     );
   }
   return findings;

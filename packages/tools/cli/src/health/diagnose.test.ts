@@ -81,15 +81,15 @@ test('reports an unresponsive controller, and that the quorum cannot tolerate an
 });
 
 test('reports replicas that share one machine when another machine is available', () => {
-  const on = (machines: readonly string[]) =>
+  const brokersOn = (machines: readonly string[]) =>
     machines.map((machine, index) => ({ ...broker(index + 1, false), machine }));
   const spread = { ...partition([1, 2, 3]), partition: 1, replicas: [1, 4], isr: [1, 4] };
   const topics = [{ name: 't', topicId: '', internal: false, partitions: [partition([1, 2, 3]), spread] }];
-  const findings = diagnose(facts({ topics, brokers: on(['a', 'a', 'a', 'b']) }));
+  const findings = diagnose(facts({ topics, brokers: brokersOn(['a', 'a', 'a', 'b']) }));
   expect(findings.map(({ check, severity, items }) => [check, severity, items])).toEqual([
     ['one-machine', 'warning', ['t-0']],
   ]);
-  expect(diagnose(facts({ topics, brokers: on(['a', 'a', 'a', 'a']) }))).toEqual([]);
+  expect(diagnose(facts({ topics, brokers: brokersOn(['a', 'a', 'a', 'a']) }))).toEqual([]);
 });
 
 test('reports each stalled background task once, with the reason for its longest stall', () => {

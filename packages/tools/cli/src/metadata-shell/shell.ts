@@ -119,7 +119,7 @@ export class MetadataShell {
 
   *#tree(words: readonly string[]): Generator<string> {
     for (const { names, node } of this.#places(words)) {
-      for (const place of below({ names, node })) {
+      for (const place of descendants({ names, node })) {
         const depth = place.names.length - names.length;
         const name = depth === 0 ? pathOf(names) : (place.names.at(-1) ?? '');
         yield this.#json ? this.#line(pathOf(place.names)) : `${'  '.repeat(depth)}${name}`;
@@ -134,7 +134,7 @@ export class MetadataShell {
       throw new UsageError('-name must come last, followed by one pattern such as orders*');
     const matcher = patternOf(pattern);
     for (const start of this.#places(index === -1 ? words : words.slice(0, index))) {
-      for (const { names } of below(start)) {
+      for (const { names } of descendants(start)) {
         if (matcher.test(names.at(-1) ?? '')) yield this.#line(pathOf(names));
       }
     }
@@ -197,10 +197,10 @@ function matching({ names, node }: Place, part: string): readonly Place[] {
     .map(([name, child]) => ({ names: [...names, name], node: child }));
 }
 
-function* below(place: Place): Generator<Place> {
+function* descendants(place: Place): Generator<Place> {
   yield place;
   if (place.node.kind === 'file') return;
-  for (const [name, node] of place.node.children) yield* below({ names: [...place.names, name], node });
+  for (const [name, node] of place.node.children) yield* descendants({ names: [...place.names, name], node });
 }
 
 function valueOf(node: MetadataNode): unknown {

@@ -110,9 +110,9 @@ const patternOf = (list: string | undefined): string | undefined =>
 
 function prefixOf(flow: (key: string) => string | undefined, source: string): string {
   const policy = flow('replication.policy.class') ?? 'DefaultReplicationPolicy';
-  const short = policy.slice(policy.lastIndexOf('.') + 1);
-  if (short === 'IdentityReplicationPolicy') return '';
-  if (short === 'DefaultReplicationPolicy') return `${source}${flow('replication.policy.separator') ?? '.'}`;
+  const shortName = policy.slice(policy.lastIndexOf('.') + 1);
+  if (shortName === 'IdentityReplicationPolicy') return '';
+  if (shortName === 'DefaultReplicationPolicy') return `${source}${flow('replication.policy.separator') ?? '.'}`;
   throw new UsageError(`${policy} is not supported. Remove it from the file, and use --set topic.prefix=…`);
 }
 
@@ -144,21 +144,21 @@ function check(name: string, settings: Keys): void {
 
 /** Lists the keys that were not imported, grouped by the advice that applies to them. */
 function notesOf(file: Keys, clusters: readonly string[], localCluster: string): readonly string[] {
-  const taken = new Set(['clusters', 'enabled', ...CONNECTION, ...SAME, ...PATTERNS]);
+  const reservedKeys = new Set(['clusters', 'enabled', ...CONNECTION, ...SAME, ...PATTERNS]);
   const keysByHint = new Map<string, string[]>();
-  for (const whole of Object.keys(file)) {
-    const [, target, flowKey] = /^[^.]*->([^.]*)\.(.+)$/.exec(whole) ?? [];
+  for (const fullKey of Object.keys(file)) {
+    const [, target, flowKey] = /^[^.]*->([^.]*)\.(.+)$/.exec(fullKey) ?? [];
     // Other clusters have links of their own.
     if (target !== undefined && target !== localCluster) continue;
-    const cluster = clusters.find((candidate) => whole.startsWith(`${candidate}.`));
+    const cluster = clusters.find((candidate) => fullKey.startsWith(`${candidate}.`));
     if (cluster === localCluster) continue;
-    const key = (flowKey ?? (cluster === undefined ? whole : whole.slice(cluster.length + 1))).replace(
+    const key = (flowKey ?? (cluster === undefined ? fullKey : fullKey.slice(cluster.length + 1))).replace(
       /^source\.cluster\./,
       '',
     );
-    if (taken.has(key) || INTERVAL.test(key) || key.startsWith('replication.policy.')) continue;
-    const hint = mirrorMakerKeyHint(key) ?? unknown(key, [...taken]);
-    keysByHint.set(hint, [...(keysByHint.get(hint) ?? []), whole]);
+    if (reservedKeys.has(key) || INTERVAL.test(key) || key.startsWith('replication.policy.')) continue;
+    const hint = mirrorMakerKeyHint(key) ?? unknown(key, [...reservedKeys]);
+    keysByHint.set(hint, [...(keysByHint.get(hint) ?? []), fullKey]);
   }
   return [...keysByHint].map(([hint, keys]) => `${keys.join(', ')}: ${hint}`);
 }

@@ -28,9 +28,9 @@ const CLIENT_ID = 'barnabas-cli';
  * 127.0.0.1:7600.
  */
 export function targetOf({ bootstrap, bootstrapSource, profile, environment }: TargetParts): Target {
-  const named = profile ?? (environment['BARNABAS_PROFILE'] || undefined);
+  const profileName = profile ?? (environment['BARNABAS_PROFILE'] || undefined);
   const exists = () => listProfiles(environment).some(({ name }) => name === DEFAULT_PROFILE);
-  const name = named ?? (exists() ? DEFAULT_PROFILE : undefined);
+  const name = profileName ?? (exists() ? DEFAULT_PROFILE : undefined);
   if (name === undefined) return { bootstrap, clientId: CLIENT_ID, security: undefined };
   const connection = connectionOf(readProfile(name, environment));
   const isOverruled = bootstrapSource === 'cli' || (bootstrapSource === 'env' && profile === undefined);

@@ -56,10 +56,10 @@ function directoriesOf({ topic, partition, replicas, logDirs = [] }: PartitionRe
 /** As in Kafka's tool, rejects concurrent reassignments, whose disk and network load the user may not expect. */
 function assertNoOngoingMoves(ongoing: readonly OngoingReassignment[]): void {
   if (ongoing.length === 0) return;
-  const advice =
+  const remedy =
     'Wait for them to finish ("barnabas reassign list"), or add --additional to run this plan concurrently';
   throw new CliError(
-    `The cluster already has reassignments in progress for ${count(ongoing.length, 'partition')}. ${advice}. That option also changes the throttle of a running plan.`,
+    `The cluster already has reassignments in progress for ${count(ongoing.length, 'partition')}. ${remedy}. That option also changes the throttle of a running plan.`,
   );
 }
 

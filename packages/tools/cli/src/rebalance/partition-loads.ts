@@ -108,11 +108,12 @@ async function writtenRecords(
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, number>> {
   if (measureMs === 0) return new Map();
-  const led = (await admin.listTopics({ internal: true })).flatMap(({ name, partitions }) =>
+  const ledPartitions = (await admin.listTopics({ internal: true })).flatMap(({ name, partitions }) =>
     partitions.filter(({ leader }) => leader >= 0).map(({ partition }) => ({ topic: name, partition })),
   );
   const listOffsets = async (spec: OffsetQuery['spec']): Promise<ReadonlyMap<string, number>> => {
-    const offsets = led.length === 0 ? [] : await admin.listOffsets(led.map((place) => ({ ...place, spec })));
+    const offsets =
+      ledPartitions.length === 0 ? [] : await admin.listOffsets(ledPartitions.map((place) => ({ ...place, spec })));
     return new Map(offsets.map((item) => [nameOf(item), item.offset]));
   };
   const [starts, before, startedMs] = [await listOffsets('earliest'), await listOffsets('latest'), performance.now()];

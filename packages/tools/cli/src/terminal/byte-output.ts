@@ -80,15 +80,17 @@ export class ByteOutput implements ByteSink {
       this.line(formatTable(head, rows));
       return;
     }
-    const kept = fittingColumns(head, rows, columns, essential);
-    const keptOf = (row: readonly string[]) => kept.map((column) => row[column] ?? '');
+    const visibleColumns = fittingColumns(head, rows, columns, essential);
+    const keptOf = (row: readonly string[]) => visibleColumns.map((column) => row[column] ?? '');
     const painted = rows.map((row) => keptOf(row).map((cell) => paintedState(cell, paint)));
     const [titles = '', ...lines] = formatTable(keptOf(head), painted).split('\n');
     this.line([paint('bold', titles), ...lines].join('\n'));
-    if (kept.length === head.length) return;
+    if (visibleColumns.length === head.length) return;
     this.push();
-    const left = head.filter((_, column) => !kept.includes(column)).map((title) => title.toUpperCase());
-    note(`omitted columns ${left.join(', ')}; widen the terminal, or use --json`);
+    const hiddenColumns = head
+      .filter((_, column) => !visibleColumns.includes(column))
+      .map((title) => title.toUpperCase());
+    note(`omitted columns ${hiddenColumns.join(', ')}; widen the terminal, or use --json`);
   }
 
   json(value: unknown): void {

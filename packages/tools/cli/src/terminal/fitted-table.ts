@@ -36,10 +36,10 @@ export function fittingColumns(
 
 /** For screens that are redrawn, and so cannot wrap: also shortens the longest names until the table fits. */
 export function fittedTable(head: Row, rows: readonly Row[], maxWidth: number): readonly [Row, readonly Row[]] {
-  const kept = fittingColumns(head, rows, maxWidth);
-  const keptOf = (row: Row) => kept.map((column) => row[column] ?? '');
+  const visibleColumns = fittingColumns(head, rows, maxWidth);
+  const keptOf = (row: Row) => visibleColumns.map((column) => row[column] ?? '');
   const widths = [...columnWidths(keptOf(head), rows.map(keptOf))];
-  const names = [...kept.keys()].filter((at) => ['group', 'topic'].includes(keptOf(head)[at] ?? ''));
+  const names = [...visibleColumns.keys()].filter((at) => ['group', 'topic'].includes(keptOf(head)[at] ?? ''));
   while (totalWidth(widths) > maxWidth) {
     const [widest] = names.toSorted((one, other) => (widths[other] ?? 0) - (widths[one] ?? 0));
     if (widest === undefined || (widths[widest] ?? 0) <= MIN_NAME_WIDTH) break;

@@ -25,8 +25,8 @@ export class Screen {
         : [...lines.slice(0, maxLines - 1), `… ${lines.length - maxLines + 1} more lines`];
     // Truncate long lines, because a wrapped line would be counted only once when the cursor moves back up.
     const cut = displayed.map((line) => line.slice(0, this.columns));
-    const up = this.#drawn === 0 ? '' : `\u001B[${this.#drawn}A`;
-    this.write(`${up}\r\u001B[J${cut.join('\n')}\n`);
+    const cursorUp = this.#drawn === 0 ? '' : `\u001B[${this.#drawn}A`;
+    this.write(`${cursorUp}\r\u001B[J${cut.join('\n')}\n`);
     this.#drawn = cut.length;
   }
 }

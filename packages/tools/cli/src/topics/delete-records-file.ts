@@ -36,7 +36,7 @@ export function parseRecordsToDelete(text: string, where: string): readonly Reco
   };
   const { partitions } = parseJson(text, schema, toError);
   const names = partitions.map(({ topic, partition }) => `${topic}-${partition}`);
-  const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined) throw toError(`${twice} appears twice`);
+  const duplicate = names.find((name, index) => names.indexOf(name) !== index);
+  if (duplicate !== undefined) throw toError(`${duplicate} appears twice`);
   return partitions.map(({ topic, partition, offset }) => ({ topic, partition, beforeOffset: offset }));
 }

@@ -13,16 +13,16 @@ export async function chosenTopics(
 ): Promise<readonly TopicDescription[]> {
   if (names.length === 0) return internal ? admin.listTopics({ internal }) : listUserTopics(admin);
   const patterns = names.filter((name) => IS_PATTERN.test(name)).map(toPattern);
-  const plain = names.filter((name) => !IS_PATTERN.test(name));
-  const named = plain.length === 0 ? [] : await admin.describeTopics(plain);
-  if (patterns.length === 0) return named;
-  const known = new Set(plain);
+  const literalNames = names.filter((name) => !IS_PATTERN.test(name));
+  const namedTopics = literalNames.length === 0 ? [] : await admin.describeTopics(literalNames);
+  if (patterns.length === 0) return namedTopics;
+  const known = new Set(literalNames);
   const matching = (await admin.listTopics({ internal })).filter(
     ({ name }) => !known.has(name) && patterns.some((pattern) => pattern.test(name)),
   );
-  if (named.length + matching.length === 0)
+  if (namedTopics.length + matching.length === 0)
     throw new CliError(`No topic matches ${names.join(' or ')}. See "barnabas topics list".`);
-  return [...named, ...matching];
+  return [...namedTopics, ...matching];
 }
 
 /** Whether an argument is a pattern. An argument that names partitions, such as clicks:0,2, is not. */

@@ -17,10 +17,10 @@ const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, minutes: 60_000, hour
 /** `1 day 12 hours`. */
 export function describeDuration(ms: number): string {
   const parts: string[] = [];
-  let left = ms;
+  let remainingMs = ms;
   for (const [unit, size] of UNITS) {
-    if (left >= size) parts.push(count(Math.floor(left / size), unit));
-    left %= size;
+    if (remainingMs >= size) parts.push(count(Math.floor(remainingMs / size), unit));
+    remainingMs %= size;
   }
   return parts.join(' ') || '0 milliseconds';
 }

@@ -45,8 +45,8 @@ export async function confirmRecordLoss(
   if (!needsConfirmation(context, flags)) return;
   const losses = (await Promise.all(changes.map((change) => lossesOf(admin, change, Date.now())))).flat();
   if (losses.length === 0) return;
-  const more = losses.length > MAX_SHOWN ? [`and ${losses.length - MAX_SHOWN} more`] : [];
-  await requireConfirmation(context, flags, `delete ${[...losses.slice(0, MAX_SHOWN), ...more].join('; ')}`);
+  const omittedNote = losses.length > MAX_SHOWN ? [`and ${losses.length - MAX_SHOWN} more`] : [];
+  await requireConfirmation(context, flags, `delete ${[...losses.slice(0, MAX_SHOWN), ...omittedNote].join('; ')}`);
 }
 
 /** One phrase for each loss. */

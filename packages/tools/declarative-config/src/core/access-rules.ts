@@ -37,13 +37,13 @@ export function resourcesOf(
   { topic, group, transactionalId, cluster }: Omit<AclSpec, 'operation'>,
   invalid: (problem: string) => Error,
 ): readonly (readonly [ResourceType, string])[] {
-  const named: readonly (readonly [ResourceType, string | undefined])[] = [
+  const namedResources: readonly (readonly [ResourceType, string | undefined])[] = [
     ['TOPIC', topic],
     ['GROUP', group],
     ['TRANSACTIONAL_ID', transactionalId],
     ['CLUSTER', cluster === true ? CLUSTER_NAME : undefined],
   ];
-  const given = named.filter((entry): entry is [ResourceType, string] => entry[1] !== undefined);
+  const given = namedResources.filter((entry): entry is [ResourceType, string] => entry[1] !== undefined);
   if (given.length > 0) return given;
   throw invalid('An ACL requires a resource: --topic, --group, --transactional-id or --cluster');
 }

@@ -74,7 +74,7 @@ describe('topic plan', () => {
 });
 
 describe('user plan', () => {
-  const nothing: UserState = { mechanisms: [], passwordMatches: undefined, quotas: {}, rules: [] };
+  const emptyState: UserState = { mechanisms: [], passwordMatches: undefined, quotas: {}, rules: [] };
   const password = { mechanism: 'SCRAM-SHA-512', value: 'secret' } as const;
   const rule = {
     ...({ resourceType: 'TOPIC', patternType: 'LITERAL', resourceName: 'a', principal: 'User:ann' } as const),
@@ -88,13 +88,13 @@ describe('user plan', () => {
     ['has one that cannot be compared', ['SCRAM-SHA-512'], undefined, 0, 1],
     ['has one for another mechanism', ['SCRAM-SHA-256'], undefined, 1, 0],
   ] as const)('plans the password of a user that %s', (_, mechanisms, passwordMatches, steps, notes) => {
-    const planned = planUser('ann', { password }, { ...nothing, mechanisms, passwordMatches });
+    const planned = planUser('ann', { password }, { ...emptyState, mechanisms, passwordMatches });
     expect([planned.steps.length, planned.notes.length]).toEqual([steps, notes]);
     expect(JSON.stringify(changesOf(planned))).not.toContain('secret');
   });
 
   test('sets exactly the declared ACLs and quotas', () => {
-    const state = { ...nothing, quotas: { consumer_byte_rate: '5' }, rules: [rule, { ...rule, resourceName: 'b' }] };
+    const state = { ...emptyState, quotas: { consumer_byte_rate: '5' }, rules: [rule, { ...rule, resourceName: 'b' }] };
     expect(planUser('ann', {}, state)).toMatchObject({ exists: true, steps: [] });
     const acls = [
       { topic: 'a', operation: 'Read' },
@@ -116,7 +116,7 @@ describe('user plan', () => {
 
   test('deletes a user together with its credentials, ACLs and quotas', () => {
     const state = {
-      ...nothing,
+      ...emptyState,
       mechanisms: ['SCRAM-SHA-256'],
       quotas: { producer_byte_rate: '5' },
       rules: [rule],
@@ -126,7 +126,7 @@ describe('user plan', () => {
       { resource: { type: 'quota', name: 'users/ann' }, ops: [{ op: 'delete' }] },
       { resource: { type: 'acl' }, ops: [{ op: 'delete' }] },
     ]);
-    expect(planUserRemoval('ann', nothing)).toMatchObject({ exists: false, steps: [] });
+    expect(planUserRemoval('ann', emptyState)).toMatchObject({ exists: false, steps: [] });
   });
 });
 

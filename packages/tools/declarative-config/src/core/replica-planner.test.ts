@@ -41,7 +41,7 @@ const loadsOf = (plan: readonly PartitionReplicas[], brokers: readonly PlannedBr
 /** Distributes `wanted` items one by one to the emptiest place. Implemented independently of the planner. */
 function distributeEvenly(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyMap<string, number> {
   const given = new Map([...sizes.keys()].map((domain) => [domain, 0]));
-  for (let placed = 0; placed < wanted; placed++) {
+  for (let placedCount = 0; placedCount < wanted; placedCount++) {
     const [domain] = [...given]
       .filter(([name, count]) => count < (sizes.get(name) ?? 0))
       .sort((a, b) => a[1] - b[1])[0] ?? [''];
@@ -106,10 +106,10 @@ test('RP3 and RP4: without racks, replica counts differ by at most one and leade
       const plan = planReassignment(partitions, { ...options, brokers });
       const loads = [...loadsOf(plan, brokers).values()];
       expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1);
-      const leads = (id: number) => plan.filter(({ replicas }) => replicas[0] === id).length;
+      const leaderCountOf = (id: number) => plan.filter(({ replicas }) => replicas[0] === id).length;
       for (const { replicas } of plan) {
         const [leader = 0, ...others] = replicas;
-        for (const other of others) expect(leads(leader) - leads(other)).toBeLessThan(2);
+        for (const other of others) expect(leaderCountOf(leader) - leaderCountOf(other)).toBeLessThan(2);
       }
     }),
     RUNS,

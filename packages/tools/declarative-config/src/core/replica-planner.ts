@@ -210,16 +210,17 @@ function balanceLeaders(drafts: readonly Draft[], before: readonly PartitionRepl
     const leader = before[index]?.replicas[0];
     if (leader !== undefined && draft.replicas.includes(leader)) putFirst(draft, leader);
   });
-  const leads = new Map<number, number>();
-  const leadsOf = (id: number | undefined) => (id === undefined ? 0 : (leads.get(id) ?? 0));
-  for (const { replicas } of drafts) if (replicas[0] !== undefined) leads.set(replicas[0], leadsOf(replicas[0]) + 1);
+  const leaderCounts = new Map<number, number>();
+  const leadsOf = (id: number | undefined) => (id === undefined ? 0 : (leaderCounts.get(id) ?? 0));
+  for (const { replicas } of drafts)
+    if (replicas[0] !== undefined) leaderCounts.set(replicas[0], leadsOf(replicas[0]) + 1);
   for (let changed = true; changed; ) {
     changed = false;
     for (const draft of drafts) {
       const [leader, ...others] = draft.replicas;
       const [best] = others.sort((one, other) => leadsOf(one) - leadsOf(other) || one - other);
       if (leader === undefined || best === undefined || leadsOf(leader) - leadsOf(best) < 2) continue;
-      leads.set(leader, leadsOf(leader) - 1).set(best, leadsOf(best) + 1);
+      leaderCounts.set(leader, leadsOf(leader) - 1).set(best, leadsOf(best) + 1);
       putFirst(draft, best);
       changed = true;
     }

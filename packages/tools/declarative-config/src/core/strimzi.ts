@@ -185,12 +185,15 @@ export function toNativeFields(
   const isConnector = kind === 'Connector';
   const config = isConnector ? (rest['config'] ?? {}) : rest;
   if (!isValues(config)) return { spec: rest, problems };
-  const twice = own.filter(([name]) => config[name] !== undefined).map(([name]) => name);
+  const duplicateKeys = own.filter(([name]) => config[name] !== undefined).map(([name]) => name);
   const place = isConnector ? 'spec.config' : 'spec';
   const all = { ...config, ...Object.fromEntries(own) };
   return {
     spec: isConnector ? { ...rest, config: all } : all,
-    problems: twice.map((name) => ({ path: ['spec'], text: `${place} already sets ${name}; specify it only once` })),
+    problems: duplicateKeys.map((name) => ({
+      path: ['spec'],
+      text: `${place} already sets ${name}; specify it only once`,
+    })),
   };
 }
 

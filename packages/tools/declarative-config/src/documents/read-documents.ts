@@ -159,11 +159,12 @@ class Reader implements ReadDocuments {
     const { declaration, problems } = declare(knownKind, metadataName, written);
     const object = `${kind} ${metadataName}`;
     const where = place.whereOf(base);
-    const same = this.declared.find(
+    const counterpart = this.declared.find(
       (candidate) => candidate.kind === declaration.kind && candidate.name === declaration.name,
     );
     for (const { text, path } of problems) this.problems.push({ where: place.whereOf(rebasePath(path)), object, text });
-    if (same !== undefined) this.problems.push({ where, object, text: `it is also declared in ${same.where}` });
+    if (counterpart !== undefined)
+      this.problems.push({ where, object, text: `it is also declared in ${counterpart.where}` });
     else if (problems.length === 0) this.declared.push({ ...declaration, where, file });
   }
 }

@@ -11,25 +11,25 @@ import {
 import type { Resource } from './index.js';
 
 describe('leader lease', () => {
-  const held = { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime: 't1', leaseTransitions: 4 };
+  const lease = { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime: 't1', leaseTransitions: 4 };
 
   test('a lease can be acquired after it is unchanged for its duration on the local clock', () => {
-    const first = observeLease(undefined, held, 1_000);
+    const first = observeLease(undefined, lease, 1_000);
     expect(canAcquire(first, 'b', 16_000)).toBe(false);
-    expect(canAcquire(observeLease(first, held, 16_001), 'b', 16_001)).toBe(true);
-    const renewed = observeLease(first, { ...held, renewTime: 't2' }, 16_001);
+    expect(canAcquire(observeLease(first, lease, 16_001), 'b', 16_001)).toBe(true);
+    const renewed = observeLease(first, { ...lease, renewTime: 't2' }, 16_001);
     expect(canAcquire(renewed, 'b', 31_000)).toBe(false);
   });
 
   test('a lease can be acquired immediately by its holder, or by anyone after it is released', () => {
-    expect(canAcquire(observeLease(undefined, held, 0), 'a', 0)).toBe(true);
-    expect(canAcquire(observeLease(undefined, { ...held, holderIdentity: '' }, 0), 'b', 0)).toBe(true);
+    expect(canAcquire(observeLease(undefined, lease, 0), 'a', 0)).toBe(true);
+    expect(canAcquire(observeLease(undefined, { ...lease, holderIdentity: '' }, 0), 'b', 0)).toBe(true);
   });
 
   test('a lease counts its transitions between holders', () => {
     const now = { seconds: 15, time: 't3' };
-    expect(acquiredLease(held, { ...now, identity: 'a' })).toMatchObject({ leaseTransitions: 4, renewTime: 't3' });
-    expect(acquiredLease(held, { ...now, identity: 'b' })).toMatchObject({ leaseTransitions: 5, acquireTime: 't3' });
+    expect(acquiredLease(lease, { ...now, identity: 'a' })).toMatchObject({ leaseTransitions: 4, renewTime: 't3' });
+    expect(acquiredLease(lease, { ...now, identity: 'b' })).toMatchObject({ leaseTransitions: 5, acquireTime: 't3' });
   });
 });
 

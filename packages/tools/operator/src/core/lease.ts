@@ -34,12 +34,12 @@ export function acquiredLease(
   before: LeaseSpec,
   { identity, seconds, time }: { readonly identity: string; readonly seconds: number; readonly time: string },
 ): LeaseSpec {
-  const isOwn = before.holderIdentity === identity;
+  const isLeaseHolder = before.holderIdentity === identity;
   return {
     holderIdentity: identity,
     leaseDurationSeconds: seconds,
     renewTime: time,
-    acquireTime: isOwn ? (before.acquireTime ?? time) : time,
-    leaseTransitions: (before.leaseTransitions ?? 0) + (isOwn ? 0 : 1),
+    acquireTime: isLeaseHolder ? (before.acquireTime ?? time) : time,
+    leaseTransitions: (before.leaseTransitions ?? 0) + (isLeaseHolder ? 0 : 1),
   };
 }

@@ -37,7 +37,7 @@ class Pipe<T> {
   #listener: Listener<T> | undefined;
   #isDeliveryScheduled = false;
   #paused = false;
-  #over = false;
+  #isFinished = false;
   #needsDrain = false;
 
   constructor(
@@ -47,7 +47,7 @@ class Pipe<T> {
   ) {}
 
   get isOver(): boolean {
-    return this.#over;
+    return this.#isFinished;
   }
 
   get length(): number {
@@ -61,7 +61,7 @@ class Pipe<T> {
 
   /** Returns false if the pipe is full, in which case onDrained follows. */
   push(packet: Packet<T>): boolean {
-    if (this.#over) return true;
+    if (this.#isFinished) return true;
     this.#packets.push(packet);
     this.#scheduleDelivery();
     this.#needsDrain ||= this.#packets.length >= MAX_IN_FLIGHT;
@@ -79,7 +79,7 @@ class Pipe<T> {
 
   /** Drops the in-flight messages from a random point on, and then notifies the reader that the stream is broken. */
   abort(): void {
-    if (this.#over) return;
+    if (this.#isFinished) return;
     this.#packets.length = this.network.rng.below(this.#packets.length + 1);
     this.#paused = false;
     this.push({ kind: 'close', error: new BarnabasError('NETWORK_EXCEPTION', 'the simulated connection broke') });
@@ -87,12 +87,12 @@ class Pipe<T> {
 
   /** The reader is gone. */
   drop(): void {
-    this.#over = true;
+    this.#isFinished = true;
     this.#packets.length = 0;
   }
 
   #scheduleDelivery(): void {
-    if (this.#isDeliveryScheduled || this.#over || this.#paused || this.#listener === undefined) return;
+    if (this.#isDeliveryScheduled || this.#isFinished || this.#paused || this.#listener === undefined) return;
     if (this.#packets.length === 0) return;
     this.#isDeliveryScheduled = true;
     const { scheduler, rng, maxLatencyMs } = this.network;
@@ -101,7 +101,7 @@ class Pipe<T> {
 
   #deliver(): void {
     this.#isDeliveryScheduled = false;
-    if (this.#over || this.#paused) return;
+    if (this.#isFinished || this.#paused) return;
     const packet = this.#packets.shift();
     if (packet !== undefined) this.#dispatch(packet);
     this.#emitDrainIfReady();
@@ -112,7 +112,7 @@ class Pipe<T> {
     if (packet.kind === 'message') this.#listener?.onMessage(packet.message);
     else if (packet.kind === 'end') this.#listener?.onEnd?.();
     else {
-      this.#over = true;
+      this.#isFinished = true;
       this.#listener?.onClose(packet.error);
     }
   }

@@ -142,14 +142,14 @@ export class Cluster extends Simulation implements ClusterEnvironment {
    */
   unmetConditions(): string[] {
     const { image } = this;
-    const down = this.nodes
+    const downNodes = this.nodes
       .filter(({ isServing, isAbsent }) => !isServing && !isAbsent)
       .map(({ name }) => `${name} is not serving`);
-    if (down.length > 0 || image === undefined) return down;
-    const late = [...this.controllers, ...this.brokers].filter(
+    if (downNodes.length > 0 || image === undefined) return downNodes;
+    const laggingNodes = [...this.controllers, ...this.brokers].filter(
       (node) => !node.isAbsent && node.image?.offset !== image.offset,
     );
-    if (late.length > 0) return late.map(({ name }) => `${name} does not have the latest metadata`);
+    if (laggingNodes.length > 0) return laggingNodes.map(({ name }) => `${name} does not have the latest metadata`);
     return [...image.topics.values()].flatMap((topic) =>
       topic.partitions.flatMap((partition, number) => this.#unmetPartitionConditions(topic, partition, number)),
     );

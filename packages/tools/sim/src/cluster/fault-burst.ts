@@ -146,10 +146,10 @@ class FaultBurst {
 
   #failBroker(broker: BrokerNode): void {
     const { rng, nodes, scheduler } = this.cluster;
-    const how = rng.below(5);
-    if (how === 0) broker.losePower(rng.chance(0.5));
-    else if (how === 1) broker.freeze(this.#ms(50, 4000));
-    else if (how === 2) this.outages.separate([broker], nodes, this.#ms(50, 4000));
+    const variant = rng.below(5);
+    if (variant === 0) broker.losePower(rng.chance(0.5));
+    else if (variant === 1) broker.freeze(this.#ms(50, 4000));
+    else if (variant === 2) this.outages.separate([broker], nodes, this.#ms(50, 4000));
     else broker.kill();
     // A broker can fail a second time only if it restarts soon.
     if (rng.chance(0.5)) scheduler.after(this.#ms(20, 2000), `${broker.name} is restarted`, () => broker.start());

@@ -18,14 +18,14 @@ export function onIsrExpansion(
   times: number,
   act: (leader: BrokerNode) => void,
 ): void {
-  let left = times;
+  let remaining = times;
   let existing = isrOf(cluster, at);
   cluster.watch((image) => {
     const { leader, isr } = image.topics.named(at.topic)?.partitions[at.partition] ?? { leader: NO_LEADER, isr: [] };
-    if (isr.some((id) => !existing.includes(id))) left -= 1;
+    if (isr.some((id) => !existing.includes(id))) remaining -= 1;
     existing = isr;
     const node = cluster.brokers[leader - 1];
-    if (left > 0 || node === undefined) return false;
+    if (remaining > 0 || node === undefined) return false;
     cluster.scheduleFault(cluster.rng.between(0, 40), 'a follower was admitted', () => act(node));
     return true;
   });

@@ -161,8 +161,8 @@ export class ClusterRun implements ScenarioRun {
     return this.#partitions().flatMap(({ topic, partition }) => {
       const name = `${topic}-${partition}`;
       const { endOffset = 0 } = truth.find(image?.topics.named(topic)?.id ?? '', partition) ?? {};
-      const behind = this.#consumers.filter((consumer) => consumer.position(name) < endOffset);
-      return behind.map(
+      const laggingConsumers = this.#consumers.filter((consumer) => consumer.position(name) < endOffset);
+      return laggingConsumers.map(
         (consumer) => `${consumer.name} is at ${consumer.position(name)} of ${name}, not at ${endOffset}`,
       );
     });

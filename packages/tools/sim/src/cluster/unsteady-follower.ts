@@ -61,10 +61,10 @@ function delayIsrExpansion(cluster: Cluster, outages: Outages, { leader, followe
 function failBroker({ rng, nodes, trace }: Cluster, outages: Outages, leader: BrokerNode): void {
   if (leader.isDown) return;
   trace.note(`  ${leader.name} fails`);
-  const how = rng.below(4);
-  if (how === 0) leader.losePower(rng.chance(0.5));
-  else if (how === 1) outages.separate([leader], nodes, rng.between(500, 5000));
-  else if (how === 2) leader.freeze(rng.between(500, 5000));
+  const variant = rng.below(4);
+  if (variant === 0) leader.losePower(rng.chance(0.5));
+  else if (variant === 1) outages.separate([leader], nodes, rng.between(500, 5000));
+  else if (variant === 2) leader.freeze(rng.between(500, 5000));
   else leader.kill();
 }
 

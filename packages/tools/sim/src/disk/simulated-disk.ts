@@ -131,15 +131,15 @@ export class SimulatedDisk {
   }
 
   readMs(): number {
-    return this.#took(this.latency.maxReadMs);
+    return this.#drawDurationMs(this.latency.maxReadMs);
   }
 
   writeMs(): number {
-    return this.#stallMs() + this.#took(this.latency.maxWriteMs);
+    return this.#stallMs() + this.#drawDurationMs(this.latency.maxWriteMs);
   }
 
   syncMs(): number {
-    return this.#stallMs() + this.#took(this.latency.maxSyncMs);
+    return this.#stallMs() + this.#drawDurationMs(this.latency.maxSyncMs);
   }
 
   /** Picks how much of a write has reached the disk. */
@@ -185,7 +185,7 @@ export class SimulatedDisk {
     return left;
   }
 
-  #took(maxMs: number): number {
+  #drawDurationMs(maxMs: number): number {
     const slowness = this.scheduler.elapsedMs < this.#slowUntilMs ? this.#slowness : 1;
     return slowness * this.rng.between(0, maxMs);
   }

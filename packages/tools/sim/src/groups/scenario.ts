@@ -115,8 +115,8 @@ class GroupsRun implements ScenarioRun {
 
   #missing(): string[] {
     const waiting = this.#producers.filter(({ isDone }) => !isDone).map((producer) => producer.describe());
-    const early = [...waiting, ...this.sim.unmetConditions()];
-    if (early.length > 0) return early;
+    const unmetConditions = [...waiting, ...this.sim.unmetConditions()];
+    if (unmetConditions.length > 0) return unmetConditions;
     return [...this.#slots].flatMap(([groupId, slots]) => unmetGroupConditions(this.sim, groupId, slots));
   }
 }

@@ -21,7 +21,7 @@ import { BYTES_PER_SECOND, DELAY_MS, MAX_MOVES, TOPIC } from './plan.js';
 /** Allows for clock drift. */
 const SLACK = 0.9;
 
-const serves = ({ fenced, inControlledShutdown }: BrokerImage): boolean => !fenced && !inControlledShutdown;
+const isServing = ({ fenced, inControlledShutdown }: BrokerImage): boolean => !fenced && !inControlledShutdown;
 const partitionsOf = (image: MetadataImage | undefined): readonly PartitionImage[] =>
   image?.topics.named(TOPIC)?.partitions ?? [];
 const targetOf = ({ replicas, removingReplicas }: PartitionImage) =>
@@ -58,7 +58,7 @@ export class HealingChecks {
       else if (targetOf(old).join() !== targetOf(partition).join()) this.manual.add(number);
     }
     for (const broker of image.brokers.values()) {
-      const state = serves(broker) ? String(broker.epoch) : 'down';
+      const state = isServing(broker) ? String(broker.epoch) : 'down';
       if (this.#brokers.get(broker.id)?.state !== state) this.#brokers.set(broker.id, { state, sinceMs: this.#now });
     }
   }
@@ -76,7 +76,7 @@ export class HealingChecks {
     const brokers = [...before.brokers.values()];
     const ageOf = ({ id }: BrokerImage): number => this.#now - (this.#brokers.get(id)?.sinceMs ?? this.#now);
     const holders = (of: readonly PartitionImage[]) =>
-      brokers.filter((broker) => !serves(broker) && of.some(({ replicas }) => replicas.includes(broker.id)));
+      brokers.filter((broker) => !isServing(broker) && of.some(({ replicas }) => replicas.includes(broker.id)));
     const down = holders(partitionsOf(before));
     require('delay', down.every((broker) => ageOf(broker) >= SLACK * DELAY_MS), 'a broker may still return');
     require('restart', brokers.every(
@@ -85,7 +85,7 @@ export class HealingChecks {
     const pinned = new Set(before.controllerState.get(`manual/${move.topicId}`)?.split(',').map(Number));
     const goneCount = holders(partitionsOf(before).filter((_, number) => !pinned.has(number))).length;
     require('mass', goneCount <= 1 ||
-      3 * goneCount <= goneCount + brokers.filter(serves).length, 'many brokers are gone');
+      3 * goneCount <= goneCount + brokers.filter(isServing).length, 'many brokers are gone');
     require('manual', !this.manual.has(move.partition), 'the partition was reassigned manually');
 
     const { moves, bytesPerSecond } = healingMovesOf(image);
@@ -98,7 +98,7 @@ export class HealingChecks {
     if (old === undefined || partition === undefined) return;
     const racks = (ids: readonly number[]): number => new Set(ids.map((id) => image.brokers.get(id)?.rack)).size;
     const usable = brokers
-      .filter((broker) => serves(broker) && !old.offlineReplicas.includes(broker.id))
+      .filter((broker) => isServing(broker) && !old.offlineReplicas.includes(broker.id))
       .map(({ id }) => id);
     require('racks', racks(targetOf(partition)) >=
       Math.min(racks(usable), racks(targetOf(old))), 'the replicas share a rack');

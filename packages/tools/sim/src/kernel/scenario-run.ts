@@ -45,15 +45,15 @@ export class Events {
 
   /** Runs events until the work has ended or is abandoned. Returns the error with which the work failed. */
   async of(what: string, work: Promise<void>, isAbandoned: () => boolean): Promise<Error | undefined> {
-    let isOver = false;
+    let isFinished = false;
     let failure: Error | undefined;
     work
       .catch((error: unknown) => (failure = asError(error)))
-      .finally(() => (isOver = true))
+      .finally(() => (isFinished = true))
       .catch(() => {});
     await this.until(
       what,
-      () => isOver || isAbandoned(),
+      () => isFinished || isAbandoned(),
       () => what,
     );
     return failure;

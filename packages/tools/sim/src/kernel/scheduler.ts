@@ -90,7 +90,7 @@ function microtasksDone(): Promise<void> {
 /** The timers of one process, which are cancelled when it dies. */
 export class Scope implements Timers {
   readonly #pending = new Set<Timer>();
-  #over = false;
+  #isFinished = false;
   #suspendedUntilMs = 0;
 
   constructor(
@@ -99,11 +99,11 @@ export class Scope implements Timers {
   ) {}
 
   get isOver(): boolean {
-    return this.#over;
+    return this.#isFinished;
   }
 
   after(delayMs: number, callback: () => void, what = 'timer'): Timer {
-    if (this.#over) return { cancel() {} };
+    if (this.#isFinished) return { cancel() {} };
     let isCancelled = false;
     const timer = this.scheduler.after(delayMs, `${this.name} ${what}`, () => {
       this.#pending.delete(timer);
@@ -123,7 +123,7 @@ export class Scope implements Timers {
 
   /** Runs now, or when the suspended process resumes. Never runs if the process dies first. */
   whenRunning(run: () => void): void {
-    if (this.#over) return;
+    if (this.#isFinished) return;
     const ms = this.#suspendedUntilMs - this.scheduler.elapsedMs;
     if (ms <= 0) run();
     else this.after(ms, run, 'resumes');
@@ -140,7 +140,7 @@ export class Scope implements Timers {
   }
 
   end(): void {
-    this.#over = true;
+    this.#isFinished = true;
     for (const timer of this.#pending) timer.cancel();
     this.#pending.clear();
   }

@@ -54,7 +54,7 @@ export function checkLinearizable<State, Action>(
   maxStates = MAX_STATES,
 ): Verdict<Action> {
   const head = linked(history);
-  const placed = new LinearizedSet(history.length);
+  const linearized = new LinearizedSet(history.length);
   const seen = new Set<string>();
   const steps: { readonly node: Node<Action>; readonly state: State }[] = [];
   let furthest: Verdict<Action> = { linearizable: true };
@@ -68,7 +68,7 @@ export function checkLinearizable<State, Action>(
       if (next !== undefined && isNew(node, next.state)) {
         steps.push({ node, state });
         state = next.state;
-        placed.add(node.number);
+        linearized.add(node.number);
         if (node.end !== undefined) open -= 1;
         takeOut(node);
         node = head.after;
@@ -78,15 +78,15 @@ export function checkLinearizable<State, Action>(
       continue;
     }
     // Reached the completion of an operation that is not linearized. Nothing after it can come next, so backtrack.
-    if (node !== undefined && placed.count > furthestCount) {
-      furthestCount = placed.count;
-      furthest = { linearizable: false, placed: placed.count, stuckAt: node.operation };
+    if (node !== undefined && linearized.count > furthestCount) {
+      furthestCount = linearized.count;
+      furthest = { linearizable: false, placed: linearized.count, stuckAt: node.operation };
     }
     if (seen.size > maxStates) return { linearizable: 'undecided' };
     const last = steps.pop();
     if (last === undefined) return furthest;
     state = last.state;
-    placed.remove(last.node.number);
+    linearized.remove(last.node.number);
     if (last.node.end !== undefined) open += 1;
     putBack(last.node);
     node = last.node.after;
@@ -94,9 +94,9 @@ export function checkLinearizable<State, Action>(
   return { linearizable: true };
 
   function isNew(candidate: Node<Action>, result: State): boolean {
-    placed.add(candidate.number);
-    const key = `${placed.key()} ${model.key(result)}`;
-    placed.remove(candidate.number);
+    linearized.add(candidate.number);
+    const key = `${linearized.key()} ${model.key(result)}`;
+    linearized.remove(candidate.number);
     if (seen.has(key)) return false;
     seen.add(key);
     return true;

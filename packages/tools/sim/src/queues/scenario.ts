@@ -84,7 +84,7 @@ class QueuesRun implements ScenarioRun {
     const { sim } = this;
     if (!this.#admin.isDone) return ['some topics do not exist yet'];
     if (!this.#sender.isDone) return ['the sender has sends in flight'];
-    const early = sim.unmetConditions();
-    return early.length > 0 ? early : sim.unfinished();
+    const unmetConditions = sim.unmetConditions();
+    return unmetConditions.length > 0 ? unmetConditions : sim.unfinished();
   }
 }

@@ -66,8 +66,10 @@ export class QueuesWorld extends Cluster {
         if (topic !== QUEUE) return [];
         const { endOffset = 0 } = this.truth.find(topicId, partition) ?? {};
         const offsets = Array.from({ length: endOffset }, (_, offset) => offset);
-        const left = offsets.filter((offset) => !this.committed.isFinished(groupId, partition, offset));
-        return left.length === 0 ? [] : [`${groupId} has ${left.length} of ${partition} left, the first is ${left[0]}`];
+        const unfinishedOffsets = offsets.filter((offset) => !this.committed.isFinished(groupId, partition, offset));
+        return unfinishedOffsets.length === 0
+          ? []
+          : [`${groupId} has ${unfinishedOffsets.length} of ${partition} left, the first is ${unfinishedOffsets[0]}`];
       }),
     );
   }

@@ -26,10 +26,10 @@ export class Administrator {
   #pause(everyMs: number): void {
     const { scheduler, rng } = this.quorum;
     scheduler.after(rng.between(1, 2 * everyMs), 'administrator', () => {
-      let isOver = false;
+      let isFinished = false;
       const next = (): void => {
-        if (!isOver) this.#pause(everyMs);
-        isOver = true;
+        if (!isFinished) this.#pause(everyMs);
+        isFinished = true;
       };
       // The node may die while handling the call.
       const timeout = scheduler.after(CALL_TIMEOUT_MS, 'administrator times out', next);

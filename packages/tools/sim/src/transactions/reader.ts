@@ -52,14 +52,14 @@ export class CommittedReader {
     const consumer = this.#open();
     const partitions = this.world.partitions();
     const ends = await consumer.endOffsets(partitions);
-    const left = new Map(
+    const remaining = new Map(
       partitions.map((partition, index) => [`${partition.topic}-${partition.partition}`, ends[index]?.offset ?? 0]),
     );
     await consumer.assign(partitions.map((partition) => ({ ...partition, position: 'earliest' })));
     const batches = consumer.batches();
     while (
       partitions.some(
-        (partition) => consumer.position(partition) < (left.get(`${partition.topic}-${partition.partition}`) ?? 0),
+        (partition) => consumer.position(partition) < (remaining.get(`${partition.topic}-${partition.partition}`) ?? 0),
       )
     ) {
       const next = await Promise.race([batches.next(), this.#process.scope.delay(500, 'polls').then(() => undefined)]);

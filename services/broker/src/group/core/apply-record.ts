@@ -112,11 +112,12 @@ function applyCurrentAssignment(group: GroupImage, { key, value }: RecordOfType<
 }
 
 function withoutOwner(owners: GroupImage['owners'], member: MemberImage): GroupImage['owners'] {
-  let left = owners;
+  let remaining = owners;
   for (const owned of ownedBy(member)) {
-    for (const partition of owned.keys()) if (left.get(partition) === member.id) left = left.delete(partition);
+    for (const partition of owned.keys())
+      if (remaining.get(partition) === member.id) remaining = remaining.delete(partition);
   }
-  return left;
+  return remaining;
 }
 
 function ownedBy(member: MemberImage): readonly OwnedPartitions[] {

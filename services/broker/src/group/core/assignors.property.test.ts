@@ -54,7 +54,7 @@ function loads(assignment: TargetAssignment): number[] {
   return [...assignment.values()].map(({ size }) => size);
 }
 
-function spread(assignment: TargetAssignment): number {
+function loadSpread(assignment: TargetAssignment): number {
   const sizes = loads(assignment);
   return sizes.length === 0 ? 0 : Math.max(...sizes) - Math.min(...sizes);
 }
@@ -112,7 +112,7 @@ describe('the uniform assignor', () => {
     fc.assert(
       fc.property(equalSubscriptions, equalSubscriptions, (first, second) => {
         const before = rangeAssignor.assign(inputOf(first));
-        expect(spread(uniformAssignor.assign(inputOf(second, before)))).toBeLessThanOrEqual(1);
+        expect(loadSpread(uniformAssignor.assign(inputOf(second, before)))).toBeLessThanOrEqual(1);
       }),
       { numRuns: 500 },
     );

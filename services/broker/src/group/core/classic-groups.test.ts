@@ -107,7 +107,7 @@ function pair(coordinator: TestCoordinator, options: Partial<ClassicJoin> = {}):
 }
 
 const advance = (coordinator: TestCoordinator, ms: number): void => {
-  for (let left = ms; left > 0; left -= 500) {
+  for (let remainingMs = ms; remainingMs > 0; remainingMs -= 500) {
     coordinator.advance(500);
     coordinator.tick();
   }

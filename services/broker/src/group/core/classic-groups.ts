@@ -197,8 +197,8 @@ export class ClassicGroups {
       if (memberId !== '') return group.members.has(memberId) ? [this.#remove(group, memberId, now)] : [];
       if (group.members.size === 0) return [this.#emptied(group, now)];
       if (group.phase !== 'assigning') return [this.#begin(group, now)];
-      const late = [...group.members.keys()].filter((id) => !group.present.has(id));
-      return late.map((id) => this.#remove(group, id, now));
+      const absentMembers = [...group.members.keys()].filter((id) => !group.present.has(id));
+      return absentMembers.map((id) => this.#remove(group, id, now));
     });
   }
 

@@ -255,7 +255,7 @@ describe('committed offsets', () => {
     firstMember.heartbeat();
     commit(coordinator, firstMember, 0, 9);
     const advanceWithHeartbeats = (ms: number) => {
-      for (let left = ms; left > 0; left -= 30_000) {
+      for (let remainingMs = ms; remainingMs > 0; remainingMs -= 30_000) {
         coordinator.advance(30_000);
         firstMember.heartbeat();
         coordinator.tick();

@@ -251,21 +251,21 @@ describe('session and rebalance timeouts', () => {
   test('removes a member that does not revoke within the rebalance timeout, despite its heartbeats', () => {
     const coordinator = createCoordinator(2);
     const firstMember = new TestMember(coordinator, 'one', { rebalanceTimeoutMs: 20_000 });
-    const two = new TestMember(coordinator, 'two');
+    const secondMember = new TestMember(coordinator, 'two');
     firstMember.heartbeat();
     const all = firstMember.owned;
-    two.heartbeat();
+    secondMember.heartbeat();
     firstMember.heartbeat();
     for (let heartbeats = 0; heartbeats < 3; heartbeats++) {
       coordinator.advanceInSteps(5_000);
       firstMember.heartbeat({ owned: all });
-      two.heartbeat();
+      secondMember.heartbeat();
     }
-    expect(two.partitions).toEqual([]);
+    expect(secondMember.partitions).toEqual([]);
     coordinator.advanceInSteps(6_000);
     expect(errorNameOf(() => firstMember.heartbeat({ owned: all }))).toBe('UNKNOWN_MEMBER_ID');
-    two.heartbeat();
-    expect(two.partitions).toHaveLength(2);
+    secondMember.heartbeat();
+    expect(secondMember.partitions).toHaveLength(2);
   });
 
   test('a coordinator that was stalled extends sessions by half the session timeout', () => {

@@ -54,9 +54,9 @@ test('the partitions of a member that leaves are reassigned at once, and no othe
 
 test('the partitions of a new topic go to the same members as their copartitioned partitions', () => {
   const coordinator = createCoordinator(2);
-  const both = { topicNames: ['orders', 'payments'] };
+  const bothTopics = { topicNames: ['orders', 'payments'] };
   const [a, b] = [member(coordinator, 'a', 0, 1), member(coordinator, 'b')];
-  for (const one of [a, b]) Object.assign(one.options, both);
+  for (const one of [a, b]) Object.assign(one.options, bothTopics);
   converge(a);
   converge(a, b);
   expect(b.partitions).toEqual([]);

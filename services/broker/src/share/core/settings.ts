@@ -81,11 +81,11 @@ export function settingsOf(
 ): ShareSettings {
   const retryBackoffMs = requestedSettings?.retryBackoffMs ?? DEFAULT_RETRY_BACKOFF_MS;
   return {
-    deliveryCountLimit: within(
+    deliveryCountLimit: clamp(
       defaults.deliveryCountLimits,
       requestedSettings?.deliveryCountLimit || defaults.deliveryCountLimit,
     ),
-    recordLockDurationMs: within(
+    recordLockDurationMs: clamp(
       defaults.recordLockDurationLimits,
       requestedSettings?.recordLockDurationMs || defaults.recordLockDurationMs,
     ),
@@ -95,7 +95,7 @@ export function settingsOf(
     ordersByKey: requestedSettings?.order !== v1.ShareOrder.NONE,
     start: startOf(requestedSettings),
     readsUncommitted: requestedSettings?.isolationLevel === v1.IsolationLevel.READ_UNCOMMITTED,
-    maxRecordLocks: within(
+    maxRecordLocks: clamp(
       defaults.maxRecordLocksLimits,
       requestedSettings?.partitionMaxRecordLocks || defaults.maxRecordLocks,
     ),
@@ -113,7 +113,7 @@ function startOf(requestedSettings: v1.ShareGroupSettings | undefined): ShareSta
   }
 }
 
-function within({ min, max }: Limits, value: number): number {
+function clamp({ min, max }: Limits, value: number): number {
   return Math.min(max, Math.max(min, value));
 }
 

@@ -38,7 +38,7 @@ class RandomizedRun {
   #endOffset = 0;
   /** Callbacks to run once the log is committed up to `end`. */
   #later: { readonly end: number; readonly run: () => void }[] = [];
-  #held: HeldRecord[] = [];
+  #heldRecords: HeldRecord[] = [];
   /** Offsets that a consumer has accepted, although it may never get the response. */
   readonly #acceptRequested = new Set<number>();
   /** Accepted offsets whose response has arrived. */
@@ -109,7 +109,7 @@ class RandomizedRun {
       if (this.#members === 0 || (this.#core.group('g')?.members.size ?? 0) === 0) this.#join();
       this.#dispatch();
       this.#commit(this.#log.length);
-      for (const held of [...this.#held]) this.#sendAcknowledgement(held, ACCEPT);
+      for (const held of [...this.#heldRecords]) this.#sendAcknowledgement(held, ACCEPT);
       this.#commit(this.#log.length);
       this.#advance(100);
     }
@@ -120,7 +120,7 @@ class RandomizedRun {
   }
 
   #produce(): void {
-    for (let left = 1 + this.#random.below(4); left > 0; left--) {
+    for (let remaining = 1 + this.#random.below(4); remaining > 0; remaining--) {
       // Transaction markers leave gaps.
       const offset = this.#endOffset + (this.#random.below(8) === 0 ? 1 : 0);
       this.#endOffset = offset + 1;
@@ -152,11 +152,11 @@ class RandomizedRun {
     const [memberId] = this.#core.group('g')?.members.keys() ?? [];
     if (memberId === undefined) return;
     this.#write(this.#core.leave('g', memberId, this.#random.below(2) === 0, this.#now));
-    this.#held = this.#held.filter((held) => held.memberId !== memberId);
+    this.#heldRecords = this.#heldRecords.filter((held) => held.memberId !== memberId);
   }
 
   #acknowledge(): void {
-    const held = this.#held[this.#random.below(Math.max(1, this.#held.length))];
+    const held = this.#heldRecords[this.#random.below(Math.max(1, this.#heldRecords.length))];
     if (held === undefined) return;
     const choice = this.#random.below(20);
     this.#sendAcknowledgement(held, choice < 12 ? ACCEPT : choice < 17 ? RELEASE : choice < 18 ? REJECT : RENEW);
@@ -166,7 +166,7 @@ class RandomizedRun {
     const { offset, memberId } = held;
     const request = { topicId: 't', partition: 0, offsets: [offset], type, reason: '' };
     const rejected = this.#write(this.#core.acknowledge('g', memberId, request, this.#now));
-    if (type !== RENEW) this.#held = this.#held.filter((item) => item !== held);
+    if (type !== RENEW) this.#heldRecords = this.#heldRecords.filter((item) => item !== held);
     if (rejected.length > 0 || type !== ACCEPT) return;
     this.#acceptRequested.add(offset);
     this.#whenCommitted(() => void this.accepted.add(offset));
@@ -187,7 +187,7 @@ class RandomizedRun {
     this.#log = [...kept, ...this.#log.slice(clean, this.#committed)];
     this.#committed = this.#log.length;
     this.#later = [];
-    this.#held = [];
+    this.#heldRecords = [];
     this.#deadLettering = new Set();
     this.#deadLettered = new Set();
     this.#core = new ShareShard(DEFAULT_SHARE_SETTINGS);
@@ -259,7 +259,7 @@ class RandomizedRun {
       const waiting = open.filter((item) => (progress.tried(item.offset)?.deadReason ?? '') === '');
       if (waiting.length > 0) throw new Error(`${offset} is delivered before ${waiting[0]?.offset}, which has its key`);
     }
-    this.#held.push(held);
+    this.#heldRecords.push(held);
   }
 }
 

@@ -208,7 +208,7 @@ export class ShareGroup {
       let taken = 0;
       for (const member of withCapacity) {
         const batchSize = member.holdMs > FAST_CONSUMER_MS ? share : Math.max(share, FAST_CONSUMER_BATCH);
-        for (let left = batchSize; left > 0 && hasCapacity(member); left--) {
+        for (let remaining = batchSize; remaining > 0 && hasCapacity(member); remaining--) {
           const entry = this.#next(member, this.settings.maxRecordLocks, lockedUntilMs);
           if (entry === undefined) break;
           taken += 1;

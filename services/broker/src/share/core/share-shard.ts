@@ -306,11 +306,11 @@ export class ShareShard {
     const records: ShareRecord[] = [];
     const abandoned: AbandonedRecords[] = [];
     for (const group of this.#groups.values()) {
-      const over = [...group.partitions()].flatMap((partition) => [...partition.endedLocks(now.monotonicMs)]);
-      if (over.length === 0) continue;
+      const expiredLocks = [...group.partitions()].flatMap((partition) => [...partition.endedLocks(now.monotonicMs)]);
+      if (expiredLocks.length === 0) continue;
       const { recordLockDurationMs } = group.settings;
-      const ended = over.filter(({ isAwaitingSend: isInFlight }) => !isInFlight);
-      for (const entry of over) {
+      const ended = expiredLocks.filter(({ isAwaitingSend: isInFlight }) => !isInFlight);
+      for (const entry of expiredLocks) {
         if (entry.isAwaitingSend) entry.partition.extendLock(entry, now.monotonicMs + recordLockDurationMs);
       }
       const failed = group.abandon(ended, `not acknowledged within ${recordLockDurationMs} ms`, now);

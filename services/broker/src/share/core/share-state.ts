@@ -33,7 +33,7 @@ export function partitionState({ sharePartition, startOffset, progress }: ShareP
 
 /** Restricts the pages to the records between these offsets. */
 export function pagesBetween(pages: Iterable<v1.ShareGroupPage>, from: number, until: number): v1.ShareGroupPage[] {
-  const left: v1.ShareGroupPage[] = [];
+  const remaining: v1.ShareGroupPage[] = [];
   for (const { page, finished, tries } of pages) {
     const base = page * PAGE_RECORDS;
     const isInRange = (index: number): boolean => base + index >= from && base + index < until;
@@ -45,9 +45,9 @@ export function pagesBetween(pages: Iterable<v1.ShareGroupPage>, from: number, u
       length = (index >> 3) + 1;
     }
     const inRange = tries.filter(({ index }) => isInRange(index)).sort((one, other) => one.index - other.index);
-    if (length + inRange.length > 0) left.push({ page, finished: bits.subarray(0, length), tries: inRange });
+    if (length + inRange.length > 0) remaining.push({ page, finished: bits.subarray(0, length), tries: inRange });
   }
-  return left.sort((one, other) => one.page - other.page);
+  return remaining.sort((one, other) => one.page - other.page);
 }
 
 /** Drops the state of records at or after `endOffset`. */

@@ -86,11 +86,15 @@ const joined: FunctionFactory = (given, at) => {
   checkCount(given, 2, 3, at);
   const [array, separator, nothing] = given as [Compiled, Compiled, Compiled?];
   const type = arrayOf(array, at);
-  const by = as(separator, VARCHAR, at);
+  const separatorValue = as(separator, VARCHAR, at);
   return {
     type: VARCHAR,
     evaluate: (row) => {
-      const [items, between, instead] = [array.evaluate(row), by.evaluate(row), nothing?.evaluate(row) ?? null];
+      const [items, between, instead] = [
+        array.evaluate(row),
+        separatorValue.evaluate(row),
+        nothing?.evaluate(row) ?? null,
+      ];
       if (!Array.isArray(items) || between === null) return null;
       const displayed = items.map((item: unknown) => cast(item, type, VARCHAR) ?? instead);
       return displayed.filter((item) => item !== null).join(between as string);

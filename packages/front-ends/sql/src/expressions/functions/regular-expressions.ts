@@ -54,10 +54,10 @@ function patternFor(text: string, source: string, flags: string): Re2 | RegExp {
 
 function checkBacktracking(text: string, source: string): void {
   const { maxQuantifiers, maxCharacters, maxCharactersIfSeveral } = BACKTRACKING;
-  const plain = source.replace(/\\./g, 'x').replace(/\[[^\]]*\]/g, 'x');
-  const quantifiers = plain.match(/[*+?{]/g)?.length ?? 0;
+  const simplifiedSource = source.replace(/\\./g, 'x').replace(/\[[^\]]*\]/g, 'x');
+  const quantifiers = simplifiedSource.match(/[*+?{]/g)?.length ?? 0;
   const limit = quantifiers > 1 ? maxCharactersIfSeveral : maxCharacters;
-  if (/\)[*+?{]/.test(plain) || quantifiers > maxQuantifiers || text.length > limit) {
+  if (/\)[*+?{]/.test(simplifiedSource) || quantifiers > maxQuantifiers || text.length > limit) {
     throw tooExpensive(
       `for a string of ${text.length} characters. Remove its lookarounds, backreferences or large repetitions.`,
     );

@@ -27,10 +27,10 @@ const concatWith: FunctionFactory = (given, at) => {
   return {
     type: VARCHAR,
     evaluate: (row) => {
-      const by = separator?.evaluate(row);
-      if (typeof by !== 'string') return null;
+      const separatorValue = separator?.evaluate(row);
+      if (typeof separatorValue !== 'string') return null;
       const nonNull = values.map((value) => formatValue(value, row)).filter((item) => item !== null);
-      return nonNull.join(by);
+      return nonNull.join(separatorValue);
     },
   };
 };

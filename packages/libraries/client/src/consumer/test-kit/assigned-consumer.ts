@@ -43,22 +43,22 @@ export function from(position: Assignment['position'], partition = 0): Assignmen
 
 /** Consumes `count` records and exits the loop. */
 export async function take(consumer: Consumer, count: number): Promise<ConsumerRecord[]> {
-  const taken: ConsumerRecord[] = [];
-  if (count === 0) return taken;
+  const takenRecords: ConsumerRecord[] = [];
+  if (count === 0) return takenRecords;
   for await (const record of consumer) {
-    taken.push(record);
-    if (taken.length === count) break;
+    takenRecords.push(record);
+    if (takenRecords.length === count) break;
   }
-  return taken;
+  return takenRecords;
 }
 
 export async function takeBatches(consumer: Consumer, count: number): Promise<ConsumerBatch[]> {
-  const taken: ConsumerBatch[] = [];
+  const takenBatches: ConsumerBatch[] = [];
   for await (const batch of consumer.batches()) {
-    taken.push(batch);
-    if (taken.length === count) break;
+    takenBatches.push(batch);
+    if (takenBatches.length === count) break;
   }
-  return taken;
+  return takenBatches;
 }
 
 export function offsets(records: readonly { readonly offset: number }[]): number[] {

@@ -72,7 +72,7 @@ class Script {
   }
 }
 
-function named(effects: readonly MemberEffect[], kind: MemberEffect['kind']): MemberEffect | undefined {
+function effectOfKind(effects: readonly MemberEffect[], kind: MemberEffect['kind']): MemberEffect | undefined {
   return effects.find((effect) => effect.kind === kind);
 }
 
@@ -90,8 +90,8 @@ test('joins with epoch 0 and all of its settings, and owns the assigned partitio
   script.assign(id, 3, [partition(0), partition(1)], 7);
   const effects = script.take();
   expect(effects.map(({ kind }) => kind)).toEqual(['joined', 'assigned', 'send']);
-  expect(named(effects, 'assigned')).toMatchObject({ partitions: [partition(0), partition(1)] });
-  expect(named(effects, 'send')).toMatchObject({
+  expect(effectOfKind(effects, 'assigned')).toMatchObject({ partitions: [partition(0), partition(1)] });
+  expect(effectOfKind(effects, 'send')).toMatchObject({
     heartbeat: {
       kind: 'wait',
       memberEpoch: 7,
@@ -159,8 +159,12 @@ test('reports a revoked partition as owned until the application releases it', (
   const waiting = script.joined([partition(0), partition(1)]);
   script.assign(waiting, 2, [partition(0)]);
   const effects = script.take();
-  expect(named(effects, 'revoked')).toEqual({ kind: 'revoked', partitions: [partition(1)], graceMs: REBALANCE * 0.9 });
-  expect(named(effects, 'send')).toMatchObject({
+  expect(effectOfKind(effects, 'revoked')).toEqual({
+    kind: 'revoked',
+    partitions: [partition(1)],
+    graceMs: REBALANCE * 0.9,
+  });
+  expect(effectOfKind(effects, 'send')).toMatchObject({
     heartbeat: { owned: { appliedVersion: 2, partitions: [partition(0), partition(1)] } },
   });
   script.member.released([{ topic: 't', partition: 1 }], 10);
@@ -194,12 +198,12 @@ test('assigns a recreated topic only after the deleted one is released, but repo
   const script = new Script();
   script.assign(script.joined([partition(0, 'old')]), 2, [partition(0, 'new')]);
   const effects = script.take();
-  expect(named(effects, 'assigned')).toBeUndefined();
-  expect(named(effects, 'send')).toMatchObject({
+  expect(effectOfKind(effects, 'assigned')).toBeUndefined();
+  expect(effectOfKind(effects, 'send')).toMatchObject({
     heartbeat: { owned: { partitions: [partition(0, 'new'), partition(0, 'old')] } },
   });
   script.member.released([{ topic: 't', partition: 0 }], 5);
-  expect(named(script.take(), 'assigned')).toMatchObject({ partitions: [partition(0, 'new')] });
+  expect(effectOfKind(script.take(), 'assigned')).toMatchObject({ partitions: [partition(0, 'new')] });
 });
 
 test.each<ErrorName>(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'])(
@@ -313,11 +317,11 @@ describe('rejected subscription changes', () => {
     script.member.subscribe({ topics: [], pattern: '(' }, 1);
     script.fail(script.sent().id, 'INVALID_REGULAR_EXPRESSION');
     const effects = script.take();
-    expect(named(effects, 'refused')).toMatchObject({
+    expect(effectOfKind(effects, 'refused')).toMatchObject({
       error: { errorName: 'INVALID_REGULAR_EXPRESSION' },
       subscription: { topics: ['t'], pattern: '' },
     });
-    const rejoin = named(effects, 'send') as Extract<MemberEffect, { kind: 'send' }>;
+    const rejoin = effectOfKind(effects, 'send') as Extract<MemberEffect, { kind: 'send' }>;
     expect(rejoin.heartbeat).toMatchObject({
       kind: 'say',
       subscription: { topics: ['t'] },
@@ -336,8 +340,8 @@ describe('rejected subscription changes', () => {
     script.member.subscribe({ topics: ['u'], pattern: '' }, 2);
     script.fail(id, 'INVALID_REGULAR_EXPRESSION');
     const effects = script.take();
-    expect(named(effects, 'refused')).toMatchObject({ subscription: { topics: ['u'] } });
-    expect(named(effects, 'send')).toMatchObject({ heartbeat: { subscription: { topics: ['u'] } } });
+    expect(effectOfKind(effects, 'refused')).toMatchObject({ subscription: { topics: ['u'] } });
+    expect(effectOfKind(effects, 'send')).toMatchObject({ heartbeat: { subscription: { topics: ['u'] } } });
   });
 
   test('ends the membership if it is fenced, or if the previous subscription is rejected too', () => {
@@ -398,8 +402,8 @@ describe('resumed membership', () => {
     script.assign(id, 6, [partition(1), partition(2)], 4);
     const effects = script.take();
     expect(effects.map(({ kind }) => kind)).toEqual(['joined', 'revoked', 'assigned', 'send']);
-    expect(named(effects, 'revoked')).toMatchObject({ partitions: [partition(0)] });
-    expect(named(effects, 'assigned')).toMatchObject({ partitions: [partition(1), partition(2)] });
+    expect(effectOfKind(effects, 'revoked')).toMatchObject({ partitions: [partition(0)] });
+    expect(effectOfKind(effects, 'assigned')).toMatchObject({ partitions: [partition(1), partition(2)] });
   });
 
   test('keeps the partitions that are still assigned when it resumes without topic ids', () => {
@@ -407,8 +411,8 @@ describe('resumed membership', () => {
     const script = new Script({ resume: { ...resume, owned } }).start();
     script.assign(script.sent().id, 6, [partition(1)], 4);
     const effects = script.take();
-    expect(named(effects, 'assigned')).toMatchObject({ partitions: [partition(1)] });
-    expect(named(effects, 'revoked')).toMatchObject({ partitions: [partition(0, '')] });
+    expect(effectOfKind(effects, 'assigned')).toMatchObject({ partitions: [partition(1)] });
+    expect(effectOfKind(effects, 'revoked')).toMatchObject({ partitions: [partition(0, '')] });
   });
 
   test('rejoins under a new member id if the resumed id is fenced, and tries to release the old id', () => {

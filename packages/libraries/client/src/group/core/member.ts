@@ -209,7 +209,7 @@ export class Member {
     const request = this.#take(id);
     if (request === undefined) return;
     if (request.kind === 'leave') {
-      this.#left(undefined);
+      this.#onLeftGroup(undefined);
       return;
     }
     this.#acknowledgedCount = Math.max(this.#acknowledgedCount, request.updateCount);
@@ -237,7 +237,7 @@ export class Member {
     const request = this.#take(id);
     if (request === undefined) return;
     if (request.kind === 'leave') {
-      this.#left(recoveryFrom(error) === 'rejoin' ? undefined : error);
+      this.#onLeftGroup(recoveryFrom(error) === 'rejoin' ? undefined : error);
       return;
     }
     switch (recoveryFrom(error)) {
@@ -350,7 +350,7 @@ export class Member {
     this.#effects.push({ kind: 'fatal', error });
   }
 
-  #left(error: BarnabasError | undefined): void {
+  #onLeftGroup(error: BarnabasError | undefined): void {
     this.#phase = 'over';
     this.#effects.push({ kind: 'left', error });
   }

@@ -35,9 +35,9 @@ function values(partition = 0): number[] {
 }
 
 function rejectFirst(count: number, error: ErrorName): Interceptor {
-  let left = count;
+  let remaining = count;
   return ({ method }) =>
-    method === 'ProduceStream' ? { kind: 'entries', error: () => (left-- > 0 ? error : undefined) } : undefined;
+    method === 'ProduceStream' ? { kind: 'entries', error: () => (remaining-- > 0 ? error : undefined) } : undefined;
 }
 
 async function ready(): Promise<void> {

@@ -31,11 +31,11 @@ const TYPES: Readonly<Record<string, Schema['type']>> = {
 
 /** Creates codecs, and tracks the named types that a schema references by full name. */
 export class CodecFactory {
-  readonly #named = new Map<string, Codec | undefined>();
+  readonly #namedTypes = new Map<string, Codec | undefined>();
 
   make(avro: AvroSchema, namespace = ''): Codec {
     if (typeof avro === 'string')
-      return TYPES[avro] === undefined ? this.#find(avro, namespace) : plain({ type: avro });
+      return TYPES[avro] === undefined ? this.#find(avro, namespace) : primitiveCodec({ type: avro });
     if (Array.isArray(avro)) return this.#union(avro as readonly AvroSchema[], namespace);
     const object = avro as AvroObject;
     const { type } = object;
@@ -46,16 +46,16 @@ export class CodecFactory {
     if (type !== 'record' && type !== 'error') {
       if (TYPES[type] === undefined) return this.#find(type, namespace);
       return object.name === undefined
-        ? plain(object)
-        : this.#remember(fullName(object, namespace), () => plain(object));
+        ? primitiveCodec(object)
+        : this.#remember(fullName(object, namespace), () => primitiveCodec(object));
     }
     const name = fullName(object, namespace);
     return this.#remember(name, () => this.#record(object, name));
   }
 
   #find(name: string, namespace: string): Codec {
-    const existing = [`${namespace}.${name}`, name].find((full) => this.#named.has(full));
-    const codec = this.#named.get(existing ?? name);
+    const existing = [`${namespace}.${name}`, name].find((full) => this.#namedTypes.has(full));
+    const codec = this.#namedTypes.get(existing ?? name);
     if (codec !== undefined) return codec;
     throw new Error(
       existing === undefined
@@ -65,9 +65,9 @@ export class CodecFactory {
   }
 
   #remember(name: string, make: () => Codec): Codec {
-    this.#named.set(name, undefined);
+    this.#namedTypes.set(name, undefined);
     const codec = make();
-    this.#named.set(name, codec);
+    this.#namedTypes.set(name, codec);
     return codec;
   }
 
@@ -224,7 +224,7 @@ function entries(object: AvroObject, items: Codec): Codec {
   };
 }
 
-function plain(object: AvroObject): Codec {
+function primitiveCodec(object: AvroObject): Codec {
   const type = String(object.type);
   const schemaType =
     object['connect.type'] === 'int8' || object['connect.type'] === 'int16' ? object['connect.type'] : TYPES[type];

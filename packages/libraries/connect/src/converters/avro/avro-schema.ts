@@ -84,14 +84,14 @@ class Writer {
       ...(version === undefined ? {} : { 'connect.version': version }),
       ...(parameters === undefined ? {} : { 'connect.parameters': parameters }),
     };
-    const plain = PRIMITIVE[type];
-    if (plain !== undefined) {
-      const more = {
+    const primitive = PRIMITIVE[type];
+    if (primitive !== undefined) {
+      const extraProperties = {
         ...own,
         ...logical(schema),
         ...(type === 'int8' || type === 'int16' ? { 'connect.type': type } : {}),
       };
-      return Object.keys(more).length === 0 ? plain : { type: plain, ...more };
+      return Object.keys(extraProperties).length === 0 ? primitive : { type: primitive, ...extraProperties };
     }
     const values = this.write(schema.values ?? { type: 'string' });
     if (type === 'array') return { type: 'array', items: values, ...own };
@@ -102,7 +102,7 @@ class Writer {
       { name: 'key', type: this.write(keys) },
       { name: 'value', type: values },
     ];
-    return { type: 'array', items: this.#named(MAP_ENTRY, fields, {}), ...own };
+    return { type: 'array', items: this.#namedSchema(MAP_ENTRY, fields, {}), ...own };
   }
 
   #record(schema: Schema, own: object): AvroSchema {
@@ -120,11 +120,11 @@ class Writer {
       throw new Error(
         `Cannot convert ${schema.name ?? 'a struct'} to Avro: several of its fields map to the same Avro name`,
       );
-    return this.#named(avroName(schema.name ?? DEFAULT_NAME), fields, own);
+    return this.#namedSchema(avroName(schema.name ?? DEFAULT_NAME), fields, own);
   }
 
   /** If two different record types have the same name, the second gets a numeric suffix. */
-  #named(wanted: string, fields: readonly AvroField[], own: object): AvroSchema {
+  #namedSchema(wanted: string, fields: readonly AvroField[], own: object): AvroSchema {
     const text = stringifyJson([fields, own]);
     for (let number = 1; ; number++) {
       const full = number === 1 ? wanted : `${wanted}${number}`;

@@ -104,8 +104,8 @@ export function fromJsonSchema(
     return fallback === undefined || fallback === null ? schema : { ...schema, default: valueOf(schema, fallback) };
   };
   const shapeOf = (json: Struct, type: unknown, depth: number): Schema | undefined => {
-    const named = json['connect.type'];
-    if (type === 'object' && isObject(json['properties']) && named !== 'map') {
+    const typeName = json['connect.type'];
+    if (type === 'object' && isObject(json['properties']) && typeName !== 'map') {
       const fields = fieldsOf(json, (property) => read(property, depth + 1));
       return fields && { type: 'struct', fields };
     }
@@ -115,12 +115,12 @@ export function fromJsonSchema(
     }
     if (type === 'array') {
       const values = read(json['items'], depth + 1);
-      if (named !== 'map') return values && { type: 'array', values };
+      if (typeName !== 'map') return values && { type: 'array', values };
       const [key, value] = values?.fields ?? [];
       return key && value && { type: 'map', keys: key.schema, values: value.schema };
     }
     const scalar = SCALARS[String(type)];
-    return scalar && { type: typeof named === 'string' ? (named as SchemaType) : scalar };
+    return scalar && { type: typeof typeName === 'string' ? (typeName as SchemaType) : scalar };
   };
   return read(root, 0);
 }

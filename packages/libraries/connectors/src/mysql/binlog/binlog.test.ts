@@ -170,13 +170,13 @@ describe('transactions without an ordinary commit', () => {
   /** The table numbers of the emitted rows, each after the event that confirmed them. */
   function follow(...events: readonly BinlogEvent[]) {
     const transactions = new Transactions({ file: 'log.000001', position: 4, gtids: `${uuid}:1-5` }, false);
-    const kept = new BufferedRows((text) => warnings.push(text), 10);
+    const bufferedRows = new BufferedRows((text) => warnings.push(text), 10);
     const warnings: string[] = [];
     let end = 4;
     const found = events.flatMap((event) => {
       const before = transactions.current;
       transactions.next({ event, seconds: 1, size: 100, end: (end += 100) });
-      return kept
+      return bufferedRows
         .next(event, transactions.current ?? before)
         .map((event) => (event.event.kind === 'rows' ? event.event.table : 0));
     });
@@ -250,9 +250,9 @@ test('decodes the events of a compressed transaction', () => {
     kind: 'transaction',
     events: [{ event: { kind: 'commit' }, end: 500 }, { event: { kind: 'commit' } }],
   };
-  const both = Buffer.concat([xid, xid]);
-  expect(payload([252, 255, 0], both)).toMatchObject(expected);
-  expect(payload([0], compress('zstd', both))).toMatchObject(expected);
+  const concatenated = Buffer.concat([xid, xid]);
+  expect(payload([252, 255, 0], concatenated)).toMatchObject(expected);
+  expect(payload([0], compress('zstd', concatenated))).toMatchObject(expected);
 });
 
 test('parses GTID sets and encodes the request for later transactions', () => {

@@ -19,7 +19,7 @@ export interface BufferedEvent {
 const MAX_BYTES = 64_000_000;
 
 export class BufferedRows {
-  #held: BufferedEvent[] = [];
+  #heldEvents: BufferedEvent[] = [];
   #bytes = 0;
   #isOverflowed = false;
   #savepoints: { readonly name: string; readonly length: number }[] = [];
@@ -52,7 +52,7 @@ export class BufferedRows {
   }
 
   #hold(event: BufferedEvent): readonly BufferedEvent[] {
-    this.#held.push(event);
+    this.#heldEvents.push(event);
     this.#bytes += event.event.body.length;
     if (this.#bytes <= this.maxBytes) return [];
     this.#isOverflowed = true;
@@ -68,7 +68,7 @@ export class BufferedRows {
       this.#savepoints.length = index + 1;
       return [];
     }
-    if (/^SAVEPOINT /i.test(text)) this.#savepoints.push({ name, length: this.#held.length });
+    if (/^SAVEPOINT /i.test(text)) this.#savepoints.push({ name, length: this.#heldEvents.length });
     const boundary = boundaryOf(text);
     if (boundary === 'rollback') this.#undo(0);
     return boundary === 'commit' || boundary === 'rollback' ? this.#end() : [];
@@ -80,12 +80,12 @@ export class BufferedRows {
         'A transaction larger than 64 MB rolled back changes, some of which were already written to the topics. The affected rows may differ from the table until they change again.',
       );
     }
-    this.#held.length = Math.min(length, this.#held.length);
+    this.#heldEvents.length = Math.min(length, this.#heldEvents.length);
   }
 
   #take(): readonly BufferedEvent[] {
-    const held = this.#held;
-    this.#held = [];
+    const held = this.#heldEvents;
+    this.#heldEvents = [];
     this.#bytes = 0;
     return held;
   }

@@ -76,17 +76,17 @@ function readRow(
 }
 
 function readValue(bytes: Bytes, { type, size, scale, isUnsigned, values }: LoggedColumn): unknown {
-  const whole = (length: number): number => (isUnsigned ? bytes.uint(length) : bytes.int(length));
+  const readInteger = (length: number): number => (isUnsigned ? bytes.uint(length) : bytes.int(length));
   const fraction = (): string => fractionText(bytes.uintBE((size + 1) >> 1), size);
   switch (type) {
     case TYPE.tiny:
-      return whole(1);
+      return readInteger(1);
     case TYPE.short:
-      return whole(2);
+      return readInteger(2);
     case TYPE.int24:
-      return whole(3);
+      return readInteger(3);
     case TYPE.long:
-      return whole(4);
+      return readInteger(4);
     case TYPE.longlong: {
       const value = bytes.uint64();
       return exact(isUnsigned ? value : BigInt.asIntN(64, value));

@@ -222,7 +222,7 @@ function listsOf(bytes: Bytes | undefined): Buffer[][] {
   if (bytes === undefined) return [];
   return all(bytes, () => {
     const values: Buffer[] = [];
-    for (let left = bytes.length(); left > 0; left--) values.push(bytes.take(bytes.length()));
+    for (let remaining = bytes.length(); remaining > 0; remaining--) values.push(bytes.take(bytes.length()));
     return values;
   });
 }

@@ -7,10 +7,10 @@ const BYTES_PER_DIGIT_COUNT = [0, 1, 1, 2, 2, 3, 3, 4, 4, 4];
 
 /** A sign bit, then groups of digits, all inverted when the number is negative. */
 export function decimalText(bytes: Bytes, precision: number, scale: number): string {
-  const whole = Math.max(0, precision - scale);
-  const lead = BYTES_PER_DIGIT_COUNT[whole % 9] ?? 0;
+  const integerDigits = Math.max(0, precision - scale);
+  const lead = BYTES_PER_DIGIT_COUNT[integerDigits % 9] ?? 0;
   const tail = BYTES_PER_DIGIT_COUNT[scale % 9] ?? 0;
-  const length = lead + Math.floor(whole / 9) * 4 + Math.floor(scale / 9) * 4 + tail;
+  const length = lead + Math.floor(integerDigits / 9) * 4 + Math.floor(scale / 9) * 4 + tail;
   const raw = Buffer.from(bytes.take(length));
   const isNegative = ((raw[0] ?? 0x80) & 0x80) === 0;
   if (length > 0) raw[0] = (raw[0] ?? 0) ^ 0x80;
@@ -25,10 +25,10 @@ export function decimalText(bytes: Bytes, precision: number, scale: number): str
           .toString()
           .padStart(digits, '0');
   };
-  let digits = group(lead, whole % 9);
-  for (let left = Math.floor(whole / 9); left > 0; left--) digits += group(4, 9);
+  let digits = group(lead, integerDigits % 9);
+  for (let remaining = Math.floor(integerDigits / 9); remaining > 0; remaining--) digits += group(4, 9);
   let fraction = '';
-  for (let left = Math.floor(scale / 9); left > 0; left--) fraction += group(4, 9);
+  for (let remaining = Math.floor(scale / 9); remaining > 0; remaining--) fraction += group(4, 9);
   fraction += group(tail, scale % 9);
   const text = digits.replace(/^0+(?=\d)/, '') || '0';
   return `${isNegative ? '-' : ''}${text}${fraction === '' ? '' : `.${fraction}`}`;

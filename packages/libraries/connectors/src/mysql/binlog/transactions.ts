@@ -96,8 +96,8 @@ export class Transactions {
     const gtid = this.#current?.gtid;
     if (gtid !== undefined) this.#gtids?.add(gtid);
     const gtids = this.#gtids === undefined ? {} : { gtids: this.#gtids.toString() };
-    const left = Object.entries(this.#position.prepared ?? {}).filter(([id]) => id !== decided);
-    const prepared = left.length === 0 ? {} : { prepared: Object.fromEntries(left) };
+    const remaining = Object.entries(this.#position.prepared ?? {}).filter(([id]) => id !== decided);
+    const prepared = remaining.length === 0 ? {} : { prepared: Object.fromEntries(remaining) };
     this.#position = { file: this.#position.file, position, ...gtids, ...prepared };
     this.#current = undefined;
     this.#isOpen = false;

@@ -195,12 +195,12 @@ describe('the total budget', () => {
           const calls = caller();
           return { stream, calls, share: calls.stream(stream) };
         });
-        const held: { readonly account: ByteAccount; readonly bytes: number }[] = [];
+        const reservations: { readonly account: ByteAccount; readonly bytes: number }[] = [];
         const line: Promise<unknown>[] = [];
         const admissions: Turn[] = [];
         const take = (account: ByteAccount, bytes: number): void => {
           account.take(bytes);
-          held.push({ account, bytes });
+          reservations.push({ account, bytes });
         };
         for (const { caller: index, bytes, kind } of steps) {
           const { stream, calls, share } = callers[index] as (typeof callers)[number];
@@ -220,12 +220,12 @@ describe('the total budget', () => {
             }
           }
           if (kind === 'leave') admissions.pop()?.refuse(left);
-          const oldest = kind === 'give' ? held.shift() : undefined;
+          const oldest = kind === 'give' ? reservations.shift() : undefined;
           oldest?.account.give(oldest.bytes);
           // Each stream may exceed the limit by one message.
           expect(budget.usedBytes).toBeLessThanOrEqual(1_000 + 3 * 400);
         }
-        for (const { account, bytes } of held) account.give(bytes);
+        for (const { account, bytes } of reservations) account.give(bytes);
         await Promise.all(line);
         expect(callers.map(({ stream }) => stream.paused)).toEqual([false, false, false]);
         expect(budget.usedBytes).toBe(0);

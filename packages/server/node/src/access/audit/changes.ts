@@ -72,7 +72,7 @@ function changeOf(resourceType: string, names: readonly (string | number)[], req
   return { resourceType, resources: [...new Set(names.map(String))], details };
 }
 
-const named = (all: readonly { readonly name: string }[]): string[] => all.map(({ name }) => name);
+const namesOf = (all: readonly { readonly name: string }[]): string[] => all.map(({ name }) => name);
 const topicsOf = (all: readonly { readonly topic: string }[]): string[] => all.map(({ topic }) => topic);
 /** A client may pass a token's secret by mistake. */
 const tokenIdOf = (id: string): string => (id.startsWith('token-') ? id : HIDDEN);
@@ -100,10 +100,10 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
         Object.entries(topic.configs).map(([key, value]) => [key, formatConfigValue('topic', key, value)]),
       ),
     }));
-    return changeOf('TOPIC', named(topics), { ...request, topics });
+    return changeOf('TOPIC', namesOf(topics), { ...request, topics });
   },
   DeleteTopics: ({ names }: v1.DeleteTopicsRequest) => changeOf('TOPIC', names),
-  CreatePartitions: (request: v1.CreatePartitionsRequest) => changeOf('TOPIC', named(request.topics), request),
+  CreatePartitions: (request: v1.CreatePartitionsRequest) => changeOf('TOPIC', namesOf(request.topics), request),
   DeleteRecords: (request: v1.DeleteRecordsRequest) => changeOf('TOPIC', topicsOf(request.entries), request),
   IncrementalAlterConfigs: alterConfigs,
   AlterPartitionReassignments: (request: v1.AlterPartitionReassignmentsRequest) =>
@@ -126,7 +126,7 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
     changeOf('CONTROLLER', [request.to], request),
   AlterHealing: (request: v1.AlterHealingRequest) =>
     changeOf('CLUSTER', [CLUSTER_NAME], { ...request, mode: nameOf(v1.HealingMode, request.mode) }),
-  UpdateFeatures: (request: v1.UpdateFeaturesRequest) => changeOf('FEATURE', named(request.updates), request),
+  UpdateFeatures: (request: v1.UpdateFeaturesRequest) => changeOf('FEATURE', namesOf(request.updates), request),
 
   // The commits of members and transactions are part of consuming.
   CommitOffsets: ({ groupId, memberId, transaction, offsets }: v1.CommitOffsetsRequest) =>

@@ -24,7 +24,7 @@ export class Checker {
   readonly #leaders = new Map<number, NodeId>();
   readonly #votes = new Map<string, NodeId>();
   /** The last term that a node has led since it started. */
-  readonly #led = new Map<NodeId, number>();
+  readonly #leaderCounts = new Map<NodeId, number>();
   readonly #entries = new Map<string, string>();
   /** Terms of committed entries, by index; index 0 is the beginning. */
   readonly #committed: number[] = [0];
@@ -42,7 +42,7 @@ export class Checker {
 
   restarted(node: TestNode): void {
     this.#commitSeen.delete(node.id);
-    this.#led.delete(node.id);
+    this.#leaderCounts.delete(node.id);
   }
 
   /** Records the permanent loss of a disk. Its earlier acknowledgements may still be counted. */
@@ -85,11 +85,11 @@ export class Checker {
     if (!node.running) return;
     const { role, term } = node.core.status;
     if (role === 'leader') {
-      this.#leads(node, term);
-      this.#led.set(node.id, term);
+      this.#onLeaderElected(node, term);
+      this.#leaderCounts.set(node.id, term);
     }
     // This includes a leader that has just committed its own removal and stepped down.
-    this.#checkCommit(node, this.#led.get(node.id) === term);
+    this.#checkCommit(node, this.#leaderCounts.get(node.id) === term);
   }
 
   #voted(
@@ -115,7 +115,7 @@ export class Checker {
     );
   }
 
-  #leads(node: TestNode, term: number): void {
+  #onLeaderElected(node: TestNode, term: number): void {
     const other = this.#leaders.get(term);
     assert(other === undefined || other === node.id, 'a term must have at most one leader', {
       term,

@@ -92,7 +92,7 @@ class RandomRun {
   /** Nodes whose clock is paused. */
   readonly #frozen = new Set<NodeId>();
   /** Copies of messages to deliver after a long delay. */
-  #late: Packet[] = [];
+  #latePackets: Packet[] = [];
   /** The event kinds to pick from, each repeated according to its weight. */
   readonly #kinds: readonly EventKind[];
   readonly #lossOneIn: number;
@@ -245,8 +245,8 @@ class RandomRun {
       ...(other.running ? [other.core.status.configuration] : []),
     ]);
     const survives = known.every(({ voters }) => {
-      const left = voters.filter((voter) => this.#hasDisk(voter) && !isSame(voter, node.member));
-      return voters.length === 0 || left.length >= majorityOf(voters.length);
+      const remainingVoters = voters.filter((voter) => this.#hasDisk(voter) && !isSame(voter, node.member));
+      return voters.length === 0 || remainingVoters.length >= majorityOf(voters.length);
     });
     if (!survives) return;
     this.#note(() => [`${node.id} loses its disk`]);
@@ -288,8 +288,8 @@ class RandomRun {
   #join(): void {
     this.#cut.clear();
     this.#frozen.clear();
-    this.#network.push(...this.#late);
-    this.#late = [];
+    this.#network.push(...this.#latePackets);
+    this.#latePackets = [];
   }
 
   #store(node: TestNode): void {
@@ -337,7 +337,7 @@ class RandomRun {
     const fate = this.#isHealed ? 99 : this.#random.below(this.#lossOneIn);
     const packet = present(this.#network[index], 'packet');
     if (fate !== 0) this.#network.splice(index, 1);
-    if (packet.message.type === 'installSnapshot' && this.#random.below(2) === 0) this.#late.push(packet);
+    if (packet.message.type === 'installSnapshot' && this.#random.below(2) === 0) this.#latePackets.push(packet);
     if (fate === 1) return;
     const to = present(this.#nodes[packet.message.to - 1], 'node');
     if (!to.running || this.#cut.has(to.id)) return;

@@ -114,8 +114,12 @@ export class TranscriptRun {
           node.core.tick();
         return this.#status(node);
       case 'propose': {
-        const placed = node.core.propose(words.map(bytesOf));
-        return [placed === undefined ? 'rejected' : `${placed.firstIndex} to ${placed.lastIndex}, term ${placed.term}`];
+        const proposal = node.core.propose(words.map(bytesOf));
+        return [
+          proposal === undefined
+            ? 'rejected'
+            : `${proposal.firstIndex} to ${proposal.lastIndex}, term ${proposal.term}`,
+        ];
       }
       case 'read':
         return node.core.read(Number(words[0])) ? [] : ['rejected'];
@@ -157,9 +161,11 @@ export class TranscriptRun {
   }
 
   #change(node: TestNode, change: MembershipChange): string[] {
-    const placed = node.core.changeMembership(change);
-    if (typeof placed === 'string') return [`rejected: ${placed}`];
-    return [`${placed.index}/${placed.term} ${change.kind} ${describeConfiguration(node.core.status.configuration)}`];
+    const changeResult = node.core.changeMembership(change);
+    if (typeof changeResult === 'string') return [`rejected: ${changeResult}`];
+    return [
+      `${changeResult.index}/${changeResult.term} ${change.kind} ${describeConfiguration(node.core.status.configuration)}`,
+    ];
   }
 
   #members({ id, core }: TestNode): string[] {
@@ -229,14 +235,14 @@ export class TranscriptRun {
   #take([way = '', times]: readonly string[]): Packet[] {
     const [from, to] = way.split('->').map(Number);
     const limit = times === undefined ? Number.POSITIVE_INFINITY : Number(times);
-    const taken: Packet[] = [];
+    const takenPackets: Packet[] = [];
     this.#network = this.#network.filter((packet) => {
-      if (packet.message.from !== from || packet.message.to !== to || taken.length >= limit) return true;
-      taken.push(packet);
+      if (packet.message.from !== from || packet.message.to !== to || takenPackets.length >= limit) return true;
+      takenPackets.push(packet);
       return false;
     });
-    assert(taken.length > 0, 'a message is in flight', { way });
-    return taken;
+    assert(takenPackets.length > 0, 'a message is in flight', { way });
+    return takenPackets;
   }
 
   #deliver(packet: Packet): string[] {

@@ -56,18 +56,18 @@ export class ReplicaChecks {
     ) {
       return;
     }
-    const truth = this.truth.partition(replica.topic, replica.topicId, replica.partition);
+    const partitionTruth = this.truth.partition(replica.topic, replica.topicId, replica.partition);
     const seen = { leaderEpoch, highWatermark, isLeader, logStartOffset, compared: before?.compared ?? 0 };
     this.#seen.set(replica, seen);
-    const asked = this.truth.deletable(truth.name);
+    const asked = this.truth.deletable(partitionTruth.name);
     if (logStartOffset > asked) {
       throw violation('log-start', 'records are missing although no client deleted them', brokerId, replica, {
         logStartOffset,
         asked,
       });
     }
-    if (isLeader) this.#checkLeader(brokerId, replica, truth, before);
-    this.#compare(brokerId, replica, truth, seen);
+    if (isLeader) this.#checkLeader(brokerId, replica, partitionTruth, before);
+    this.#compare(brokerId, replica, partitionTruth, seen);
   }
 
   #checkLeader(

@@ -99,7 +99,7 @@ export class Call {
         deadline?.cancel();
         signal?.removeEventListener('abort', onAbort);
         this.#isClientOver = true;
-        this.#over();
+        this.#finishIfBothEnded();
       },
     });
     return end;
@@ -153,7 +153,7 @@ export class Call {
       onReceive: (message) => this.#onReceive(message, true),
       onEnded: () => {
         this.#isServerOver = true;
-        this.#over();
+        this.#finishIfBothEnded();
       },
     });
     this.server = end;
@@ -183,7 +183,7 @@ export class Call {
     );
   }
 
-  #over(): void {
+  #finishIfBothEnded(): void {
     if (this.#isClientOver && this.#isServerOver) this.parts.onEnded();
   }
 }

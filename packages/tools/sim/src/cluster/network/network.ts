@@ -59,8 +59,8 @@ export class Network {
     if (host.listener?.scope === scope) host.listener = undefined;
     host.isOff = death === 'power';
     for (const connection of this.#connections) {
-      if (connection.client.scope === scope) this.#died(connection, 'client', death);
-      if (connection.serverScope === scope) this.#died(connection, 'server', death);
+      if (connection.client.scope === scope) this.#onProcessDied(connection, 'client', death);
+      if (connection.serverScope === scope) this.#onProcessDied(connection, 'server', death);
     }
     this.#pruneConnections();
   }
@@ -129,7 +129,7 @@ export class Network {
     return connection;
   }
 
-  #died(connection: Connection, side: Side, death: ExitKind): void {
+  #onProcessDied(connection: Connection, side: Side, death: ExitKind): void {
     connection.died(side, death);
     if (death === 'power') this.#watch(connection, side === 'client' ? 'server' : 'client');
   }

@@ -32,15 +32,15 @@ export class GroundTruth {
     const key = `${topicId}-${partition}`;
     const existing = this.#partitions.get(key);
     if (existing !== undefined) return existing;
-    const truth = new PartitionTruth(topic, topicId, partition, {
+    const partitionTruth = new PartitionTruth(topic, topicId, partition, {
       onLoss: this.parts.onLoss,
       onCommitted: this.parts.onCommitted,
       deletable: () => this.deletable(`${topic}-${partition}`),
       isLossPermitted: (brokerId) => this.parts.isLossPermitted(brokerId, topicId, partition),
     });
-    this.#partitions.set(key, truth);
-    this.#byName.set(truth.name, [...(this.#byName.get(truth.name) ?? []), truth]);
-    return truth;
+    this.#partitions.set(key, partitionTruth);
+    this.#byName.set(partitionTruth.name, [...(this.#byName.get(partitionTruth.name) ?? []), partitionTruth]);
+    return partitionTruth;
   }
 
   find(topicId: string, partition: number): PartitionTruth | undefined {

@@ -93,8 +93,8 @@ export class ReplicaLog {
   /** Returns the batches of the same epoch that exactly cover these offsets, or undefined if there are none. */
   batchesCovering({ baseOffset, endOffset, leaderEpoch }: ShadowBatch): readonly ShadowBatch[] | undefined {
     const pieces = this.between(baseOffset, endOffset);
-    const fills = pieces[0]?.baseOffset === baseOffset && pieces.at(-1)?.endOffset === endOffset;
-    return fills && pieces.every((piece) => piece.leaderEpoch === leaderEpoch) ? pieces : undefined;
+    const coversRange = pieces[0]?.baseOffset === baseOffset && pieces.at(-1)?.endOffset === endOffset;
+    return coversRange && pieces.every((piece) => piece.leaderEpoch === leaderEpoch) ? pieces : undefined;
   }
 
   /** Whether the log has ever held the batch. */

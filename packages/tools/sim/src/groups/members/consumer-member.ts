@@ -13,7 +13,7 @@ export class ConsumerMember implements GroupMember, Worker {
   readonly #consumer: Consumer;
   readonly #usesAutoCommit: boolean;
   #busyMs = 0;
-  #isOver = false;
+  #isFinished = false;
 
   constructor(private readonly parts: MemberOptions) {
     const { groupId, plan, process, world } = parts;
@@ -44,7 +44,7 @@ export class ConsumerMember implements GroupMember, Worker {
   }
 
   get memberId(): string {
-    return this.#isOver ? '' : this.#consumer.groupMetadata().memberId;
+    return this.#isFinished ? '' : this.#consumer.groupMetadata().memberId;
   }
 
   /** Looked up by member id, because a consumer gets a new incarnation only after it has lost all partitions. */
@@ -53,7 +53,7 @@ export class ConsumerMember implements GroupMember, Worker {
   }
 
   isProcessing(name: string): boolean {
-    return !this.#isOver && this.#consumer.assignment().some((item) => nameOf(item) === name);
+    return !this.#isFinished && this.#consumer.assignment().some((item) => nameOf(item) === name);
   }
 
   subscribe(topicSubscription: TopicSubscription): void {
@@ -94,7 +94,7 @@ export class ConsumerMember implements GroupMember, Worker {
   }
 
   died(): void {
-    this.#isOver = true;
+    this.#isFinished = true;
     this.parts.world.ledger.lost(this);
   }
 
@@ -107,7 +107,7 @@ export class ConsumerMember implements GroupMember, Worker {
 
   async #run(): Promise<void> {
     const { world, process } = this.parts;
-    while (!this.#isOver) {
+    while (!this.#isFinished) {
       try {
         for await (const record of this.#consumer) await this.#handle(record);
         return;
@@ -116,7 +116,7 @@ export class ConsumerMember implements GroupMember, Worker {
       }
       // A fatal error has ended the subscription.
       if (this.#consumer.subscription().topics.length + this.#consumer.subscription().pattern.length === 0) {
-        if (!this.#isOver) this.parts.onEnded('the subscription ended');
+        if (!this.#isFinished) this.parts.onEnded('the subscription ended');
         return;
       }
       await process.scope.delay(world.rng.between(50, 500), 'resumes reading');
@@ -135,7 +135,7 @@ export class ConsumerMember implements GroupMember, Worker {
   #commitLater(): void {
     const { process, plan } = this.parts;
     process.scope.after(plan.commitEveryMs, () => {
-      if (this.#isOver) return;
+      if (this.#isFinished) return;
       this.#consumer
         .commit()
         .catch((error: unknown) => this.#onRejected('commits', error))

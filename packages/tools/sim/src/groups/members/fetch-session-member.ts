@@ -40,7 +40,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
   readonly #cursors = new Map<string, PartitionCursor>();
   readonly #resumed: ReadonlyMap<string, number>;
   #busyUntilMs = 0;
-  #isOver = false;
+  #isFinished = false;
   /** The client has resumed its membership elsewhere. This instance still sends heartbeats, but reads nothing. */
   #isAbandoned = false;
 
@@ -166,7 +166,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
   }
 
   #onEnded(): void {
-    this.#isOver = true;
+    this.#isFinished = true;
     this.parts.world.runningMembers.delete(this);
     this.parts.world.ledger.lost(this);
     this.#fetches.close();
@@ -270,7 +270,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
   }
 
   #isCurrent(cursor: PartitionCursor): boolean {
-    return !this.#isOver && !cursor.isRevoked && this.#cursors.get(nameOf(cursor)) === cursor;
+    return !this.#isFinished && !cursor.isRevoked && this.#cursors.get(nameOf(cursor)) === cursor;
   }
 
   #received(cursor: PartitionCursor, subscription: FetchSubscription, data: FetchedData): void {
@@ -316,7 +316,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
   #commitLater(): void {
     const { process, plan, world } = this.parts;
     process.scope.after(plan.commitEveryMs, () => {
-      if (this.#isOver) return;
+      if (this.#isFinished) return;
       const isBusy = this.#busyUntilMs > world.scheduler.elapsedMs;
       void (isBusy ? Promise.resolve() : this.#commit([...this.#cursors.values()])).then(() => this.#commitLater());
     });

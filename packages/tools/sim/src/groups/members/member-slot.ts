@@ -204,13 +204,13 @@ export class MemberSlot {
   #cutOff(name: string, ms: number): void {
     const { rng, brokers, network, scheduler } = this.world;
     const coordinators = this.world.coordinators();
-    const some = rng.chance(0.5) ? brokers : brokers.filter(({ id }) => coordinators.includes(id));
-    for (const broker of some) {
+    const selectedBrokers = rng.chance(0.5) ? brokers : brokers.filter(({ id }) => coordinators.includes(id));
+    for (const broker of selectedBrokers) {
       network.cut(name, broker.name);
       network.cut(broker.name, name);
     }
     scheduler.after(ms, `${name} is connected again`, () => {
-      for (const broker of some) {
+      for (const broker of selectedBrokers) {
         network.links.restoreLink(name, broker.name);
         network.links.restoreLink(broker.name, name);
       }

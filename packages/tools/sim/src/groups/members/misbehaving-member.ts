@@ -18,8 +18,8 @@ export class MisbehavingMember {
   #incarnation = 1;
   #version = 0;
   #owned: v1.GroupPartition[] = [];
-  #late: v1.CommitOffsetsRequest | undefined;
-  #isOver = false;
+  #lateCommit: v1.CommitOffsetsRequest | undefined;
+  #isFinished = false;
 
   constructor(
     private readonly world: GroupsWorld,
@@ -31,15 +31,15 @@ export class MisbehavingMember {
   }
 
   end(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isFinished) return;
+    this.#isFinished = true;
     this.#process.kill();
   }
 
   #scheduleRequest(): void {
     const { rng } = this.world;
     this.#process.scope.after(rng.between(50, 1500), () => {
-      if (this.#isOver) return;
+      if (this.#isFinished) return;
       const work = rng.chance(0.5) ? this.#heartbeat() : this.#commit();
       work
         .catch((error: unknown) => this.#onRejected(error))
@@ -76,7 +76,7 @@ export class MisbehavingMember {
 
   async #commit(): Promise<void> {
     const { rng, counters } = this.world;
-    const again = this.#late;
+    const again = this.#lateCommit;
     if (again !== undefined && rng.chance(0.5)) return this.#send(again);
     // For a partition that it owns, the commit is allowed but stale.
     const isOwn = this.#owned.length > 0 && rng.chance(0.5);
@@ -98,7 +98,7 @@ export class MisbehavingMember {
         },
       ],
     });
-    this.#late = request;
+    this.#lateCommit = request;
     counters.count('commits of misbehaving members');
     await this.#send(request);
   }

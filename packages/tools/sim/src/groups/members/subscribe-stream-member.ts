@@ -32,7 +32,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
   /** Revoked partitions that the application has not released yet. */
   readonly #leaving = new Map<string, () => void>();
   readonly #later: (() => void)[] = [];
-  #isOver = false;
+  #isFinished = false;
   #whenClosed: () => void = () => undefined;
 
   constructor(private readonly parts: MemberOptions) {
@@ -86,13 +86,13 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     this.#releaseAll();
     await new Promise<void>((resolve) => {
       this.#whenClosed = resolve;
-      this.#isOver = true;
+      this.#isFinished = true;
       stream.end();
     });
   }
 
   died(): void {
-    this.#isOver = true;
+    this.#isFinished = true;
     this.#releaseAll();
     this.#whenClosed();
   }
@@ -100,7 +100,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
   // --- the stream ---
 
   #open(): void {
-    if (this.#isOver) return;
+    if (this.#isFinished) return;
     const { plan, process, world } = this.parts;
     const broker = world.rng.pick(world.brokers);
     const { router } = process.client;
@@ -108,7 +108,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     this.#stream = stream;
     stream.handle({
       onMessage: ({ response }) => {
-        if (this.#stream === stream && !this.#isOver && response !== undefined) this.#onReceive(response);
+        if (this.#stream === stream && !this.#isFinished && response !== undefined) this.#onReceive(response);
       },
       onEnd: () => undefined,
       onDrain: () => undefined,
@@ -141,7 +141,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     if (this.#stream !== stream) return;
     this.#stream = undefined;
     this.#whenClosed();
-    if (this.#isOver) return;
+    if (this.#isFinished) return;
     const reason = error?.errorName ?? 'no error';
     world.trace.note(`  ${this.name}: the stream ended: ${reason}`);
     world.counters.count(`streams ended: ${reason}`);
@@ -154,7 +154,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
   }
 
   #send(request: v1.SubscribeRequest['request']): void {
-    if (!this.#isOver) this.#stream?.write({ request });
+    if (!this.#isFinished) this.#stream?.write({ request });
   }
 
   // --- messages from the node ---
@@ -173,7 +173,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
       case 'records':
         return this.#received(event.records);
       case 'sought':
-        return this.#whenFree(() => this.#sought(event.sought));
+        return this.#whenFree(() => this.#onSeekCompleted(event.sought));
       case 'partitionError':
         world.counters.count(`errors of partitions: ${event.partitionError.error?.code ?? 0}`);
         return;
@@ -249,7 +249,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
   }
 
   /** An omitted partition keeps its position, because this client did not own it when the node received the seek. */
-  #sought({ correlationId, positions }: v1.SubscribeSought): void {
+  #onSeekCompleted({ correlationId, positions }: v1.SubscribeSought): void {
     // Correlation id 0 means that the node itself had to reposition. A seek that was in flight when the membership was
     // lost also counts.
     const isLast = (name: string): boolean => (this.#seeking.get(name) ?? correlationId) === correlationId;
@@ -274,7 +274,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
   #whenFree(work: () => void): void {
     const stream = this.#stream;
     const guarded = (): void => {
-      if (this.#stream === stream && !this.#isOver) work();
+      if (this.#stream === stream && !this.#isFinished) work();
     };
     if (this.#busyUntilMs > this.parts.world.scheduler.elapsedMs || this.#later.length > 0) this.#later.push(guarded);
     else guarded();

@@ -59,11 +59,11 @@ export class Ledger {
 
   /** Records that a member has joined, or has rejoined after losing all partitions. */
   joinedGroup(worker: Worker): void {
-    const left = [...this.#assignmentsOf(worker).keys()].filter((name) => worker.isProcessing(name));
-    if (left.length === 0) return;
+    const remaining = [...this.#assignmentsOf(worker).keys()].filter((name) => worker.isProcessing(name));
+    if (remaining.length === 0) return;
     throw new Violation('rejoin', 'a member rejoined but still processes its previous partitions', {
       ...describe(worker),
-      partitions: left.join(),
+      partitions: remaining.join(),
     });
   }
 

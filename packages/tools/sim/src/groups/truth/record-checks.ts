@@ -71,10 +71,10 @@ export class RecordChecks {
     const members = [...group.members.values()];
     if (members.some(({ serverAssignor }) => serverAssignor === 'range')) return;
     const loads = members.map(({ id }) => now.get(id)?.size ?? 0);
-    const spread = Math.max(...loads) - Math.min(...loads);
+    const loadSpread = Math.max(...loads) - Math.min(...loads);
     const areAlike = members.every((member) => isAlike(member, members[0]));
     if (!areAlike || members.length === 0) return;
-    if (spread > 1) throw targetViolation('balanced', 'a target is not balanced within one', group, now);
+    if (loadSpread > 1) throw targetViolation('balanced', 'a target is not balanced within one', group, now);
     this.#checkMoves(group, before, now);
   }
 

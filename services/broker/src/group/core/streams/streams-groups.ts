@@ -36,7 +36,7 @@ const RETRY_MS = 500;
 export class StreamsGroups {
   readonly #sessions = new Deadlines();
   /** Members' revocation deadlines, and groups' initial rebalance delays. */
-  readonly #waits = new Deadlines();
+  readonly #waitDeadlines = new Deadlines();
   readonly #delayed = new Set<string>();
   /** The version of the assignment being revoked, by group and member. */
   readonly #revocations = new Map<string, number>();
@@ -50,7 +50,7 @@ export class StreamsGroups {
 
   /** When `tick` is next due, in monotonic milliseconds. */
   get wakeAt(): number {
-    return Math.min(this.#sessions.next, this.#waits.next);
+    return Math.min(this.#sessions.next, this.#waitDeadlines.next);
   }
 
   /** Returns the group if it has streams members. */
@@ -68,11 +68,11 @@ export class StreamsGroups {
       this.#reportedOffsets.delete(id);
     }
     if (member?.state !== 'unrevoked') {
-      this.#waits.drop(due);
+      this.#waitDeadlines.drop(due);
       this.#revocations.delete(id);
     } else if (this.#revocations.get(id) !== member.assignmentVersion) {
       this.#revocations.set(id, member.assignmentVersion);
-      this.#waits.set(due, now.monotonicMs + member.rebalanceTimeoutMs);
+      this.#waitDeadlines.set(due, now.monotonicMs + member.rebalanceTimeoutMs);
     }
   }
 
@@ -101,7 +101,7 @@ export class StreamsGroups {
       throw error;
     }
     if (this.#delayed.has(groupId) && !isWaiting) {
-      this.#waits.set({ groupId, memberId: '' }, now.monotonicMs + initialRebalanceDelayMs);
+      this.#waitDeadlines.set({ groupId, memberId: '' }, now.monotonicMs + initialRebalanceDelayMs);
     }
     if (memberEpoch >= JOINING_EPOCH) {
       this.#renewSession({ groupId, memberId }, now);
@@ -122,7 +122,7 @@ export class StreamsGroups {
       removeStreamsMember(plan, due.groupId, due.memberId, now, context);
     };
     for (const due of this.#sessions.expire(now.monotonicMs)) remove(due);
-    for (const due of this.#waits.expire(now.monotonicMs)) {
+    for (const due of this.#waitDeadlines.expire(now.monotonicMs)) {
       if (due.memberId !== '') remove(due);
       else if (this.#delayed.delete(due.groupId) && this.find(due.groupId) !== undefined) {
         refreshTasks(plan, due.groupId, false, context);

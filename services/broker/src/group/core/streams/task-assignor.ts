@@ -117,9 +117,9 @@ class TaskDistribution {
       this.#assign(worker, 'active', task);
     };
     // Sort by partition number, so that joined tasks are distributed in the same way.
-    let left = tasks.toSorted((one, other) => one.partition - other.partition || compareTasks(one, other));
+    let remaining = tasks.toSorted((one, other) => one.partition - other.partition || compareTasks(one, other));
     const keep = (candidates: (task: string) => readonly Worker[]): void => {
-      left = left.filter((task) => {
+      remaining = remaining.filter((task) => {
         const worker = candidates(taskId(task)).find(mayTake);
         if (worker !== undefined) assign(task, worker);
         return worker === undefined;
@@ -129,7 +129,7 @@ class TaskDistribution {
     keep((task) => this.#before.active.get(task) ?? NO_MEMBER);
     keep((task) => this.#before.standby.get(task) ?? NO_MEMBER);
     keep((task) => this.#state.get(task) ?? NO_MEMBER);
-    for (const task of left.toSorted(compareTasks)) {
+    for (const task of remaining.toSorted(compareTasks)) {
       const worker = leastLoaded(this.#workers, mayTake);
       assert(worker !== undefined, 'there is capacity for every task', { task: taskId(task) });
       assign(task, worker);
@@ -140,17 +140,17 @@ class TaskDistribution {
   assignStandbys(tasks: readonly Task[], replicas: number): void {
     const active = this.#workers.reduce((sum, worker) => sum + worker.active, 0);
     const max = Math.ceil((active + tasks.length * replicas) / this.#workers.length);
-    const left: Task[] = [];
+    const remaining: Task[] = [];
     for (const task of tasks) {
       const id = taskId(task);
       const known = ROLES_WITH_STATE.flatMap((role) => this.#before[role].get(id) ?? NO_MEMBER);
       for (let copy = 0; copy < replicas; copy++) {
         const worker = known.find(({ process, tasks: own }) => !process.tasks.has(id) && own.size < max);
-        if (worker === undefined) left.push(task);
+        if (worker === undefined) remaining.push(task);
         else this.#assign(worker, 'standby', task);
       }
     }
-    for (const task of left) {
+    for (const task of remaining) {
       const worker = leastLoaded(this.#workers, ({ process }) => !process.tasks.has(taskId(task)));
       if (worker !== undefined) this.#assign(worker, 'standby', task);
     }

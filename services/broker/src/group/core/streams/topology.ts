@@ -114,8 +114,8 @@ class TopologyResolver {
       if (partitions > 0) this.decided.set(name, partitions);
       else open.add(name);
     }
-    for (let left = -1; open.size > 0 && open.size !== left; ) {
-      left = open.size;
+    for (let previousSize = -1; open.size > 0 && open.size !== previousSize; ) {
+      previousSize = open.size;
       for (const name of open) {
         const writers = this.topology.subtopologies.filter((subtopology) =>
           subtopology.repartitionSinkTopics.includes(name),

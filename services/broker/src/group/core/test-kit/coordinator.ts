@@ -68,8 +68,8 @@ export class TestCoordinator {
   /** Advances time in steps small enough that the coordinator does not appear to have stalled. */
   advanceInSteps(ms: number): void {
     const step = this.settings.sessionTimeoutMs / 4;
-    for (let left = ms; left > 0; left -= step) {
-      this.advance(Math.min(step, left));
+    for (let remainingMs = ms; remainingMs > 0; remainingMs -= step) {
+      this.advance(Math.min(step, remainingMs));
       this.tick();
     }
   }

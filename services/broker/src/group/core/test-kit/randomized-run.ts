@@ -96,8 +96,8 @@ export class RandomizedGroupRun {
   ) {
     this.#random = new SeededRandom(seed);
     const metadata = new TestMetadata(['a', 'b', 'c']);
-    metadata.addTopic('orders', 1 + this.#below(6), (partition) => [1 + (partition % 3)]);
-    metadata.addTopic('payments', 1 + this.#below(4));
+    metadata.addTopic('orders', 1 + this.#randomBelow(6), (partition) => [1 + (partition % 3)]);
+    metadata.addTopic('payments', 1 + this.#randomBelow(4));
     this.#coordinator = new TestCoordinator({ metadata, settings: { sessionTimeoutMs: SESSION_MS } });
   }
 
@@ -111,13 +111,13 @@ export class RandomizedGroupRun {
   }
 
   #step(): void {
-    const roll = this.#below(100);
+    const roll = this.#randomBelow(100);
     if (roll < 4) this.#arrive();
     else if (roll < 34) this.#send();
     else if (roll < 64) this.#deliver();
     else if (roll < 72) this.#work();
     else if (roll < 79) this.#deliverCommit();
-    else if (roll < 86) this.#advance(this.#below(1_500));
+    else if (roll < 86) this.#advance(this.#randomBelow(1_500));
     else if (roll < 89) this.#depart();
     else if (roll < 92) this.#crash();
     else if (roll < 94) this.#stall();
@@ -130,9 +130,9 @@ export class RandomizedGroupRun {
 
   #arrive(): void {
     if (this.#alive().length >= 6) return;
-    const isStatic = this.#below(4) === 0;
-    const instance = isStatic ? `i${this.#below(2)}` : '';
-    const isDishonest = this.options.dishonestMembers && this.#below(5) === 0;
+    const isStatic = this.#randomBelow(4) === 0;
+    const instance = isStatic ? `i${this.#randomBelow(2)}` : '';
+    const isDishonest = this.options.dishonestMembers && this.#randomBelow(5) === 0;
     this.#consumers.push(new Consumer(`m${this.#names++}`, instance, isDishonest));
   }
 
@@ -141,7 +141,7 @@ export class RandomizedGroupRun {
     const from = this.#pick(this.#alive().filter(({ isStalled }) => !isStalled));
     if (from === undefined) return;
     // The consumer stops working on revoked partitions after a random delay.
-    if (this.#below(3) > 0)
+    if (this.#randomBelow(3) > 0)
       for (const key of from.working.keys()) if (!from.assigned.has(key)) from.working.delete(key);
     const id = ++this.#sent;
     from.waitingFor = id;
@@ -152,7 +152,7 @@ export class RandomizedGroupRun {
     const { id: memberId, epoch, incarnation, instanceId } = from;
     const names = this.#names % 3 === 0 ? ['orders'] : ['orders', 'payments'];
     const joining = { topicNames: names, rebalanceTimeoutMs: REBALANCE_MS };
-    const misreports = from.isDishonest && this.#below(3) === 0;
+    const misreports = from.isDishonest && this.#randomBelow(3) === 0;
     const owned = misreports ? [] : [...from.working.keys()].map(parsePartitionKey);
     return {
       groupId: GROUP,
@@ -160,7 +160,7 @@ export class RandomizedGroupRun {
       incarnation,
       clientId: '',
       clientHost: '',
-      memberEpoch: misreports && this.#below(4) === 0 ? this.#below(epoch + 2) : epoch,
+      memberEpoch: misreports && this.#randomBelow(4) === 0 ? this.#randomBelow(epoch + 2) : epoch,
       ...(epoch === 0 || misreports ? joining : {}),
       ...(epoch === 0 ? {} : { owned, appliedVersion: from.version }),
       ...(instanceId === '' ? {} : { instanceId }),
@@ -170,7 +170,7 @@ export class RandomizedGroupRun {
   #work(): void {
     const from = this.#pick(this.#consumers.filter(({ isAlive }) => isAlive));
     if (from === undefined) return;
-    for (const [key, position] of from.working) from.working.set(key, position + this.#below(3));
+    for (const [key, position] of from.working) from.working.set(key, position + this.#randomBelow(3));
     const partition = this.#pick([...from.working.keys()]);
     if (partition !== undefined) {
       this.#commits.push({ ...this.#claim(from), partition, offset: from.working.get(partition) ?? 0 });
@@ -178,7 +178,7 @@ export class RandomizedGroupRun {
     const other = this.#pick([...this.#seen]);
     if (from.isDishonest && other !== undefined) {
       const isForeign = !from.assigned.has(other);
-      if (isForeign) this.#commits.push({ ...this.#claim(from), partition: other, offset: this.#below(1_000) });
+      if (isForeign) this.#commits.push({ ...this.#claim(from), partition: other, offset: this.#randomBelow(1_000) });
     }
   }
 
@@ -190,7 +190,7 @@ export class RandomizedGroupRun {
     const from = this.#pick(this.#alive());
     if (from === undefined || from.epoch === 0) return;
     const id = ++this.#sent;
-    const memberEpoch = from.instanceId !== '' && this.#below(2) === 0 ? -2 : -1;
+    const memberEpoch = from.instanceId !== '' && this.#randomBelow(2) === 0 ? -2 : -1;
     const request = { ...this.#request(from), memberEpoch };
     from.reset();
     from.isAlive = false;
@@ -201,14 +201,14 @@ export class RandomizedGroupRun {
   #crash(): void {
     const from = this.#pick(this.#alive());
     if (from === undefined) return;
-    if (this.#below(3) === 0) {
+    if (this.#randomBelow(3) === 0) {
       // The stream is lost, and the member resumes on a new one.
       from.incarnation++;
       from.version = -1;
       return;
     }
     from.reset();
-    if (this.#below(2) === 0) from.isAlive = false;
+    if (this.#randomBelow(2) === 0) from.isAlive = false;
     else from.incarnation++;
   }
 
@@ -245,7 +245,7 @@ export class RandomizedGroupRun {
     }
     this.#trace(`${from.id} e${request.memberEpoch} -> e${response.memberEpoch} v${response.assignment?.version}`);
     // The response may be lost. One that the member no longer waits for is discarded.
-    if (from.waitingFor !== message.id || this.#below(8) === 0 || !from.isAlive) return;
+    if (from.waitingFor !== message.id || this.#randomBelow(8) === 0 || !from.isAlive) return;
     this.#applyResponse(from, response);
   }
 
@@ -292,15 +292,15 @@ export class RandomizedGroupRun {
   }
 
   #loseMessages(): void {
-    this.#heartbeats = this.#heartbeats.filter(() => this.#below(3) > 0);
-    this.#commits = this.#commits.filter(() => this.#below(3) > 0);
+    this.#heartbeats = this.#heartbeats.filter(() => this.#randomBelow(3) > 0);
+    this.#commits = this.#commits.filter(() => this.#randomBelow(3) > 0);
   }
 
   /** Takes a random message, which may be delivered again later. */
   #takeMessage<T>(messages: readonly T[], leave: (messages: T[]) => void): T | undefined {
-    const index = messages.length === 0 ? -1 : this.#below(messages.length);
+    const index = messages.length === 0 ? -1 : this.#randomBelow(messages.length);
     const message = messages[index];
-    if (message !== undefined && this.#below(6) > 0)
+    if (message !== undefined && this.#randomBelow(6) > 0)
       leave(messages.filter((_, topicPartition) => topicPartition !== index));
     return message;
   }
@@ -311,7 +311,7 @@ export class RandomizedGroupRun {
   #append(decision: Decision<unknown>): boolean {
     this.#coordinator.take(decision);
     // Either this decision commits together with all earlier ones, or its outcome is unknown.
-    if (this.#below(12) === 0) return false;
+    if (this.#randomBelow(12) === 0) return false;
     this.#committedTo = this.#coordinator.log.length;
     return true;
   }
@@ -328,9 +328,9 @@ export class RandomizedGroupRun {
   #move(): void {
     this.#counts.moves++;
     const lost = this.#coordinator.log.length - this.#committedTo;
-    this.#coordinator.log = this.#coordinator.log.slice(0, this.#coordinator.log.length - this.#below(lost + 1));
+    this.#coordinator.log = this.#coordinator.log.slice(0, this.#coordinator.log.length - this.#randomBelow(lost + 1));
     // Compact a random prefix of the committed records.
-    const cleanTo = this.#below(2) === 0 ? 0 : this.#below(this.#committedTo + 1);
+    const cleanTo = this.#randomBelow(2) === 0 ? 0 : this.#randomBelow(this.#committedTo + 1);
     const clean = compacted(this.#coordinator.log.slice(0, cleanTo));
     this.#coordinator.log = [...clean, ...this.#coordinator.log.slice(cleanTo)];
     this.#coordinator.move();
@@ -340,7 +340,7 @@ export class RandomizedGroupRun {
 
   #grow(): void {
     const { image } = this.#coordinator.metadata;
-    const topic = image.topics.named(this.#below(2) === 0 ? 'orders' : 'payments');
+    const topic = image.topics.named(this.#randomBelow(2) === 0 ? 'orders' : 'payments');
     if (topic === undefined || topic.partitions.length > 9) return;
     const changes = this.#coordinator.metadata.grow(topic.name, topic.partitions.length + 1);
     this.#append(this.#coordinator.shard.metadataChanged(this.#coordinator.metadata.image, changes));
@@ -432,10 +432,10 @@ export class RandomizedGroupRun {
   }
 
   #pick<T>(items: readonly T[]): T | undefined {
-    return items.length === 0 ? undefined : items[this.#below(items.length)];
+    return items.length === 0 ? undefined : items[this.#randomBelow(items.length)];
   }
 
-  #below(bound: number): number {
+  #randomBelow(bound: number): number {
     return this.#random.below(bound);
   }
 
