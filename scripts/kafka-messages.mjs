@@ -110,12 +110,12 @@ const TYPES = { bool: 'boolean', string: 'string', uuid: 'string', bytes: 'Buffe
 
 function typeOf([, type, { nullable, fields }]) {
   const item = type.replace('[]', '');
-  const entry = fields === undefined ? (TYPES[item] ?? 'number') : `{${fields.map(declared).join('')}}`;
+  const entry = fields === undefined ? (TYPES[item] ?? 'number') : `{${fields.map(declarationOf).join('')}}`;
   const full = type.startsWith('[]') ? `readonly ${entry}[]` : entry;
   return nullable === undefined && item !== 'records' ? full : `${full} | null`;
 }
 
-const declared = (field) => `readonly ${field[0]}: ${typeOf(field)};\n`;
+const declarationOf = (field) => `readonly ${field[0]}: ${typeOf(field)};\n`;
 
 function write(jar) {
   const definitions = new Map();
@@ -162,7 +162,7 @@ function write(jar) {
   ]);
   const form = (kind) =>
     served.map(
-      (item) => `export interface ${item.name}${kind} {\n${item[kind.toLowerCase()].map(declared).join('')}}\n`,
+      (item) => `export interface ${item.name}${kind} {\n${item[kind.toLowerCase()].map(declarationOf).join('')}}\n`,
     );
   const byKey = (kind) => [
     '/** The message types by API key. */',

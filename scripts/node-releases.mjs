@@ -10,7 +10,7 @@ export const LTS = 26;
 const cache = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..', '.cache');
 
 /** Returns the file `program` in a cache folder. `install` fills a folder, which counts only once it is complete. */
-function cached(name, program, install) {
+function installCached(name, program, install) {
   const folder = path.join(cache, name);
   if (!fs.existsSync(path.join(folder, program))) {
     fs.mkdirSync(cache, { recursive: true });
@@ -31,7 +31,7 @@ function cached(name, program, install) {
 
 /** A file of an npm package, such as `toolOf('npm', '12', 'bin/npm-cli.js')`. */
 export function toolOf(name, version, file) {
-  return cached(`${name}-${version}`, path.join('node_modules', name, file), (folder) => {
+  return installCached(`${name}-${version}`, path.join('node_modules', name, file), (folder) => {
     fs.writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n');
     const args = ['install', '--no-save', '--no-audit', '--no-fund', '--loglevel=error', `${name}@${version}`];
     execFileSync('npm', args, { cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] });
@@ -44,7 +44,7 @@ export function nodeOf(major) {
   if (major !== LTS || spawnSync('micromamba', ['--version']).status !== 0) {
     return toolOf(`node-${process.platform}-${process.arch}`, major, 'bin/node');
   }
-  return cached(`conda-node-${major}`, 'prefix/bin/node', (folder) => {
+  return installCached(`conda-node-${major}`, 'prefix/bin/node', (folder) => {
     const args = ['create', '-qy', '-p', path.join(folder, 'prefix'), '-c', 'conda-forge', `nodejs=${major}`];
     execFileSync('micromamba', args, { stdio: ['ignore', 'ignore', 'inherit'] });
   });

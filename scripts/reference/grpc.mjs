@@ -17,7 +17,7 @@ export function grpcPage(root) {
   }
   const all = parsed.lookup('barnabas.v1').nestedArray.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const typeOf = (name) => (all.some((item) => item.name === name) ? link(name) : name);
-  const streamed = (isStream, name) => `${isStream ? 'stream of ' : ''}${typeOf(name)}`;
+  const streamTypeOf = (isStream, name) => `${isStream ? 'stream of ' : ''}${typeOf(name)}`;
   const labelOf = ({ repeated, map, keyType, partOf, options }) =>
     map
       ? `map from ${keyType} to `
@@ -39,8 +39,8 @@ export function grpcPage(root) {
     sections(protobuf.Service, ['Method', 'Request', 'Response', 'Description'], ({ methodsArray }) =>
       methodsArray.map((item) => [
         code(item.name),
-        streamed(item.requestStream, item.requestType),
-        streamed(item.responseStream, item.responseType),
+        streamTypeOf(item.requestStream, item.requestType),
+        streamTypeOf(item.responseStream, item.responseType),
         prose(item.comment ?? ''),
       ]),
     ),

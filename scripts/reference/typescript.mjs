@@ -77,10 +77,10 @@ function textOf(node) {
       .filter((tag) => tag.tagName.text === name)
       .map((tag) => ts.getTextOfJSDocComment(tag.comment) ?? '');
   const deprecated = tags('deprecated').map((text) => `Deprecated. ${text}`);
-  const fenced = (text) => (text.trim().startsWith('```') ? text.trim() : `\`\`\`ts\n${text.trim()}\n\`\`\``);
+  const codeBlock = (text) => (text.trim().startsWith('```') ? text.trim() : `\`\`\`ts\n${text.trim()}\n\`\`\``);
   return {
     description: prose([ts.getTextOfJSDocComment(doc?.comment) ?? '', ...deprecated].join(' ')),
-    examples: tags('example').map(fenced),
+    examples: tags('example').map(codeBlock),
   };
 }
 

@@ -23,7 +23,7 @@ async function topicWith(lane: Lane, suffix: string, count: number): Promise<str
   return topic;
 }
 
-async function committed({ options }: Lane, group: string): Promise<number | undefined> {
+async function committedOffset({ options }: Lane, group: string): Promise<number | undefined> {
   const [found] = await options.observer.admin().groupLag([group]);
   return found?.partitions[0]?.committedOffset;
 }
@@ -39,13 +39,13 @@ export async function batches(lane: Lane): Promise<void> {
   await waitFor('the batch to fail', () => failing.end !== undefined);
   assert.match(failing.end?.message ?? '', /failed as requested/);
   assert.deepEqual(failing.numbers, range(0, 10));
-  assert.equal(await committed(lane, topic), 10);
+  assert.equal(await committedOffset(lane, topic), 10);
   const next = driver.start({ ...command, maxWaitMs: 200 });
   await untilSeen(next, 24);
   await driver.stop(next);
   assert.deepEqual(next.numbers, range(10, 25));
   assert(next.events.every(({ event, total = 0 }) => event !== 'batch' || (total >= 1 && total <= 10)));
-  assert.equal(await committed(lane, topic), 25);
+  assert.equal(await committedOffset(lane, topic), 25);
 }
 
 /** Without automatic commits, neither processing nor a clean stop commits anything after the chosen record. */
@@ -55,7 +55,7 @@ export async function manualCommits(lane: Lane): Promise<void> {
   await untilSeen(member, 19);
   await lane.driver.stop(member);
   assert.deepEqual(member.numbers, range(0, 20));
-  assert.equal(await committed(lane, topic), 7);
+  assert.equal(await committedOffset(lane, topic), 7);
 }
 
 /** A reader and a member get only matching records, old and new, and the group commits past the others. */
@@ -68,7 +68,7 @@ export async function filters(lane: Lane): Promise<void> {
   await produce(lane, topic, 25, 10);
   await produce(lane, topic, 35, 5);
   for (const run of runs) await untilSeen(run, 33);
-  await waitFor('a commit past the skipped records', async () => (await committed(lane, topic)) === 40);
+  await waitFor('a commit past the skipped records', async () => (await committedOffset(lane, topic)) === 40);
   for (const run of runs) {
     await driver.stop(run);
     assert.deepEqual(run.numbers, [3, 13, 23, 33]);

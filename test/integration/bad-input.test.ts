@@ -42,7 +42,7 @@ const batchEntry = (batch: Buffer, topic = 'good', partition: number | undefined
 const produceRequest = (...entries: v1.ProduceEntry[]) => v1.ProduceRequest.create({ entries });
 
 /** Flips a bit after the header, which invalidates the CRC. */
-function corrupted(batch: Buffer): Buffer {
+function corruptBatch(batch: Buffer): Buffer {
   const copy = Buffer.from(batch);
   const position = copy.length - 2;
   copy[position] = (copy[position] ?? 0) ^ 0x10;
@@ -159,7 +159,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
   });
 
   test('rejects a batch with a wrong CRC, and other malformed batches', async () => {
-    expect(await produceError(batchEntry(corrupted(batchOf('value'))))).toEqual({
+    expect(await produceError(batchEntry(corruptBatch(batchOf('value'))))).toEqual({
       name: 'CORRUPT_MESSAGE',
       text: expect.stringMatching(/CRC/i) as string,
     });

@@ -43,7 +43,7 @@ async function connect(file: string): Promise<void> {
   );
 }
 
-function archived(): string[] {
+function archivedFiles(): string[] {
   const folder = path.join(data, 'archive', 'logs');
   if (!fs.existsSync(folder)) return [];
   const names = fs.readdirSync(folder, { recursive: true, encoding: 'utf8' });
@@ -56,7 +56,7 @@ test('the log aggregation example makes each record searchable and archives it o
   for (let order = 1; order <= 150; order++) for (const program of programs) program.serve(order);
   await connect('log-aggregation/follow.json');
   await connect('log-aggregation/archive.json');
-  const lines = () => archived().flatMap((file) => fs.readFileSync(file, 'utf8').trim().split('\n'));
+  const lines = () => archivedFiles().flatMap((file) => fs.readFileSync(file, 'utf8').trim().split('\n'));
   await until(() => Promise.resolve(lines().length >= 300));
   const values = lines().map((line) => (JSON.parse(line) as { readonly value: string }).value.slice(25));
   expect(new Set(values).size).toBe(300);

@@ -22,15 +22,15 @@ test('a custom assignor gives each worker the same partition numbers of all topi
       worker.subscribe(['orders', 'payments']);
       for await (const _ of worker.batches());
     });
-    const owned = (worker: Consumer | undefined): string =>
+    const ownedPartitions = (worker: Consumer | undefined): string =>
       (worker?.assignment() ?? [])
         .map(({ topic, partition }) => `${topic}-${partition}`)
         .sort()
         .join(' ');
     await until(
       async () =>
-        owned(workers[0]) === 'orders-1 orders-3 payments-1 payments-3' &&
-        owned(workers[1]) === 'orders-0 orders-2 payments-0 payments-2',
+        ownedPartitions(workers[0]) === 'orders-1 orders-3 payments-1 payments-3' &&
+        ownedPartitions(workers[1]) === 'orders-0 orders-2 payments-0 payments-2',
     );
     const [group] = await client.admin().describeGroups(['g']);
     expect(group?.assignor).toBe('by-ordinal');

@@ -97,12 +97,12 @@ describe.each([
   ['a broker', atBroker],
 ])('group administration through %s', (_, where) => {
   const groups = (...argv: string[]) => command(['groups', ...argv], { bootstrap: where() });
-  const described = async () => {
+  const describeGroup = async () => {
     const [group] = JSON.parse((await groups('describe', 'billing', '--json')).out) as Described[];
     if (group === undefined) throw new Error('there is no group');
     return group;
   };
-  const offsets = async () => (await described()).partitions.map(({ committedOffset }) => committedOffset);
+  const offsets = async () => (await describeGroup()).partitions.map(({ committedOffset }) => committedOffset);
 
   test('describes a group, resets its offsets once it is empty, and deletes it', async () => {
     await produce();
@@ -110,7 +110,7 @@ describe.each([
     const member = await join('billing');
     await member.commit([0, 1].map((partition) => ({ topic: 'clicks', partition, offset: 9 - partition })));
 
-    const busy = await described();
+    const busy = await describeGroup();
     expect(busy).toMatchObject({
       state: 'Stable',
       lag: 3,
@@ -130,7 +130,7 @@ describe.each([
     expect(await groups('delete', 'billing')).toMatchObject({ code: 1 });
     expect((await groups('delete-offsets', 'billing', '-t', 'clicks')).err).toContain('[GROUP_SUBSCRIBED_TO_TOPIC]');
     await member.leave(10_000);
-    await until(async () => (await described()).state === 'Empty');
+    await until(async () => (await describeGroup()).state === 'Empty');
 
     expect((await groups(...reset)).code).toBe(0);
     expect(await offsets()).toEqual([9, 8]);

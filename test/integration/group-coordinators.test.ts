@@ -96,7 +96,7 @@ const commit = (groupId: string, offset: number) =>
     return client.commitOffsets(v1.CommitOffsetsRequest.create({ groupId, offsets }));
   });
 
-async function committed(groupId: string): Promise<number[]> {
+async function committedOffsets(groupId: string): Promise<number[]> {
   const { offsets } = await query((client) => client.fetchOffsets(v1.FetchOffsetsRequest.create({ groupId })));
   return offsets.map(({ offset }) => offset);
 }
@@ -106,7 +106,7 @@ const beat = (request: Partial<v1.ConsumerGroupHeartbeatRequest>) =>
     client.consumerGroupHeartbeat(v1.ConsumerGroupHeartbeatRequest.create({ groupId: 'g', ...request })),
   );
 
-const joining = (memberId: string, change: Partial<v1.ConsumerGroupHeartbeatRequest> = {}) =>
+const joinGroup = (memberId: string, change: Partial<v1.ConsumerGroupHeartbeatRequest> = {}) =>
   beat({
     memberId,
     incarnation: 1,
@@ -149,7 +149,7 @@ test('concurrent brokers create the offsets topic once, with a replica on each',
 
 test('committed offsets survive a coordinator crash, and groups continue', async () => {
   for (const [index, groupId] of GROUPS.entries()) await commit(groupId, index * 10);
-  const { memberEpoch, assignment } = await joining('one', { groupId: 'members' });
+  const { memberEpoch, assignment } = await joinGroup('one', { groupId: 'members' });
   expect(assignment?.partitions).toHaveLength(6);
   await inSync();
   const first = await coordinatorOf('members');
@@ -157,7 +157,7 @@ test('committed offsets survive a coordinator crash, and groups continue', async
   brokers.delete(first);
 
   for (const [index, groupId] of GROUPS.entries()) {
-    expect(await committed(groupId)).toEqual([index * 10, index * 10 + 1, index * 10 + 2]);
+    expect(await committedOffsets(groupId)).toEqual([index * 10, index * 10 + 1, index * 10 + 2]);
   }
   // The member is unaffected, and has a new coordinator.
   const owned = { appliedVersion: assignment?.version ?? 0, partitions: assignment?.partitions ?? [] };
@@ -168,11 +168,11 @@ test('committed offsets survive a coordinator crash, and groups continue', async
 
   await startBroker(first);
   await inSync();
-  expect(await committed('g')).toEqual([70, 71, 72]);
+  expect(await committedOffsets('g')).toEqual([70, 71, 72]);
 });
 
 test('a graceful stop moves the coordinator immediately, and notifies a pending heartbeat', async () => {
-  const firstMember = await joining('one');
+  const firstMember = await joinGroup('one');
   await inSync();
   const first = await coordinatorOf('g');
   const owned = {
@@ -193,16 +193,16 @@ test('a graceful stop moves the coordinator immediately, and notifies a pending 
 
 test('groups, members and offsets survive a restart of all brokers', async () => {
   for (const [index, groupId] of GROUPS.entries()) await commit(groupId, index);
-  const { memberEpoch } = await joining('one', { groupId: 'members', instanceId: 'place' });
+  const { memberEpoch } = await joinGroup('one', { groupId: 'members', instanceId: 'place' });
   await Promise.all(BROKERS.map((id) => nodes.stop(`broker-${id}`, 0)));
   brokers.clear();
   await Promise.all(BROKERS.map(startBroker));
   for (const [index, groupId] of GROUPS.entries())
-    expect(await committed(groupId)).toEqual([index, index + 1, index + 2]);
+    expect(await committedOffsets(groupId)).toEqual([index, index + 1, index + 2]);
   expect(await beat({ groupId: 'members', memberId: 'one', memberEpoch, incarnation: 1 })).toMatchObject({
     memberEpoch,
   });
-  const rejected = joining('two', { groupId: 'members', instanceId: 'place' });
+  const rejected = joinGroup('two', { groupId: 'members', instanceId: 'place' });
   await expect(rejected).rejects.toMatchObject({ errorName: 'UNRELEASED_INSTANCE_ID' });
   const listed = await Promise.all(
     BROKERS.map((id) => clientAt(id, v1.GroupServiceDefinition).listGroups(v1.ListGroupsRequest.create({}))),
@@ -215,8 +215,8 @@ test('deleting a topic deletes its committed offsets, so a recreated topic has n
   await commit('g', 5);
   const admin = any(v1.AdminServiceDefinition);
   await admin.deleteTopics(v1.DeleteTopicsRequest.create({ names: ['orders'] }));
-  await until(async () => (await committed('g')).length === 0);
+  await until(async () => (await committedOffsets('g')).length === 0);
   const topics = [v1.NewTopic.create({ name: 'orders', partitions: 6, replicationFactor: 3 })];
   await admin.createTopics(v1.CreateTopicsRequest.create({ topics }));
-  expect(await committed('g')).toEqual([]);
+  expect(await committedOffsets('g')).toEqual([]);
 });

@@ -149,7 +149,7 @@ function expectOrder(worker: Worker): void {
   }
 }
 
-async function committed(): Promise<readonly (number | undefined)[]> {
+async function committedOffsets(): Promise<readonly (number | undefined)[]> {
   const kafkaClient = client(0).consumer({ groupId: GROUP });
   const partitions = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: 't', partition }));
   const offsets = await kafkaClient.committed(partitions);
@@ -180,7 +180,7 @@ test('consumers share partitions, with no duplicates when one leaves and no loss
   await allHandled(320, one, two, thirdWorker);
   for (const worker of [one, two, thirdWorker]) expectOrder(worker);
   await one.consumer.close();
-  expect(await committed()).toEqual(Array.from({ length: PARTITIONS }, () => 320));
+  expect(await committedOffsets()).toEqual(Array.from({ length: PARTITIONS }, () => 320));
 }, 180_000);
 
 test('a group keeps its members, offsets and assignment when its coordinator dies', async () => {
@@ -198,7 +198,7 @@ test('a group keeps its members, offsets and assignment when its coordinator die
   await allHandled(100, one, two);
   // Nothing moved, and commits reach the new coordinator.
   expect([one.events.length, two.events.length]).toEqual(before);
-  await until(async () => (await committed()).every((offset) => offset === 100));
+  await until(async () => (await committedOffsets()).every((offset) => offset === 100));
   await two.consumer.close();
   await share(one);
   await one.consumer.close();
@@ -279,5 +279,5 @@ test('a gateway forwards group requests when clients cannot reach the brokers', 
   await produce(20);
   expect(await allHandled(40, one, two)).toBe(0);
   await one.consumer.close();
-  expect(await committed()).toEqual(Array.from({ length: PARTITIONS }, () => 40));
+  expect(await committedOffsets()).toEqual(Array.from({ length: PARTITIONS }, () => 40));
 }, 180_000);

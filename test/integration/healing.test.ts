@@ -14,7 +14,7 @@ test('an upgraded cluster self-heals once enabled, and moves a manual placement 
   };
   const client = nodes.client(first);
   const admin = client.admin();
-  const healing = (...words: string[]) => command(['healing', ...words], { bootstrap: first.bootstrap ?? '' });
+  const healingCommand = (...words: string[]) => command(['healing', ...words], { bootstrap: first.bootstrap ?? '' });
   const replicasOf = async (topic: string) =>
     (await admin.listTopics())
       .find(({ name }) => name === topic)
@@ -23,7 +23,7 @@ test('an upgraded cluster self-heals once enabled, and moves a manual placement 
 
   expect((await admin.describeHealing()).mode).toBe('on');
   await admin.updateFeatures([{ name: 'metadata.version', level: 7, allowDowngrade: true }]);
-  expect(await healing('resume')).toMatchObject({
+  expect(await healingCommand('resume')).toMatchObject({
     code: 1,
     err: expect.stringContaining('features upgrade') as string,
   });
@@ -40,15 +40,15 @@ test('an upgraded cluster self-heals once enabled, and moves a manual placement 
   await join(3);
   expect(await replicasOf('automatic')).toBe('1,2');
 
-  await healing('resume');
+  await healingCommand('resume');
   await until(async () => (await replicasOf('automatic')) === '1,3');
-  await until(async () => (await healing('status')).out.includes('manual-0 was placed by hand'));
+  await until(async () => (await healingCommand('status')).out.includes('manual-0 was placed by hand'));
   expect(await replicasOf('manual')).toBe('1,2');
-  expect(await healing('release', 'missing')).toMatchObject({ code: 1 });
-  await healing('release', 'manual');
+  expect(await healingCommand('release', 'missing')).toMatchObject({ code: 1 });
+  await healingCommand('release', 'manual');
   await until(async () => (await replicasOf('manual')) === '1,3');
   expect(await readAll(client, 'automatic', 1)).toMatchObject([{ value: 'kept' }]);
   await until(async () =>
-    /automatic-0 +2 +3 +done .* restores the replication factor/.test((await healing('status')).out),
+    /automatic-0 +2 +3 +done .* restores the replication factor/.test((await healingCommand('status')).out),
   );
 }, 120_000);

@@ -39,7 +39,7 @@ const kafkaAt = ({ port }: Pick<Gateway, 'port'>, more: Partial<KafkaConfig> = {
     ...more,
   });
 
-async function connected<One extends Pick<Admin, 'connect' | 'disconnect'>>(one: One): Promise<One> {
+async function connectClient<One extends Pick<Admin, 'connect' | 'disconnect'>>(one: One): Promise<One> {
   await one.connect();
   ends.push(() => one.disconnect());
   return one;
@@ -125,7 +125,7 @@ test('gateways divide the partitions, and only those of a joining or leaving gat
 test('listings across all gateways have no duplicates, and each gateway reports broker configs', async () => {
   const gateways = [await startGateway(), await startGateway()] as const;
   await untilNamed(gateways);
-  const admin = await connected(kafkaAt(gateways[0]).admin());
+  const admin = await connectClient(kafkaAt(gateways[0]).admin());
   const groupIds = ALL.slice(0, 8).map((at) => `listed-${at}`);
   for (const groupId of groupIds) {
     await client.admin().alterGroupOffsets(groupId, [{ topic: 'spread', partition: 0, offset: 0 }]);
@@ -167,10 +167,10 @@ test('metadata omits gateways of other sets, networks and protocols', async () =
 test('a consumer and a producer continue when their only bootstrap gateway crashes', async () => {
   const [doomed, other] = [await startGateway(), await startGateway()];
   await untilNamed([doomed, other]);
-  const producer = await connected(kafkaAt(doomed).producer(PRODUCER));
+  const producer = await connectClient(kafkaAt(doomed).producer(PRODUCER));
   // After an error, kafkajs restarts a consumer from its bootstrap addresses.
   const kafka = kafkaAt(doomed, { brokers: [doomed, other].map(({ port }) => `127.0.0.1:${port}`) });
-  const consumer = await connected(
+  const consumer = await connectClient(
     kafka.consumer({ groupId: 'killed', maxWaitTimeInMs: 50, sessionTimeout: 6_000, heartbeatInterval: 200 }),
   );
   await consumer.subscribe({ topic: 'killed', fromBeginning: true });
@@ -189,10 +189,10 @@ test('a consumer and a producer continue when their only bootstrap gateway crash
 
 test('a transaction can commit offsets at a different gateway than the member joined through', async () => {
   const [first, second] = [await startGateway({ 'kafka.gateway.set': 'none' }), await startGateway()];
-  const consumer = await connected(kafkaAt(first).consumer({ groupId: 'copiers', maxWaitTimeInMs: 50 }));
+  const consumer = await connectClient(kafkaAt(first).consumer({ groupId: 'copiers', maxWaitTimeInMs: 50 }));
   await consumer.subscribe({ topic: 'copied' });
   await consumer.run({ autoCommit: false, eachMessage: async () => undefined });
-  const producer = await connected(kafkaAt(second).producer({ ...PRODUCER, transactionalId: 'copier' }));
+  const producer = await connectClient(kafkaAt(second).producer({ ...PRODUCER, transactionalId: 'copier' }));
   const transaction = await producer.transaction();
   const topics = [{ topic: 'copied', partitions: [{ partition: 0, offset: '7' }] }];
   await transaction.sendOffsets({ consumerGroupId: 'copiers', topics });
@@ -203,7 +203,7 @@ test('a transaction can commit offsets at a different gateway than the member jo
 test('a transaction continues when its partitions move to another gateway', async () => {
   const [first, second] = [await startGateway(), await startGateway()];
   await untilNamed([first, second]);
-  const producer = await connected(
+  const producer = await connectClient(
     kafkaAt(first).producer({ ...PRODUCER, transactionalId: 'mover', metadataMaxAge: 0 }),
   );
   const earlier = await producer.transaction();

@@ -86,14 +86,14 @@ test('mirrors over TLS with a password and the documented ACLs', async () => {
   await allow('User:mirror', '--operation', 'describe', '--cluster');
   await until(async () => (await endOf(east, 'orders')) === 1);
   await until(async () => (await problemsOf(east, 'to-west')) === '');
-  const committed = async () =>
+  const committedOffset = async () =>
     (
       await east
         .admin()
         .listGroupOffsets('billing')
         .catch(() => [])
     )[0]?.offset;
-  await until(async () => (await committed()) === 1);
+  await until(async () => (await committedOffset()) === 1);
   const environment = { BARNABAS_PROFILE: fileOf('admin.properties') };
   const { out, err } = await command(['acls', 'list'], { bootstrap: eastBootstrap, environment });
   expect(err).toBe('');

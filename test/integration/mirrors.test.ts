@@ -79,8 +79,8 @@ test('groups resume on a promoted mirror, and the old cluster then mirrors it', 
     .admin()
     .createTopics([{ name: 'orders', partitions: 1, replicationFactor: 1, configs: { 'retention.ms': '86400000' } }]);
   await send(west, 'orders', numbers(0, 50));
-  const open = await west.producer({ transactionalId: 'cut-off', transactionTimeoutMs: 600_000 }).transaction();
-  await open.send({ topic: 'orders', partition: 0, value: 'never committed' });
+  const transaction = await west.producer({ transactionalId: 'cut-off', transactionTimeoutMs: 600_000 }).transaction();
+  await transaction.send({ topic: 'orders', partition: 0, value: 'never committed' });
   await link(east, 'to-west', west);
   const first = await readAsGroup(west, 'orders', 50);
   await until(async () => (await east.admin().listTopics()).some(({ name }) => name === 'orders'));
@@ -192,8 +192,8 @@ test('queue workers resume on a promoted mirror, even after delayed records', as
       if (value === 'down') throw new Error('the bank is down');
       done.push(value);
     });
-    const waiting = async () => (await client.admin().shareGroups().describe(['jobs']))[0]?.partitions[0]?.waiting;
-    await until(async () => done.length >= count && (await waiting().catch(() => 0)) === 2);
+    const waitingCount = async () => (await client.admin().shareGroups().describe(['jobs']))[0]?.partitions[0]?.waiting;
+    await until(async () => done.length >= count && (await waitingCount().catch(() => 0)) === 2);
     await worker.close();
     return done;
   };

@@ -79,7 +79,7 @@ interface Rule {
 }
 
 /** Every metric that a process can have: those of this node, Node.js and certificates, and all that are explained. */
-async function exported(): Promise<ReadonlySet<string>> {
+async function exportedMetrics(): Promise<ReadonlySet<string>> {
   const metrics = new PrometheusMetrics({ processMetrics: true });
   const truststoreCertificates = makeAuthority({ commonName: 'a', days: 1 }).certificate;
   new CertificateStore({ name: 'a', sources: { truststoreCertificates }, metrics }).close();
@@ -95,7 +95,7 @@ async function exported(): Promise<ReadonlySet<string>> {
 const metricsIn = (expression: string) => expression.match(/\b(barnabas|nodejs|process)_\w+/g) ?? [];
 
 test('alerts and dashboards use only exported metrics, and each alert has a runbook', async () => {
-  const known = await exported();
+  const known = await exportedMetrics();
   const { groups } = parse(readFileSync(path.join(monitoring, 'alerts.yaml'), 'utf8')) as {
     readonly groups: readonly { readonly rules: readonly Rule[] }[];
   };

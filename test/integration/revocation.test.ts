@@ -50,7 +50,7 @@ beforeAll(async () => {
 afterAll(() => secured.stop());
 
 /** Collects a gRPC stream. By default it works once it has the first record, and is revoked once it has failed. */
-function watched<In, Out>(stream: MessageStream<In, Out>, first?: Out, more: Partial<Opened> = {}): Opened {
+function watchStream<In, Out>(stream: MessageStream<In, Out>, first?: Out, more: Partial<Opened> = {}): Opened {
   let text = '';
   let failure: BarnabasError | undefined;
   const readable = (_: string, value: { type?: string; data?: number[] } | null): unknown =>
@@ -80,14 +80,16 @@ const GRPC: Readonly<Record<string, { readonly onBrokers: boolean; open(subject:
   Consume: {
     onBrokers: true,
     open: ({ channel, topic }) =>
-      watched(channel.client(v1.LogServiceDefinition).consume(v1.ConsumeRequest.create({ topic, start: EARLIEST }))),
+      watchStream(
+        channel.client(v1.LogServiceDefinition).consume(v1.ConsumeRequest.create({ topic, start: EARLIEST })),
+      ),
   },
   Fetch: {
     onBrokers: true,
     open({ channel, topic }) {
       const stream = channel.client(v1.LogServiceDefinition).fetch();
       const subscribe = { subscriptionId: 1, topic, partition: 0 };
-      const opened = watched(stream, v1.FetchRequest.create({ request: { $case: 'subscribe', subscribe } }));
+      const opened = watchStream(stream, v1.FetchRequest.create({ request: { $case: 'subscribe', subscribe } }));
       stream.write(v1.FetchRequest.create({ request: { $case: 'credit', credit: { bytes: 1_000_000 } } }));
       return opened;
     },
@@ -97,7 +99,7 @@ const GRPC: Readonly<Record<string, { readonly onBrokers: boolean; open(subject:
     open({ channel, topic, id }) {
       const start = { groupId: id, topics: [topic], autoOffsetReset: v1.AutoOffsetReset.EARLIEST };
       const first = v1.SubscribeRequest.create({ request: { $case: 'start', start } });
-      return watched(channel.client(v1.GroupServiceDefinition).subscribe(), first);
+      return watchStream(channel.client(v1.GroupServiceDefinition).subscribe(), first);
     },
   },
   ShareConsume: {
@@ -106,7 +108,7 @@ const GRPC: Readonly<Record<string, { readonly onBrokers: boolean; open(subject:
       const first = v1.ShareConsumeRequest.create({
         request: { $case: 'start', start: { groupId: id, topics: [topic] } },
       });
-      return watched(channel.client(v1.ShareServiceDefinition).shareConsume(), first);
+      return watchStream(channel.client(v1.ShareServiceDefinition).shareConsume(), first);
     },
   },
   ProduceStream: {
@@ -116,7 +118,7 @@ const GRPC: Readonly<Record<string, { readonly onBrokers: boolean; open(subject:
       const payload = { $case: 'records' as const, records: { records: [recordOf('{}')] } };
       const request = { entries: [v1.ProduceEntry.create({ topic: `${topic}.out`, partition: 0, payload })] };
       const message = v1.ProduceStreamRequest.create({ correlationId: 1, request });
-      const opened = watched(stream, message);
+      const opened = watchStream(stream, message);
       let correlationId = 1;
       const isRevoked = async (): Promise<boolean> => {
         if (await opened.isRevoked()) return true;
@@ -137,13 +139,13 @@ const GRPC: Readonly<Record<string, { readonly onBrokers: boolean; open(subject:
           .describeTransactions({ transactionalIds: [id] });
         return transactions[0] !== undefined && transactions[0].error === undefined;
       };
-      return watched(channel.client(v1.TransactionServiceDefinition).transactStream(), first, { isWorking });
+      return watchStream(channel.client(v1.TransactionServiceDefinition).transactStream(), first, { isWorking });
     },
   },
   WatchMetadata: {
     onBrokers: true,
     open({ channel, topic, id }) {
-      const opened = watched(
+      const opened = watchStream(
         channel.client(v1.MetadataServiceDefinition).watchMetadata(v1.WatchMetadataRequest.create()),
       );
       // The stream stays open but filtered. It has missed the first topic once it reports the second.
@@ -162,7 +164,7 @@ const GRPC: Readonly<Record<string, { readonly onBrokers: boolean; open(subject:
   Execute: {
     onBrokers: false,
     open: ({ channel, topic }) =>
-      watched(
+      watchStream(
         channel
           .client(v1.SqlServiceDefinition)
           .execute(v1.ExecuteRequest.create({ sql: select(topic), fromBeginning: true })),
@@ -172,7 +174,7 @@ const GRPC: Readonly<Record<string, { readonly onBrokers: boolean; open(subject:
     onBrokers: false,
     open({ channel, topic, id }) {
       const scaled = keda.ScaledObjectRef.create({ scalerMetadata: { consumerGroup: id, topic } });
-      const opened = watched(channel.client(keda.ExternalScalerDefinition).streamIsActive(scaled));
+      const opened = watchStream(channel.client(keda.ExternalScalerDefinition).streamIsActive(scaled));
       return { ...opened, isWorking: () => opened.text() !== '' };
     },
   },

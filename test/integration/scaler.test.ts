@@ -23,12 +23,12 @@ afterAll(async () => {
 }, 60_000);
 
 const scaler = () => connector.channel(bootstrap).client(keda.ExternalScalerDefinition);
-const scaled = (scalerMetadata: Record<string, string>) =>
+const scaledObject = (scalerMetadata: Record<string, string>) =>
   keda.ScaledObjectRef.create({ name: 'workers', namespace: 'shop', scalerMetadata });
 
 /** One KEDA polling round: the metric's target and value, and whether there is work. */
 async function request(metadata: Record<string, string>): Promise<readonly [number, number, boolean]> {
-  const ref = scaled(metadata);
+  const ref = scaledObject(metadata);
   const { metricSpecs } = await scaler().getMetricSpec(ref);
   const { metricName = '', targetSize = -1 } = metricSpecs[0] ?? {};
   const { metricValues } = await scaler().getMetrics({ scaledObjectRef: ref, metricName });
@@ -50,7 +50,7 @@ test('the scaler requests workers while a consumer group lags, and none once it 
   const metadata = { consumerGroup: 'billing', topic: 'orders', lagThreshold: '4' };
   // The scaler must request a first worker, or the group would never start.
   expect(await request(metadata)).toEqual([4, 2, true]);
-  await expect(scaler().isActive(scaled({ consumerGroup: 'billing' }))).rejects.toThrow('Set topic');
+  await expect(scaler().isActive(scaledObject({ consumerGroup: 'billing' }))).rejects.toThrow('Set topic');
   await fill('orders', 10);
   expect(await request({ ...metadata, offsetResetPolicy: 'earliest' })).toEqual([4, 8, true]);
   const commit = (offset: number) =>
@@ -59,7 +59,7 @@ test('the scaler requests workers while a consumer group lags, and none once it 
       [0, 1].map((partition) => ({ topic: 'orders', partition, offset })),
     );
   const changes: boolean[] = [];
-  const stream = scaler().streamIsActive(scaled(metadata));
+  const stream = scaler().streamIsActive(scaledObject(metadata));
   stream.handle({ onMessage: ({ result }) => void changes.push(result), onClose: () => undefined });
   await commit(2);
   expect(await request(metadata)).toEqual([4, 6, true]);
@@ -91,7 +91,8 @@ test('the scaler uses the queue depth of a share group, before and after its fir
 }, 60_000);
 
 test('the scaler rejects an unknown topic, a missing topic and an unknown key', async () => {
-  const expectRejection = (metadata: Record<string, string>) => expect(scaler().isActive(scaled(metadata))).rejects;
+  const expectRejection = (metadata: Record<string, string>) =>
+    expect(scaler().isActive(scaledObject(metadata))).rejects;
   await expectRejection({ consumerGroup: 'g', topic: 'nowhere' }).toMatchObject({
     errorName: 'UNKNOWN_TOPIC_OR_PARTITION',
   });

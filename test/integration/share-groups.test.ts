@@ -79,7 +79,7 @@ test('a share group loses no records and redelivers no accepted ones when its co
   begin(false);
   begin(false);
   await until(async () => accepted.size > 0);
-  await drained();
+  await waitUntilDrained();
   await killed;
   await Promise.all(consumers.map((consumer) => consumer.close()));
   await Promise.all(working);
@@ -99,7 +99,7 @@ async function killCoordinator(): Promise<void> {
 }
 
 /** The group has processed everything. */
-async function drained(): Promise<void> {
+async function waitUntilDrained(): Promise<void> {
   await until(
     async () => {
       const [group] = await client.admin().shareGroups().describe(['orders']);

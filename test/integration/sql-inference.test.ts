@@ -42,9 +42,10 @@ test('older records refine the column types inferred from the newest ones', asyn
 
 test('a value of the wrong type is reported only by queries that read its column', async () => {
   await fill('long', ['{"a":0.75,"b":[1]}', '{"a":"007","b":[1.5]}', ...times(10_100, '{"a":1,"b":[1]}')]);
-  const skipped = (count: number): unknown => expect.stringMatching(`skipped ${count} record.*(fraction|an array)`);
-  expect(await sql('SELECT sum(a) AS total FROM long')).toEqual(['{"total":10100}', skipped(2)]);
-  expect(await sql('SELECT sum(b[1]) AS total FROM long')).toEqual(['{"total":10101}', skipped(1)]);
+  const skippedWarning = (count: number): unknown =>
+    expect.stringMatching(`skipped ${count} record.*(fraction|an array)`);
+  expect(await sql('SELECT sum(a) AS total FROM long')).toEqual(['{"total":10100}', skippedWarning(2)]);
+  expect(await sql('SELECT sum(b[1]) AS total FROM long')).toEqual(['{"total":10101}', skippedWarning(1)]);
   expect(await sql('SELECT count(*) AS n FROM long')).toEqual(['{"n":10102}']);
 });
 

@@ -39,7 +39,7 @@ afterEach(async () => {
   fs.rmSync(directory, { recursive: true, force: true });
 }, 180_000);
 
-function counting(): Topology {
+function countingTopology(): Topology {
   const builder = new StreamsBuilder();
   builder
     .stream('in')
@@ -88,7 +88,7 @@ test.each(['dies', 'falls silent, and comes back'])(
     const total = () => [...newest.values()].reduce((sum, count) => sum + count, 0);
 
     const start = async (instance: string, connector = createConnector()) => {
-      const streams = new Streams(counting(), {
+      const streams = new Streams(countingTopology(), {
         applicationId: 'counter',
         client: { bootstrap, connector },
         stateDir: path.join(directory, instance),
@@ -131,7 +131,7 @@ test.each(['dies', 'falls silent, and comes back'])(
 test('resumes after the cluster aborts its transaction and fences its producer', async () => {
   const client = nodes.client({ bootstrap });
   await client.admin().createTopics(['in', 'out'].map((name) => ({ name, partitions: 1 })));
-  const streams = new Streams(counting(), {
+  const streams = new Streams(countingTopology(), {
     applicationId: 'counter',
     client: { bootstrap },
     stateDir: directory,

@@ -70,7 +70,7 @@ class Reader {
     this.#stream = stream;
     stream.handle({
       onMessage: ({ response }) => this.#handleResponse(stream, response),
-      onClose: (error) => this.#closed(error),
+      onClose: (error) => this.#onClosed(error),
     });
     const owned = [...this.positions.values()];
     const resume = { memberId: this.memberId, memberEpoch: this.#epoch, incarnation: ++this.#incarnation, owned };
@@ -83,7 +83,7 @@ class Reader {
     stream.write({ request: { $case: 'start', start } });
   }
 
-  #closed(error: BarnabasError | undefined): void {
+  #onClosed(error: BarnabasError | undefined): void {
     this.errors.push(error);
     if (this.#isLeaving) {
       this.isDone = true;

@@ -106,11 +106,11 @@ test('a transaction becomes visible atomically, and a fenced producer cannot wri
 test('a prepared transaction follows the database outcome after its producer and coordinator die', async () => {
   const prepare = async (value: string): Promise<string> => {
     const producer = client.producer({ transactionalId: 'shop', lingerMs: 0 });
-    const open = await producer.transaction();
-    void open.send({ topic: 'out', partition: 0, value });
-    const preparing = open.prepare();
+    const transaction = await producer.transaction();
+    void transaction.send({ topic: 'out', partition: 0, value });
+    const preparing = transaction.prepare();
     const lateRecord = { topic: 'out', partition: 0, value: 'late' };
-    await expect(open.send(lateRecord)).rejects.toMatchObject({ errorName: 'INVALID_TXN_STATE' });
+    await expect(transaction.send(lateRecord)).rejects.toMatchObject({ errorName: 'INVALID_TXN_STATE' });
     const closing = producer.close(5_000);
     const state = await preparing;
     await closing;

@@ -132,9 +132,9 @@ test.each([
     network.link(LOCAL, LOST).cut();
     const begun = performance.now();
     await until(() => Promise.resolve(other.assignment().length === PARTITIONS));
-    const tookMs = performance.now() - begun;
-    expect(tookMs).toBeGreaterThan(SESSION_MS / 2);
-    expect(tookMs).toBeLessThan(SESSION_MS + SLACK_MS);
+    const elapsedMs = performance.now() - begun;
+    expect(elapsedMs).toBeGreaterThan(SESSION_MS / 2);
+    expect(elapsedMs).toBeLessThan(SESSION_MS + SLACK_MS);
   },
   180_000,
 );

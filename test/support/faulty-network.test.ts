@@ -40,7 +40,7 @@ function dial(): Socket {
 }
 
 /** A connection from a to b, and what each side has received. */
-async function connected() {
+async function connectClient() {
   const client = dial();
   await until(() => accepted.length === clients.length);
   const server = accepted.at(-1) as Socket;
@@ -51,7 +51,7 @@ async function connected() {
 }
 
 it('forwards bytes and the connection close in both directions', async () => {
-  const { client, server, got } = await connected();
+  const { client, server, got } = await connectClient();
   client.write('ping');
   await until(() => got.server === 'ping');
   server.write('pong');
@@ -62,7 +62,7 @@ it('forwards bytes and the connection close in both directions', async () => {
 });
 
 it('buffers traffic in the cut direction only, and delivers it when the link is restored', async () => {
-  const { client, server, got } = await connected();
+  const { client, server, got } = await connectClient();
   network.link('a', 'b').cut();
   client.write('held');
   await until(() => network.link('a', 'b').heldBytes === 4);
@@ -74,7 +74,7 @@ it('buffers traffic in the cut direction only, and delivers it when the link is 
 });
 
 it('restores a link only after all overlapping cuts are removed', async () => {
-  const { client, got } = await connected();
+  const { client, got } = await connectClient();
   const link = network.link('a', 'b');
   link.cut();
   link.cut();
@@ -88,7 +88,7 @@ it('restores a link only after all overlapping cuts are removed', async () => {
 });
 
 it('does not propagate a connection close across a cut link', async () => {
-  const { client, server } = await connected();
+  const { client, server } = await connectClient();
   let reported = false;
   client.on('close', () => (reported = true));
   network.link('b', 'a').cut();
@@ -100,12 +100,12 @@ it('does not propagate a connection close across a cut link', async () => {
 });
 
 it('shuts down while a connection close is buffered on a cut link', async () => {
-  const { client, server } = await connected();
+  const { client, server } = await connectClient();
   network.link('b', 'a').slow({ delayMs: 1_000, bytesPerSecond: Number.POSITIVE_INFINITY });
   server.resetAndDestroy();
   await once(server, 'close');
   // Makes sure that the network has seen the close before the next step.
-  const later = await connected();
+  const later = await connectClient();
   later.client.write('later');
   await until(() => later.got.server === 'later');
   await network.close();
@@ -128,7 +128,7 @@ it('a connection attempt across a cut link hangs until the link is restored', as
 });
 
 it('applies latency and a bandwidth limit', async () => {
-  const { client, got } = await connected();
+  const { client, got } = await connectClient();
   const link = network.link('a', 'b');
   link.slow({ delayMs: 50, bytesPerSecond: 100 });
   client.write('0123456789');
@@ -140,7 +140,7 @@ it('applies latency and a bandwidth limit', async () => {
 });
 
 it('refuses connections to a node that is not listening, and resets them on demand', async () => {
-  const { client } = await connected();
+  const { client } = await connectClient();
   network.reset('b', 'a');
   await until(() => client.closed);
   await new Promise((resolve) => node.close(resolve));

@@ -84,12 +84,12 @@ export class FaultyNetwork {
     const from = this.#options.identifyCaller(client);
     const connection: Connection = { from, to, targetPort, client, server: undefined };
     this.#connections.add(connection);
-    client.once('close', () => this.#closed(connection));
+    client.once('close', () => this.#onClosed(connection));
     this.#dial(connection);
   }
 
   /** One of its sockets is closed. The other may still have bytes of a slow link to pass on. */
-  #closed(connection: Connection): void {
+  #onClosed(connection: Connection): void {
     const { client, server } = connection;
     if (client.closed && server?.closed !== false) this.#connections.delete(connection);
   }
@@ -103,7 +103,7 @@ export class FaultyNetwork {
     connection.server = server;
     server.on('error', () => {});
     server.once('close', () => {
-      this.#closed(connection);
+      this.#onClosed(connection);
       // A stopped node refuses immediately. The flow has already propagated the close of an established connection.
       if (!flowsStarted) client.resetAndDestroy();
     });

@@ -71,7 +71,7 @@ export function outcomeOf(stream: ClientHttp2Stream): Promise<Outcome> {
         status: status === undefined ? undefined : Number(status),
         error: headers['barnabas-error-code'] as string | undefined,
         text: decodeURIComponent(String(headers['grpc-message'] ?? '')),
-        messages: unframed(Buffer.concat(chunks)),
+        messages: splitFrames(Buffer.concat(chunks)),
       });
     }
   });
@@ -84,7 +84,7 @@ export function framed(message: Uint8Array): Buffer {
   return Buffer.concat([prefix, message]);
 }
 
-function unframed(bytes: Buffer): Buffer[] {
+function splitFrames(bytes: Buffer): Buffer[] {
   const messages: Buffer[] = [];
   for (let position = 0; position + 5 <= bytes.length; ) {
     const end = position + 5 + bytes.readUInt32BE(position + 1);

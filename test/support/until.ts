@@ -70,7 +70,7 @@ export async function waitFor(
 }
 
 /** Like `waitFor`, for a suite that reports a timeout as a finding and continues. Returns false at the deadline. */
-export function comesTrue(condition: () => boolean | Promise<boolean>, timeoutMs = 180_000): Promise<boolean> {
+export function isMetInTime(condition: () => boolean | Promise<boolean>, timeoutMs = 180_000): Promise<boolean> {
   return until(condition, { timeoutMs, intervalMs: 200 }).catch((error: unknown) => {
     if (error instanceof WaitTimeout) return false;
     throw error;

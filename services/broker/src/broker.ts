@@ -131,7 +131,7 @@ class Broker implements Role {
   readonly #copy: MetadataCopy | undefined;
   readonly #metadataService: MetadataService;
   readonly #lifecycle: BrokerLifecycle;
-  readonly #readers = new LogReaders(() => this.#serving().reads);
+  readonly #readers = new LogReaders(() => this.#requireServing().reads);
   /** Routes the fetches and offset commits of group members' streams to any broker in the cluster. */
   readonly #routing: NodeRouting;
   readonly #subscribe: SubscribeService;
@@ -230,8 +230,8 @@ class Broker implements Role {
       },
     };
     this.services = [
-      logService(() => this.#serving(), this.#readers, clock, this.#fail, this.#routing.view),
-      auditService(() => this.#serving().produce, clock, this.#fail),
+      logService(() => this.#requireServing(), this.#readers, clock, this.#fail, this.#routing.view),
+      auditService(() => this.#requireServing().produce, clock, this.#fail),
       groupService(
         () => (this.#isServing ? this.#node?.groups : undefined),
         this.#fail,
@@ -279,7 +279,7 @@ class Broker implements Role {
     ];
   }
 
-  #serving(): Serving {
+  #requireServing(): Serving {
     return whileServing(this.#isServing ? this.#node?.serving : undefined);
   }
 
@@ -400,9 +400,9 @@ class Broker implements Role {
     const { logger } = this.#environment;
     logger.info('Stopping broker', { graceMs });
     // End these streams first, so that their clients resume elsewhere while this broker hands over its leaderships.
-    this.#subscribe.stop(stopping());
-    this.#transact.stop(stopping());
-    this.#shares.stop(stopping());
+    this.#subscribe.stop(stoppingError());
+    this.#transact.stop(stoppingError());
+    this.#shares.stop(stoppingError());
     // Without a controller, nobody can take over the leaderships.
     if (this.#isServing && this.options.config['controlled.shutdown.enable'] && !this.#controller.isLeaderless) {
       await this.#lifecycle.leave(graceMs * CONTROLLED_SHUTDOWN_FRACTION);
@@ -423,11 +423,11 @@ class Broker implements Role {
   /** Ends clients' open streams and sends pending responses, so that the server need not wait for its clients. */
   async #drain(timeoutMs: number): Promise<void> {
     const stable = this.#node?.drain();
-    const responded = this.#node?.serving.produce.stop(stopping());
-    this.#readers.stop(stopping());
+    const responded = this.#node?.serving.produce.stop(stoppingError());
+    this.#readers.stop(stoppingError());
     this.#metadataService.stop();
     await this.#withTimeout(Promise.all([stable, responded]), timeoutMs);
-    this.#node?.serving.produce.breakOff(stopping());
+    this.#node?.serving.produce.breakOff(stoppingError());
   }
 
   /** Resolves when the work completes or the timeout expires. */
@@ -491,7 +491,7 @@ class Broker implements Role {
   };
 }
 
-function stopping(): BarnabasError {
+function stoppingError(): BarnabasError {
   return new BarnabasError(
     'BROKER_NOT_AVAILABLE',
     'This broker is shutting down. Refresh metadata and retry on another broker.',

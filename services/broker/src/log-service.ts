@@ -40,7 +40,7 @@ export function logService(
   onFault: (fault: InvariantError) => void,
   view: Parameters<typeof requestScope>[1] = {},
 ): ServiceRegistration {
-  const timed = async <T>(request: TimedRequest, run: (current: Serving) => Promise<T>): Promise<T> => {
+  const runWithTimeout = async <T>(request: TimedRequest, run: (current: Serving) => Promise<T>): Promise<T> => {
     const current = serving();
     const startedAt = clock.monotonic();
     try {
@@ -63,10 +63,11 @@ export function logService(
     },
     produceStream: (stream, context) => serving().produce.produceStream(stream, context),
     ...readers.handlers,
-    listOffsets: (request, context) => timed('ListOffsets', () => readers.handlers.listOffsets(request, context)),
-    initProducerId: () => timed('InitProducerId', ({ producerIds }) => initProducerId(producerIds)),
-    readKey: (request) => timed('ReadKey', ({ deletion }) => readKey(request, deletion)),
-    deleteRecords: (request) => timed('DeleteRecords', ({ deletion }) => deleteRecords(request, deletion)),
+    listOffsets: (request, context) =>
+      runWithTimeout('ListOffsets', () => readers.handlers.listOffsets(request, context)),
+    initProducerId: () => runWithTimeout('InitProducerId', ({ producerIds }) => initProducerId(producerIds)),
+    readKey: (request) => runWithTimeout('ReadKey', ({ deletion }) => readKey(request, deletion)),
+    deleteRecords: (request) => runWithTimeout('DeleteRecords', ({ deletion }) => deleteRecords(request, deletion)),
   };
   return service(v1.LogServiceDefinition, handlers, onFault);
 }

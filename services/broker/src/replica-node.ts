@@ -275,10 +275,10 @@ export class ReplicaNode {
 
   #stopCoordinators(): void {
     this.mirrors?.stop();
-    this.groups.stop(stopping());
-    this.transactions?.coordinator.stop(stopping());
+    this.groups.stop(stoppingError());
+    this.transactions?.coordinator.stop(stoppingError());
     this.#openTransactions?.stop();
-    this.shares?.coordinator.stop(stopping());
+    this.shares?.coordinator.stop(stoppingError());
   }
 
   async close(): Promise<void> {
@@ -581,7 +581,7 @@ export class ReplicaNode {
 /** Timeout for one round of notifying a transaction's participants of its outcome. */
 const NOTIFY_PARTICIPANTS_MS = 15_000;
 
-function stopping(): BarnabasError {
+function stoppingError(): BarnabasError {
   return new BarnabasError(
     'BROKER_NOT_AVAILABLE',
     'This broker is shutting down. Refresh metadata and retry on another broker.',

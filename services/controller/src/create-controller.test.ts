@@ -44,7 +44,7 @@ function createTopic(name: string, partitions: number, configs: Record<string, s
   return controller.client.createTopics(v1.CreateTopicsRequest.create({ topics: [topic] }));
 }
 
-async function following(): Promise<MetadataFollower> {
+async function startFollower(): Promise<MetadataFollower> {
   const follower = controller.follower();
   follower.start();
   await follower.ready;
@@ -53,7 +53,7 @@ async function following(): Promise<MetadataFollower> {
 
 test('a new cluster gets an id, and metadata followers see its brokers and topics', async () => {
   controller = await startController();
-  const follower = await following();
+  const follower = await startFollower();
   expect(follower.image.clusterId).toMatch(/^[A-Za-z0-9_-]{22}$/);
   expect(follower.image.features.get('metadata.version')).toBe(8);
   expect(follower.controllerId).toBe(1);
@@ -80,11 +80,11 @@ test('metadata survives a controller restart with snapshots', async () => {
   controller = await startController({ store, config });
   await join(3);
   for (let index = 0; index < 50; index++) await createTopic(`t${index}`, 5);
-  const before = (await following()).image;
+  const before = (await startFollower()).image;
   await controller.stop();
 
   controller = await startController({ store, config });
-  const follower = await following();
+  const follower = await startFollower();
   expect(follower.image.clusterId).toBe(before.clusterId);
   expect(follower.image.topics.size).toBe(50);
   for (const topic of before.topics.values()) expect(follower.image.topics.withId(topic.id)).toEqual(topic);
@@ -95,7 +95,7 @@ test('metadata survives a controller restart with snapshots', async () => {
 test('fences a broker whose session expires, and its new incarnation leads again in a new epoch', async () => {
   const clock = new VirtualTime();
   controller = await startController({ clock, config: { 'broker.session.timeout.ms': 20 } });
-  const follower = await following();
+  const follower = await startFollower();
   await join(3);
   await createTopic('clicks', 2);
   clock.advance(21);

@@ -64,8 +64,8 @@ test('an async policy rejects every request with POLICY_VIOLATION', async () => 
 
 test('fails with INVALID_CONFIG if a policy module cannot be loaded or has no validate function', async () => {
   const set = { 'create.topic.policy.class.name': 'own.cjs' };
-  const rejected = (message: RegExp) => ({ errorName: 'INVALID_CONFIG', message: expect.stringMatching(message) });
-  await expect(policies(set, {})).rejects.toMatchObject(rejected(/does not export a function validate/));
+  const rejectionOf = (message: RegExp) => ({ errorName: 'INVALID_CONFIG', message: expect.stringMatching(message) });
+  await expect(policies(set, {})).rejects.toMatchObject(rejectionOf(/does not export a function validate/));
   const failing = new CustomPolicies().load({ ...KEYS, ...set }, () => Promise.reject(new Error('no such file')));
-  await expect(failing).rejects.toMatchObject(rejected(/cannot load .*own.cjs: .*no such file/));
+  await expect(failing).rejects.toMatchObject(rejectionOf(/cannot load .*own.cjs: .*no such file/));
 });

@@ -77,7 +77,7 @@ export class KafkaServer implements Server {
       const log = path.join(this.directory, `node-${index + 1}.out`);
       return new ServerProcess(
         'java',
-        [...KAFKA_JVM, ...this.#logging(`node-${index + 1}`), '-cp', classPath, 'kafka.Kafka', file],
+        [...KAFKA_JVM, ...this.#loggingArgs(`node-${index + 1}`), '-cp', classPath, 'kafka.Kafka', file],
         { log },
       );
     });
@@ -122,13 +122,13 @@ export class KafkaServer implements Server {
       );
       const format = ['kafka.tools.StorageTool', 'format', '-t', 'QmFybmFiYXNCZW5jaG1hcg', '-c', file];
       const log = path.join(this.directory, 'format.log');
-      await runClient('java', ['-Xmx256m', ...this.#logging('format'), '-cp', classPath, ...format], log);
+      await runClient('java', ['-Xmx256m', ...this.#loggingArgs('format'), '-cp', classPath, ...format], log);
       files.push(file);
     }
     this.#files = files;
   }
 
-  #logging(name: string): readonly string[] {
+  #loggingArgs(name: string): readonly string[] {
     return [`-Dlog4j2.configurationFile=${log4jFile}`, `-Dbench.log=${path.join(this.directory, `${name}.log`)}`];
   }
 
@@ -168,7 +168,7 @@ export class KafkaServer implements Server {
     };
     const configEntries = Object.entries(settings).map(([name, value]) => ({ name, value }));
     const wanted = { topic, numPartitions: 1, replicationFactor: this.brokers, configEntries };
-    await this.#connected().createTopics({ waitForLeaders: false, topics: [wanted] });
+    await this.#requireAdmin().createTopics({ waitForLeaders: false, topics: [wanted] });
     // Kafka responds before every broker knows the topic, and kafkajs does not retry the resulting error.
     for (let tries = 1; ; tries++) {
       try {
@@ -182,15 +182,15 @@ export class KafkaServer implements Server {
   }
 
   async deleteTopic(topic: string): Promise<void> {
-    await this.#connected().deleteTopics({ topics: [topic] });
+    await this.#requireAdmin().deleteTopics({ topics: [topic] });
   }
 
   async endOffset(topic: string): Promise<number> {
-    const [partition] = await this.#connected().fetchTopicOffsets(topic);
+    const [partition] = await this.#requireAdmin().fetchTopicOffsets(topic);
     return Number(partition?.high);
   }
 
-  #connected(): KafkaAdmin {
+  #requireAdmin(): KafkaAdmin {
     if (this.#admin === undefined) throw new Error('Kafka does not serve yet');
     return this.#admin;
   }

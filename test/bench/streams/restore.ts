@@ -28,14 +28,14 @@ export async function measureRestore(bootstrap: string, keys: number, directory:
 
   const done = new Map<string, number>();
   const onRestore = ({ taskId, offset, startOffset }: RestoreProgress) => void done.set(taskId, offset - startOffset);
-  const restored = () => [...done.values()].reduce((sum, offsets) => sum + offsets, 0);
+  const restoredCount = () => [...done.values()].reduce((sum, offsets) => sum + offsets, 0);
   const memory: number[] = [];
   const startMs = performance.now();
   const second = await start(topology(), { ...application, onRestore });
-  for (let reported = 0; second.state !== 'RUNNING' || restored() < keys; await sleep(SAMPLE_MS)) {
+  for (let reported = 0; second.state !== 'RUNNING' || restoredCount() < keys; await sleep(SAMPLE_MS)) {
     memory.push(Math.round(process.memoryUsage().rss / 1024 ** 2));
-    if (restored() - reported < keys / 10) continue;
-    reported = restored();
+    if (restoredCount() - reported < keys / 10) continue;
+    reported = restoredCount();
     console.log(`${reported} keys are back, ${memory.at(-1)} MB of memory`);
   }
   const seconds = (performance.now() - startMs) / 1_000;

@@ -292,14 +292,14 @@ test('source offsets can be read past the open transaction of another task', asy
   const { operations } = await start(createConnector(), false);
   await operations.create('later', { 'connector.class': 'DemoSource', topic: 'later' }, 'STOPPED');
   const write = async (id: string, connector: string) => {
-    const open = await client.producer({ transactionalId: id }).transaction();
-    await open.send({
+    const transaction = await client.producer({ transactionalId: id }).transaction();
+    await transaction.send({
       topic: 'connect-offsets',
       partition: 0,
       key: `["${connector}",{"part":"0"}]`,
       value: '{"at":7}',
     });
-    return open;
+    return transaction;
   };
   const other = await write('other', 'earlier');
   await (await write('own', 'later')).commit();

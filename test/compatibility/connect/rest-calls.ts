@@ -186,12 +186,13 @@ async function request(base: string, { method, path: where, body, until }: Call)
     // Kafka is busy for a moment after each change of a connector.
     const isBusy = response.status === 409 && text.includes('rebalance');
     const exists = until === undefined || until.split('|').some((part) => text.includes(part));
-    if ((!isBusy && exists) || performance.now() > deadline) return { status: response.status, body: parsed(text) };
+    if ((!isBusy && exists) || performance.now() > deadline)
+      return { status: response.status, body: tryParseJson(text) };
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
 }
 
-function parsed(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return text === '' ? null : JSON.parse(text);
   } catch {

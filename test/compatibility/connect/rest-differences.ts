@@ -57,9 +57,9 @@ function comparable({ status, body }: RestResponse): string {
 /** The calls whose responses differ from Kafka Connect's without a listed reason. */
 export async function unexplainedDifferences(url: string): Promise<readonly string[]> {
   const kafka = kafkaResponses();
-  const ours = await walk(url);
+  const actual = await walk(url);
   const different = CALLS.filter((_, index) => {
-    const [own, theirs] = [ours[index], kafka[index]];
+    const [own, theirs] = [actual[index], kafka[index]];
     return own === undefined || theirs === undefined || comparable(own) !== comparable(theirs);
   });
   return different.map(nameOf).filter((name) => DIFFERENCES[name] === undefined);

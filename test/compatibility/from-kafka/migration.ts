@@ -269,7 +269,7 @@ export class Move {
         ? []
         : [`${match[2]} ${match[3]} ${match[1]} ${(match[4] ?? '').replace('NO_HEADERS', '')}`];
     });
-    return sorted(lines);
+    return sortLines(lines);
   }
 
   async #readBarnabas(topic: string, isolation: string): Promise<readonly string[]> {
@@ -277,7 +277,7 @@ export class Move {
       ...['consume', topic, '--from-beginning', '--exit-at-end', '--isolation-level', isolation, '--format', 'json'],
     );
     const records = output.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as PrintedRecord]));
-    return sorted(
+    return sortLines(
       records.map(({ partition, offset, timestamp, headers = [], key, value }) => {
         const displayed = headers.map((header) => `${header.key}:${header.value}`).join(',');
         return `${partition} ${offset} ${timestamp} ${displayed}\t${key ?? 'NULL'}\t${value ?? 'NULL'}`;
@@ -313,7 +313,7 @@ interface Described {
 }
 
 /** Sorted by partition and offset. */
-function sorted(lines: readonly string[]): readonly string[] {
+function sortLines(lines: readonly string[]): readonly string[] {
   const place = (line: string): readonly number[] => line.split(' ', 2).map(Number);
   return [...lines].sort((one, other) => {
     const [a, b] = [place(one), place(other)];

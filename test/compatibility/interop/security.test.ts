@@ -61,7 +61,7 @@ function makeToken(): string {
 const token = makeToken();
 const BY_CA = { BARNABAS_CA: fileOf('certs', 'ca.pem') };
 const BY_PASSWORD = { ...BY_CA, BARNABAS_LOGIN: `ann:${PASSWORD}` };
-const secured = (one: Program, security: Readonly<Record<string, string>>): Program => ({
+const withSecurity = (one: Program, security: Readonly<Record<string, string>>): Program => ({
   ...one,
   environment: { ...one.environment, ...security },
 });
@@ -151,7 +151,7 @@ describe.each(present)('%s', (language) => {
 
   it(
     'consumes with password authentication',
-    () => readsAs(`${language}-plain`, secured(group, BY_PASSWORD), address),
+    () => readsAs(`${language}-plain`, withSecurity(group, BY_PASSWORD), address),
     60_000,
   );
 
@@ -160,20 +160,20 @@ describe.each(present)('%s', (language) => {
     async () => {
       const BARNABAS_TOKEN = await loggedIn(language);
       expect(BARNABAS_TOKEN).toMatch(/^scram\./);
-      await readsAs(`${language}-scram`, secured(group, { ...BY_CA, BARNABAS_TOKEN }), address);
+      await readsAs(`${language}-scram`, withSecurity(group, { ...BY_CA, BARNABAS_TOKEN }), address);
     },
     FIRST_BUILD_MS,
   );
 
   it(
     'consumes with an OAuth token',
-    () => readsAs(`${language}-oauth`, secured(group, { ...BY_CA, BARNABAS_TOKEN: token }), address),
+    () => readsAs(`${language}-oauth`, withSecurity(group, { ...BY_CA, BARNABAS_TOKEN: token }), address),
     60_000,
   );
 
   it('consumes with a client certificate', () => {
     const security = { ...BY_CA, BARNABAS_CERTIFICATE: fileOf('certs', 'ann.pem') };
-    return readsAs(`${language}-certificate`, secured(group, security), certificateAddress);
+    return readsAs(`${language}-certificate`, withSecurity(group, security), certificateAddress);
   }, 180_000);
 
   it.each([
@@ -182,7 +182,7 @@ describe.each(present)('%s', (language) => {
   ])(
     'exits with an authentication error when given %s',
     async (_, security, text) => {
-      const { command, args, environment } = secured(group, security);
+      const { command, args, environment } = withSecurity(group, security);
       const env = { ...process.env, ...environment };
       const completion = run(command, [...args, address, 'billing-refused', 'clicks'], { env, timeout: 60_000 });
       await expect(completion).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining(text) as string });
@@ -215,7 +215,7 @@ for (const language of ['python', 'go', 'ruby', 'cpp'] as const) {
   itIf(language)(
     `the ${language} quickstart produces and consumes with a password`,
     async () => {
-      const { command, args, environment } = secured(await example(language, 'quickstart'), BY_PASSWORD);
+      const { command, args, environment } = withSecurity(await example(language, 'quickstart'), BY_PASSWORD);
       const env = { ...process.env, ...environment };
       const { stdout } = await run(command, [...args, address, 'clicks'], { env });
       expect(stdout).toMatch(/ hello 9$/m);

@@ -10,7 +10,7 @@ import { Cluster } from './cluster.js';
 import { checkKills } from './kills-checker.js';
 import type { History, Stretch, TopicHistory } from './kills-checker.js';
 import { END, TransactionalCopier, VerifiableConsumer, VerifiableProducer } from './verifiable.js';
-import { comesTrue, waitFor } from '../../support/until.js';
+import { isMetInTime, waitFor } from '../../support/until.js';
 
 export interface KillOptions {
   readonly at: 'brokers' | 'gateways';
@@ -97,7 +97,7 @@ class Programs {
   async work(name: string): Promise<Stretch> {
     const before = this.progress();
     const done = () => Object.entries(this.progress()).map(([who, now]) => [who, now - (before[who] ?? 0)] as const);
-    await comesTrue(() => done().every(([, count]) => count > 0));
+    await isMetInTime(() => done().every(([, count]) => count > 0));
     return { name, done: Object.fromEntries(done()) };
   }
 

@@ -64,12 +64,12 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
     step(`Connect: ${LINES} lines are written, and one worker is gone`);
     const moved = (): ReadonlySet<string> =>
       new Set(fs.readdirSync(output).flatMap((name) => fs.readFileSync(path.join(output, name), 'utf8').split('\n')));
-    const missing = () => {
+    const missingRecords = () => {
       const all = moved();
       return Array.from({ length: LINES }, (_, index) => `line ${index}`).filter((line) => !all.has(line));
     };
-    await waitFor('all lines', async () => missing().length === 0).catch(() => undefined);
-    const lost = missing();
+    await waitFor('all lines', async () => missingRecords().length === 0).catch(() => undefined);
+    const lost = missingRecords();
     return lost.length === 0 ? [] : [`Connect: ${lost.length} lines are missing, such as ${lost[0]}`];
   } finally {
     await Promise.all(workers.map((worker) => worker.end('SIGTERM')));

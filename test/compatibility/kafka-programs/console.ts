@@ -5,7 +5,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { repository } from '../../support/node-process.js';
 import type { Cluster } from './cluster.js';
-import { comesTrue } from '../../support/until.js';
+import { isMetInTime } from '../../support/until.js';
 import { COMMITTED, GROUP, OLDEST, PARTITIONS, TOPIC, valueAt, watchOutage } from './monitoring-fixture.js';
 import type { Monitor, Stage } from './monitoring-fixture.js';
 
@@ -57,7 +57,7 @@ function openConsole({ kafka, directory }: Cluster): Monitor {
       await tmux('send-keys', '-t', session, ...keys);
       const rowPatterns = rows.map((cells) => new RegExp(`\\s${cells.join(' +')}\\s`));
       let text = '';
-      const isShown = await comesTrue(async () => {
+      const isShown = await isMetInTime(async () => {
         text = await tmux('capture-pane', '-p', '-t', session);
         return rowPatterns.every((row) => row.test(text));
       });

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { repository } from '../../support/node-process.js';
 import type { Cluster } from './cluster.js';
-import { comesTrue } from '../../support/until.js';
+import { isMetInTime } from '../../support/until.js';
 import { COMMITTED, GROUP, OLDEST, PARTITIONS, TOPIC, watchOutage } from './monitoring-fixture.js';
 import type { Monitor, Stage } from './monitoring-fixture.js';
 
@@ -37,7 +37,7 @@ function startExporter({ kafka, directory }: Cluster): Monitor {
   return {
     async checkOutput(stage) {
       const wrong = () => expectedAt(stage).filter(([name, value]) => newest.get(name) !== value);
-      await comesTrue(() => wrong().length === 0);
+      await isMetInTime(() => wrong().length === 0);
       return wrong().map(([name, value]) => `${name} is ${newest.get(name)}, not ${value}`);
     },
     async close() {

@@ -7,7 +7,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
-import { comesTrue, waitFor } from '../../support/until.js';
+import { isMetInTime, waitFor } from '../../support/until.js';
 import type { Cluster } from './cluster.js';
 import { checkCounts } from './flink-checker.js';
 import { classPathOf, compileProgram, JavaProgram } from './java.js';
@@ -120,8 +120,8 @@ export async function runFlinkJob(cluster: Cluster, step: (text: string) => void
     job = start(checkpoint);
     await write();
     // After a timeout, the checker reports which results are missing.
-    await comesTrue(hasCaughtUp);
-    await comesTrue(() => new Set(uncommitted.values.filter(isLast)).size >= KEYS.length);
+    await isMetInTime(hasCaughtUp);
+    await isMetInTime(() => new Set(uncommitted.values.filter(isLast)).size >= KEYS.length);
   } finally {
     await job.end('SIGKILL');
     await Promise.all([producer.close(), committed.close(), uncommitted.close()]);

@@ -37,14 +37,14 @@ const MAX_PROBLEMS_PER_KIND = 5;
 
 export function checkKills({ acknowledged, original, copy, stretches }: History): readonly string[] {
   const kinds = [
-    lost(acknowledged, original.stored),
+    findLost(acknowledged, original.stored),
     notCopied(original.stored, copy.stored),
     ...Object.entries({ original, copy }).flatMap(([name, topic]) =>
-      [doubled(topic.stored), reordered(topic.stored), misread(topic)].map((found) =>
+      [findDuplicates(topic.stored), findReordered(topic.stored), misread(topic)].map((found) =>
         found.map((problem) => `${name}: ${problem}`),
       ),
     ),
-    stalled(stretches),
+    findStalls(stretches),
   ];
   return kinds.flatMap((found) => {
     const omittedCount = found.length - MAX_PROBLEMS_PER_KIND;
@@ -56,7 +56,7 @@ export function checkKills({ acknowledged, original, copy, stretches }: History)
 
 const placeOf = ({ partition, offset }: Placed): string => `offset ${offset} of partition ${partition}`;
 
-function lost(acknowledged: readonly Placed[], stored: readonly Placed[]): readonly string[] {
+function findLost(acknowledged: readonly Placed[], stored: readonly Placed[]): readonly string[] {
   const values = new Map(stored.map((record) => [placeOf(record), record.value]));
   return acknowledged
     .filter((record) => values.get(placeOf(record)) !== record.value)
@@ -72,7 +72,7 @@ function notCopied(original: readonly Placed[], copy: readonly Placed[]): readon
   ];
 }
 
-function doubled(stored: readonly Placed[]): readonly string[] {
+function findDuplicates(stored: readonly Placed[]): readonly string[] {
   const seen = new Map<number, Placed>();
   return stored.flatMap((record) => {
     const before = seen.get(record.value);
@@ -81,7 +81,7 @@ function doubled(stored: readonly Placed[]): readonly string[] {
   });
 }
 
-function reordered(stored: readonly Placed[]): readonly string[] {
+function findReordered(stored: readonly Placed[]): readonly string[] {
   const last = new Map<number, number>();
   return stored.flatMap((record) => {
     const before = last.get(record.partition) ?? -1;
@@ -118,7 +118,7 @@ function misread({ stored, consumed }: TopicHistory): readonly string[] {
   return [...problems, ...unread.map(([partition]) => `skipped: the end of partition ${partition}`)];
 }
 
-function stalled(stretches: readonly Stretch[]): readonly string[] {
+function findStalls(stretches: readonly Stretch[]): readonly string[] {
   if (stretches.length === 0) return ['no progress: no broker was killed'];
   return stretches.flatMap(({ name, done }) =>
     Object.keys(done)

@@ -61,15 +61,15 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
     }
     await producer.close();
     step(`${GROUP}: ${RECORDS} records are written`);
-    const missing = (): readonly string[] => {
+    const missingRecords = (): readonly string[] => {
       const values = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('=')));
       const all = new Set([...values.map((line) => line.slice(1)), ...read]);
       return Array.from({ length: RECORDS }, (_, index) => `${index}`).filter((value) => !all.has(value));
     };
     const end = performance.now() + LIMIT_MS;
-    while (missing().length > 0 && performance.now() < end) await pause(200);
+    while (missingRecords().length > 0 && performance.now() < end) await pause(200);
     const failures = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#')));
-    const lost = missing();
+    const lost = missingRecords();
     const problems = failures.map((line) => `${GROUP}: a member has ended: ${line}`);
     if (lost.length > 0) problems.push(`${GROUP}: no member has read ${lost.length} records, such as ${lost[0]}`);
     return problems.length > 0 ? problems : await lagOf(cluster);

@@ -42,7 +42,7 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
       await pause(PAUSE_MS);
     }
     step(`${QUEUE}: ${RECORDS} records are written`);
-    const missing = (): readonly string[] => {
+    const missingRecords = (): readonly string[] => {
       const reported = programs.flatMap(({ lines }) => lines.map((line) => line.split(' ')[0]));
       const all = new Set([...reported, ...done]);
       return Array.from({ length: RECORDS }, (_, index) => `${index}`).filter((value) => !all.has(value));
@@ -52,10 +52,10 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
       return group?.partitions.reduce((sum, { depth }) => sum + Math.max(0, depth), 0) ?? -1;
     };
     const end = performance.now() + LIMIT_MS;
-    while ((missing().length > 0 || (await left()) !== 0) && performance.now() < end) await pause(500);
+    while ((missingRecords().length > 0 || (await left()) !== 0) && performance.now() < end) await pause(500);
     await worker.close();
     const problems = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#')));
-    const [lost, depth] = [missing(), await left()];
+    const [lost, depth] = [missingRecords(), await left()];
     if (lost.length > 0) problems.push(`no consumer received ${lost.length} records, such as ${lost[0]}`);
     if (depth !== 0) problems.push(`${depth} records are left`);
     return problems.map((problem) => `${QUEUE}: ${problem}`);

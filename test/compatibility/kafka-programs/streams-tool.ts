@@ -1,6 +1,6 @@
 /** kafka-streams-groups.sh, with an application of Kafka Streams whose tasks the coordinator assigns. */
 import path from 'node:path';
-import { comesTrue } from '../../support/until.js';
+import { isMetInTime } from '../../support/until.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram, runTool } from './java.js';
 
@@ -28,7 +28,7 @@ export async function useStreamsTool(cluster: Cluster, step: (text: string) => v
     await producer.close();
     const groupArgs = `--describe --group ${APPLICATION}`;
     const read = new RegExp(`${APPLICATION} +${APPLICATION}-in +0 +3 +0 +3 +0`);
-    await comesTrue(async () => read.test((await tool(`${groupArgs} --verbose`)).out));
+    await isMetInTime(async () => read.test((await tool(`${groupArgs} --verbose`)).out));
     await run(groupArgs, new RegExp(`${APPLICATION} +${APPLICATION}-in +0 +0`));
     await run('--list', new RegExp(APPLICATION));
     await run('--list --state', new RegExp(`${APPLICATION} +Stable`));
@@ -41,7 +41,7 @@ export async function useStreamsTool(cluster: Cluster, step: (text: string) => v
     await program.end('SIGTERM');
   }
   const isEmpty = new RegExp(`${APPLICATION} +Empty`);
-  await comesTrue(async () => isEmpty.test((await tool('--list --state')).out));
+  await isMetInTime(async () => isEmpty.test((await tool('--list --state')).out));
   const topicArgs = `--group ${APPLICATION} --input-topic ${APPLICATION}-in`;
   await run(`--reset-offsets ${topicArgs}:0 --to-earliest --execute`, new RegExp(`${APPLICATION}-in +0 +0`));
   await run(`--delete-offsets ${topicArgs}`, /[Ss]uccessful/);

@@ -22,8 +22,14 @@ test('a failure is reported unless it is listed as expected, with a reason', () 
 
 test('a known flaky failure is matched by its message, and need not occur', () => {
   const differences = [{ tests: ['read'], reason: 'slow', message: /^nothing/, isRare: true }];
-  const failed = (message: string): Outcome => ({ ...outcome('read', 'failed'), message });
+  const failedOutcome = (message: string): Outcome => ({ ...outcome('read', 'failed'), message });
   expect(evaluate([outcome('read', 'passed')], differences)).toEqual({ problems: [], known: [], nowPassing: [] });
-  expect(evaluate([failed('nothing came')], differences)).toMatchObject({ problems: [], known: [{ reason: 'slow' }] });
-  expect(evaluate([failed('twice')], differences)).toMatchObject({ problems: [{ message: 'twice' }], known: [] });
+  expect(evaluate([failedOutcome('nothing came')], differences)).toMatchObject({
+    problems: [],
+    known: [{ reason: 'slow' }],
+  });
+  expect(evaluate([failedOutcome('twice')], differences)).toMatchObject({
+    problems: [{ message: 'twice' }],
+    known: [],
+  });
 });

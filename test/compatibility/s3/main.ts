@@ -8,7 +8,7 @@ import { MIN_PART_BYTES, S3Bucket } from '@barnabas/s3';
 import type { S3Options } from '@barnabas/s3';
 import { S3Server } from '../../faults/connectors/processes.js';
 import { endWith } from '../../support/suite-helpers.js';
-import { comesTrue } from '../../support/until.js';
+import { isMetInTime } from '../../support/until.js';
 import { startSeaweed } from './seaweed.js';
 import type { Store } from './seaweed.js';
 
@@ -108,7 +108,7 @@ async function run(title: string, store: Store, checks: Readonly<Record<string, 
         () => false,
       );
     };
-    assert.ok(await comesTrue(isWritable), `${title} does not accept writes`);
+    assert.ok(await isMetInTime(isWritable), `${title} does not accept writes`);
     for (const [name, check] of Object.entries(checks)) {
       try {
         await check(open, store.url);

@@ -42,7 +42,7 @@ async function rowsOf(client: BarnabasClient, sql: string): Promise<readonly Row
   return rows;
 }
 
-const sorted = (rows: readonly Row[]): readonly string[] => rows.map((row) => JSON.stringify(row)).sort();
+const sortRows = (rows: readonly Row[]): readonly string[] => rows.map((row) => JSON.stringify(row)).sort();
 
 async function checkTableAcrossKills(directory: string): Promise<readonly string[]> {
   const dataDir = path.join(directory, 'kept');
@@ -66,11 +66,11 @@ async function checkTableAcrossKills(directory: string): Promise<readonly string
       await server.kill();
       server = await Server.start({ dataDir, ports });
     }
-    const expectedRows = sorted(
+    const expectedRows = sortRows(
       await rowsOf(client, 'SELECT user, count(*) AS n, sum(ms) AS ms FROM clicks GROUP BY user'),
     );
     for (const until = Date.now() + 120_000; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
-      const rows = sorted(await rowsOf(client, 'SELECT user, n, ms FROM totals'));
+      const rows = sortRows(await rowsOf(client, 'SELECT user, n, ms FROM totals'));
       if (JSON.stringify(rows) === JSON.stringify(expectedRows)) return [];
       if (Date.now() > until)
         return [`the materialized table has ${rows[0] ?? 'no rows'}, and should have ${expectedRows[0] ?? 'none'}`];

@@ -78,18 +78,18 @@ function plain(value: string | null): string | null {
   }
   if (!/^[[{"]/.test(value)) return value;
   try {
-    return stringifyJson(sorted(parseJson(value)));
+    return stringifyJson(sortDeep(parseJson(value)));
   } catch {
     return value;
   }
 }
 
-function sorted(value: unknown): unknown {
+function sortDeep(value: unknown): unknown {
   if (typeof value === 'string') return plain(value);
-  if (Array.isArray(value)) return value.map(sorted);
+  if (Array.isArray(value)) return value.map(sortDeep);
   if (typeof value !== 'object' || value === null) return value;
   const members = Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1));
-  return Object.fromEntries(members.map(([name, member]) => [name, sorted(member)]));
+  return Object.fromEntries(members.map(([name, member]) => [name, sortDeep(member)]));
 }
 
 async function rowsOf(client: Client, text: string): Promise<readonly string[] | Error> {

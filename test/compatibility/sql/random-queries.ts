@@ -79,20 +79,20 @@ export class RandomQueries {
   /** Each form by itself, over all rows. */
   *forms(): Generator<string> {
     for (const kind of KINDS) {
-      for (const form of FORMS[kind]) yield `SELECT id, ${this.#filled(form, 0)} AS v FROM facts`;
+      for (const form of FORMS[kind]) yield `SELECT id, ${this.#fillTemplate(form, 0)} AS v FROM facts`;
     }
     for (const form of AGGREGATES) {
-      yield `SELECT ${this.#filled(form, 0)} AS v FROM facts`;
-      yield `SELECT a AS g, ${this.#filled(form, 0)} AS v FROM facts GROUP BY a`;
+      yield `SELECT ${this.#fillTemplate(form, 0)} AS v FROM facts`;
+      yield `SELECT a AS g, ${this.#fillTemplate(form, 0)} AS v FROM facts GROUP BY a`;
     }
   }
 
   query(): string {
     const shapes = [
       () => this.#plain(),
-      () => this.#grouped(),
-      () => this.#joined(),
-      () => this.#nested(),
+      () => this.#groupByQuery(),
+      () => this.#joinQuery(),
+      () => this.#nestedQuery(),
       () => this.#union(),
       () => this.#overClause(),
       () => this.#first(),
@@ -109,11 +109,11 @@ export class RandomQueries {
     return `SELECT ${items.join(', ')} FROM facts${this.#whereClause()}`;
   }
 
-  #grouped(): string {
+  #groupByQuery(): string {
     const by = this.expression(this.#pick(PLAIN), 1);
     const items = Array.from(
       { length: 1 + this.#randomBelow(3) },
-      (_, index) => `${this.#filled(this.#pick(AGGREGATES), 1)} AS x${index}`,
+      (_, index) => `${this.#fillTemplate(this.#pick(AGGREGATES), 1)} AS x${index}`,
     );
     const having = this.#randomBelow(3) === 0 ? ` HAVING count(*) > ${this.#randomBelow(4)}` : '';
     const isWhole = this.#randomBelow(4) === 0;
@@ -121,14 +121,14 @@ export class RandomQueries {
     return `SELECT ${by} AS g, ${items.join(', ')} FROM facts${this.#whereClause()} GROUP BY ${by}${having}`;
   }
 
-  #joined(): string {
+  #joinQuery(): string {
     const kind = this.#pick(['JOIN', 'LEFT JOIN', 'RIGHT JOIN', 'FULL JOIN']);
     const joinCondition = this.#pick(['f1.a = n.id', 'f1.a = n.a', 'f1.s = n.s', 'f1.a = n.id AND f1.b > 100']);
     const whereClause = this.#pick(['', ' WHERE n.id IS NULL', ' WHERE f1.id IS NULL', ' WHERE f1.a > 0 OR n.f']);
     return `SELECT f1.id AS i, f1.s AS s, n.id AS m, n.s AS n FROM facts f1 ${kind} names n ON ${joinCondition}${whereClause}`;
   }
 
-  #nested(): string {
+  #nestedQuery(): string {
     const whereClause = this.#pick([
       `a ${this.#pick(['', 'NOT '])}IN (SELECT id FROM names${this.#randomBelow(2) === 0 ? ' WHERE s IS NOT NULL' : ''})`,
       `s ${this.#pick(['', 'NOT '])}IN (SELECT s FROM names)`,
@@ -221,10 +221,10 @@ export class RandomQueries {
 
   expression(kind: Kind, depth: number): string {
     if (depth === 0 || this.#randomBelow(4) === 0) return this.#leaf(kind);
-    return this.#filled(this.#pick(FORMS[kind]), depth - 1);
+    return this.#fillTemplate(this.#pick(FORMS[kind]), depth - 1);
   }
 
-  #filled(form: string, depth: number): string {
+  #fillTemplate(form: string, depth: number): string {
     return form.replace(/\{(\w+)\}/g, (whole, name: string) => {
       if (name === 'n') return `${this.#randomBelow(4)}`;
       if (name === 'key') return this.#pick(KEYS);

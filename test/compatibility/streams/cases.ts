@@ -90,7 +90,7 @@ export async function runWithBarnabas(test: Case): Promise<CaseResult> {
   };
 }
 
-async function listed<T>(entries: AsyncIterable<T>): Promise<T[]> {
+async function toArray<T>(entries: AsyncIterable<T>): Promise<T[]> {
   const all: T[] = [];
   for await (const entry of entries) all.push(entry);
   return all;
@@ -100,8 +100,8 @@ async function entriesOf(driver: TopologyTestDriver, read: Read): Promise<[strin
   const { store, kind, isBackward, key, from, to } = read;
   if (kind === 'key-value') {
     const values = driver.getKeyValueStore<string, string>(store);
-    if (key === undefined) return listed(isBackward ? values.reverseAll() : values.all());
-    return listed(isBackward ? values.reverseRange(key, 'y') : values.range(key, 'y'));
+    if (key === undefined) return toArray(isBackward ? values.reverseAll() : values.all());
+    return toArray(isBackward ? values.reverseRange(key, 'y') : values.range(key, 'y'));
   }
   if (kind === 'session') {
     const sessions = driver.getSessionStore<string, string>(store);
@@ -116,13 +116,13 @@ async function entriesOf(driver: TopologyTestDriver, read: Read): Promise<[strin
     const windowEntries = isBackward ? windows.backwardFetch(key, from, to) : windows.fetch(key, from, to);
     return windowEntries.map(({ start, value }) => [`${key}@${start}`, value]);
   }
-  const all = await listed(isBackward ? windows.backwardFetchAll(from, to) : windows.fetchAll(from, to));
+  const all = await toArray(isBackward ? windows.backwardFetchAll(from, to) : windows.fetchAll(from, to));
   // Such reads promise an order within each key only.
   all.sort(([a], [b]) => (a === b ? 0 : a < b ? -1 : 1));
   return all.map(([of, start, value]) => [`${of}@${start}`, value]);
 }
 
-const graced = ({ grace }: Step) => (grace === undefined ? {} : { gracePeriodMs: grace as number });
+const graceOptions = ({ grace }: Step) => (grace === undefined ? {} : { gracePeriodMs: grace as number });
 
 function make(builder: StreamsBuilder, step: Step, made: readonly unknown[], text: Text): unknown {
   const at = (argument: string) => made[step[argument] as number];
@@ -187,8 +187,8 @@ function make(builder: StreamsBuilder, step: Step, made: readonly unknown[], tex
     }
     case 'joinTable':
       if (step.kind === 'left')
-        return (stream() as KStream<string, string>).leftJoin(table('other'), join, graced(step));
-      return (stream() as KStream<string, string>).join(table('other'), join, graced(step));
+        return (stream() as KStream<string, string>).leftJoin(table('other'), join, graceOptions(step));
+      return (stream() as KStream<string, string>).join(table('other'), join, graceOptions(step));
     case 'joinGlobal': {
       const other = at('other') as GlobalKTable<string, string>;
       const keyOf = (_key: string | null, value: string | null) => first(value);

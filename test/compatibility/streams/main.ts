@@ -52,19 +52,19 @@ async function main(): Promise<number> {
     const test = randomCase(index);
     java.stdin.write(`${JSON.stringify(test)}\n`);
     const { value: line } = await responses.next();
-    const theirs = JSON.parse(String(line)) as CaseResult;
-    if (theirs.error !== undefined) {
+    const expected = JSON.parse(String(line)) as CaseResult;
+    if (expected.error !== undefined) {
       rejected += 1;
-      if (process.env.SHOW_REFUSED !== undefined) console.log(index, theirs.error);
+      if (process.env.SHOW_REFUSED !== undefined) console.log(index, expected.error);
       continue;
     }
-    if (recorded.length < Number(values.record ?? 0)) recorded.push({ test, answer: theirs });
-    const ours = await attempt(test);
-    if (isDeepStrictEqual([ours.outputs, ours.reads], [theirs.outputs, theirs.reads])) continue;
+    if (recorded.length < Number(values.record ?? 0)) recorded.push({ test, answer: expected });
+    const actual = await attempt(test);
+    if (isDeepStrictEqual([actual.outputs, actual.reads], [expected.outputs, expected.reads])) continue;
     differences += 1;
     if (differences > 10) continue;
     console.log(
-      `seed ${index} differs: ${JSON.stringify(test)}\n  Kafka: ${JSON.stringify(theirs)}\n  ours:  ${JSON.stringify(ours)}`,
+      `seed ${index} differs: ${JSON.stringify(test)}\n  Kafka: ${JSON.stringify(expected)}\n  ours:  ${JSON.stringify(actual)}`,
     );
   }
   java.stdin.end();

@@ -41,21 +41,21 @@ export class Runbook {
 
   /** Runs a runbook command, substituting names for its upper-case placeholders or example values. */
   async run(command: string, names: Readonly<Record<string, string>> = {}, isExpectedToFail = false): Promise<string> {
-    return this.drillCluster.run(this.#filled(command, names), isExpectedToFail);
+    return this.drillCluster.run(this.#fillTemplate(command, names), isExpectedToFail);
   }
 
   /** The same for a command that reads standard input. */
   async runWith(input: string, command: string, names: Readonly<Record<string, string>>): Promise<string> {
-    return this.drillCluster.run(this.#filled(command, names), false, input);
+    return this.drillCluster.run(this.#fillTemplate(command, names), false, input);
   }
 
   /** The same for a system command. */
   async shell(command: string, names: Readonly<Record<string, string>>): Promise<string> {
-    const [file = '', ...args] = this.#filled(command, names).split(' ');
+    const [file = '', ...args] = this.#fillTemplate(command, names).split(' ');
     return (await promisify(execFile)(file, args)).stdout;
   }
 
-  #filled(command: string, names: Readonly<Record<string, string>>): string {
+  #fillTemplate(command: string, names: Readonly<Record<string, string>>): string {
     if (!this.#text.includes(`\`${command}\``) && !this.#text.includes(`\n${command}\n`))
       throw new Error(`the runbook does not contain "${command}"`);
     return Object.entries(names).reduce((text, [word, name]) => text.replaceAll(word, name), command);
@@ -80,10 +80,12 @@ export async function play(
     const startMs = performance.now();
     for (;;) {
       const firing = await prometheus.firing();
-      const tookMs = performance.now() - startMs;
-      if (holds(firing)) return tookMs;
-      if (tookMs > timeoutMs)
-        throw new Error(`${what} after ${Math.round(tookMs / 1_000)} s; firing: ${[...firing].join(', ') || 'none'}`);
+      const elapsedMs = performance.now() - startMs;
+      if (holds(firing)) return elapsedMs;
+      if (elapsedMs > timeoutMs)
+        throw new Error(
+          `${what} after ${Math.round(elapsedMs / 1_000)} s; firing: ${[...firing].join(', ') || 'none'}`,
+        );
       await sleep(200);
     }
   };

@@ -52,8 +52,8 @@ function keepRestarting(drillCluster: DrillCluster): () => Promise<void> {
 }
 
 async function fillFiles(drillCluster: DrillCluster): Promise<void> {
-  const open = readdirSync(`/proc/${drillCluster.pid('g2')}/fd`).length;
-  const more = Math.max(0, Math.ceil(FILES * 0.9) - open);
+  const openFileCount = readdirSync(`/proc/${drillCluster.pid('g2')}/fd`).length;
+  const more = Math.max(0, Math.ceil(FILES * 0.9) - openFileCount);
   sockets = Array.from({ length: more }, () => connect(drillCluster.grpcPort('g2'), '127.0.0.1').on('error', () => {}));
   await Promise.all(sockets.map((socket) => once(socket, 'connect')));
 }

@@ -35,7 +35,7 @@ const readRules = () => parse(fs.readFileSync(rulesFile, 'utf8')) as Rules;
 export const alertNames: readonly string[] = readRules().groups.flatMap(({ rules }) => rules.map(({ alert }) => alert));
 
 /** Scales the durations in the rules. Thresholds are unchanged. */
-function shortened(minuteMs: number): Rules {
+function shortenRules(minuteMs: number): Rules {
   const short = (text: string) =>
     text.replace(/\b(\d+)m\b/g, (_, minutes: string) => `${Number(minutes) * minuteMs}ms`);
   const groups = readRules().groups.map((group) => ({
@@ -64,7 +64,7 @@ export class Prometheus {
     };
     const config = file('prometheus.yaml', {
       global: { scrape_interval: '1s', scrape_timeout: '1s', evaluation_interval: '1s' },
-      rule_files: [file('rules.yaml', shortened(minuteMs))],
+      rule_files: [file('rules.yaml', shortenRules(minuteMs))],
       scrape_configs: Object.entries(targets).map(([name, target]) => ({
         job_name: name,
         static_configs: [{ targets: [target], labels: { namespace: 'barnabas', instance: name } }],

@@ -90,12 +90,12 @@ export class FailoverLoad {
     const { topic } = this.#options;
     const sent = { partition, atMs: performance.now(), latencies: this.#latencies };
     this.#producer.send({ topic, partition, value: VALUE }).then(
-      () => this.#acknowledged(sent),
-      (error: unknown) => this.#failed(error),
+      () => this.#onAcknowledged(sent),
+      (error: unknown) => this.#onFailed(error),
     );
   }
 
-  #acknowledged(sent: { partition: number; atMs: number; latencies: Latencies | undefined }): void {
+  #onAcknowledged(sent: { partition: number; atMs: number; latencies: Latencies | undefined }): void {
     const nowMs = performance.now();
     this.acknowledged++;
     sent.latencies?.add(nowMs - sent.atMs);
@@ -108,7 +108,7 @@ export class FailoverLoad {
     measurement.resolve({ firstMs: measurement.firstMs, lastMs: nowMs - measurement.sinceMs });
   }
 
-  #failed(thrown: unknown): void {
+  #onFailed(thrown: unknown): void {
     const { errorName } = toBarnabasError(thrown);
     this.errors.set(errorName, (this.errors.get(errorName) ?? 0) + 1);
   }

@@ -89,6 +89,6 @@ export function clock(startedMs: number): string {
 }
 
 async function sleepUntil(ms: number): Promise<void> {
-  const leftMs = ms - performance.now();
-  if (leftMs > 0) await sleep(leftMs);
+  const remainingMs = ms - performance.now();
+  if (remainingMs > 0) await sleep(remainingMs);
 }

@@ -158,9 +158,9 @@ async function main(): Promise<number> {
       if (kinds.every((kind) => kind === 'move-leaders') && failures(writers) > failedAtStart) {
         recorder.problem('a producer failed although all leader changes were planned');
       }
-      await finished(load.stopWriting(), 'all producers end their transactions');
-      await finished(load.readToEnd(), 'the readers reach the end');
-      await finished(offsets.finish(), 'the groups have their last committed offsets');
+      await waitForFinish(load.stopWriting(), 'all producers end their transactions');
+      await waitForFinish(load.readToEnd(), 'the readers reach the end');
+      await waitForFinish(offsets.finish(), 'the groups have their last committed offsets');
     } catch (error) {
       recorder.problem(String(error));
     } finally {
@@ -236,7 +236,7 @@ async function eventually(holds: () => boolean, condition: string): Promise<void
   }
 }
 
-async function finished(work: Promise<void>, condition: string): Promise<void> {
+async function waitForFinish(work: Promise<void>, condition: string): Promise<void> {
   let isDone = false;
   const watched = work.finally(() => (isDone = true));
   await Promise.all([watched, eventually(() => isDone, condition)]);

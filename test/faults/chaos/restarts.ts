@@ -94,8 +94,8 @@ class Restarts {
     await act();
     const pauseMs = this.recorder.takeLongestPauseMs();
     this.#worstMs = Math.max(this.#worstMs, pauseMs);
-    const tookMs = performance.now() - startMs;
-    console.log(`${what}: ${Math.round(tookMs)} ms, longest pause of a partition ${Math.round(pauseMs)} ms`);
+    const elapsedMs = performance.now() - startMs;
+    console.log(`${what}: ${Math.round(elapsedMs)} ms, longest pause of a partition ${Math.round(pauseMs)} ms`);
   }
 
   async #restartBroker(broker: ClusterNode, isEmpty: boolean): Promise<void> {

@@ -149,8 +149,8 @@ class Run {
       await this.#injectFaults(cluster, client);
       console.log(`${this.#clock()} all is healed`);
       await Promise.all([
-        this.#recovered(this.#recorder, TOPIC),
-        this.#recovered(transactions.recorder, TRANSACTIONS_TOPIC),
+        this.#waitForRecovery(this.#recorder, TOPIC),
+        this.#waitForRecovery(transactions.recorder, TRANSACTIONS_TOPIC),
       ]);
       for (const writer of writers) writer.stop();
       const outcomes = Promise.all([writing, transactions.stopWriting()]);
@@ -257,7 +257,7 @@ class Run {
   }
 
   /** Waits until every partition accepts writes again. */
-  async #recovered({ acknowledged }: Recorder, topic: string): Promise<void> {
+  async #waitForRecovery({ acknowledged }: Recorder, topic: string): Promise<void> {
     const startMs = performance.now();
     const before = [...acknowledged];
     const stuck = () => before.flatMap((count, partition) => (acknowledged[partition] === count ? [partition] : []));

@@ -174,12 +174,12 @@ async function compare(records: ReadonlyMap<string, number>, folder: string): Pr
       places: new Map(lines.map((line) => [line.split(' ', 2).join(' '), Number(line.split(' ')[2])])),
     };
   };
-  const missing = () => {
+  const missingRecords = () => {
     const { places } = written();
     return [...records].filter(([place, value]) => places.get(place) !== value);
   };
-  for (let tries = 0; tries < 60 && missing().length > 0; tries++) await sleep(1_000);
-  const left = missing();
+  for (let tries = 0; tries < 60 && missingRecords().length > 0; tries++) await sleep(1_000);
+  const left = missingRecords();
   for (const [place, value] of left.slice(0, 10))
     log(`MISSING in files: partition and offset ${place}, value ${value}`);
   log(

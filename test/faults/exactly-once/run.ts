@@ -263,13 +263,15 @@ class Run {
     const admin = this.#client.admin();
     const deadlineMs = performance.now() + SETTLE_MS;
     for (;;) {
-      const open = (await admin.transactions().list({ states: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] })).length;
+      const openTransactionCount = (
+        await admin.transactions().list({ states: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] })
+      ).length;
       const [group] = await admin.groupLag([TO]);
       const laggingCount = group?.partitions.filter(({ lag }) => lag !== 0).length ?? -1;
-      if (open === 0 && laggingCount === 0) return;
+      if (openTransactionCount === 0 && laggingCount === 0) return;
       if (performance.now() > deadlineMs) {
         this.parts.inputs.problem(
-          `${open} transactions do not end; ${laggingCount} partitions have no offset at their end`,
+          `${openTransactionCount} transactions do not end; ${laggingCount} partitions have no offset at their end`,
         );
         await this.#printDiagnostics();
         return;

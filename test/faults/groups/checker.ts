@@ -115,7 +115,7 @@ export class GroupChecker {
   observe(event: GroupEvent): void {
     switch (event.kind) {
       case 'assigned':
-        this.#assigned(event);
+        this.#onAssigned(event);
         return;
       case 'revoked':
       case 'lost':
@@ -125,7 +125,7 @@ export class GroupChecker {
         this.#record(event);
         return;
       case 'committed':
-        this.#committed(event);
+        this.#onCommitted(event);
         return;
       case 'kill':
         this.#killedAtMs.set(event.member, event.atMs);
@@ -179,7 +179,7 @@ export class GroupChecker {
     this.#anomalies.push({ kind, detail });
   }
 
-  #assigned({ member, memberId, partition: number, offset, atMs }: GroupEvent & { readonly kind: 'assigned' }): void {
+  #onAssigned({ member, memberId, partition: number, offset, atMs }: GroupEvent & { readonly kind: 'assigned' }): void {
     const partition = this.#partition(number);
     const { committed } = partition;
     const assignment: Assignment = {
@@ -277,7 +277,7 @@ export class GroupChecker {
       );
   }
 
-  #committed({ partition: number, offset }: GroupEvent & { readonly kind: 'committed' }): void {
+  #onCommitted({ partition: number, offset }: GroupEvent & { readonly kind: 'committed' }): void {
     const partition = this.#partition(number);
     if (offset < partition.committed) {
       this.#report(

@@ -1,7 +1,7 @@
 import type { GroupEvent } from './history';
 import { Waits } from './delivery-delays';
 
-const acknowledged = (partition: number, values: number[], atMs: number): GroupEvent => ({
+const acknowledgedEvent = (partition: number, values: number[], atMs: number): GroupEvent => ({
   kind: 'acknowledged',
   partition,
   values,
@@ -20,10 +20,10 @@ describe('delivery delays', () => {
   it('measures the delay from acknowledgement to delivery, including undelivered records', () => {
     const waits = new Waits(3);
     const events = [
-      acknowledged(0, [1, 2], 100),
+      acknowledgedEvent(0, [1, 2], 100),
       recordEvent(0, 1, 130),
       recordEvent(0, 2, 170),
-      acknowledged(1, [3], 200),
+      acknowledgedEvent(1, [3], 200),
     ];
     for (const event of events) waits.observe(event);
     expect(waits.of([0, 1, 2], 290)).toEqual([70, 90, 0]);
@@ -33,8 +33,8 @@ describe('delivery delays', () => {
     const waits = new Waits(1);
     for (const event of [
       recordEvent(0, 1, 100),
-      acknowledged(0, [1], 150),
-      acknowledged(0, [2], 500),
+      acknowledgedEvent(0, [1], 150),
+      acknowledgedEvent(0, [2], 500),
       recordEvent(0, 2, 510),
     ]) {
       waits.observe(event);
@@ -44,7 +44,7 @@ describe('delivery delays', () => {
 
   it('discards earlier delays on reset', () => {
     const waits = new Waits(1);
-    for (const event of [acknowledged(0, [1], 100), recordEvent(0, 1, 900), acknowledged(0, [2], 950)])
+    for (const event of [acknowledgedEvent(0, [1], 100), recordEvent(0, 1, 900), acknowledgedEvent(0, [2], 950)])
       waits.observe(event);
     waits.begin();
     expect(waits.of([0], 1_000)).toEqual([50]);

@@ -18,7 +18,7 @@ export class Waits {
   }
 
   observe(event: GroupEvent): void {
-    if (event.kind === 'acknowledged') this.#acknowledged(event);
+    if (event.kind === 'acknowledged') this.#onAcknowledged(event);
     else if (event.kind === 'record') this.#onRecordDelivered(event);
   }
 
@@ -35,7 +35,7 @@ export class Waits {
     });
   }
 
-  #acknowledged({ partition, values, atMs }: GroupEvent & { readonly kind: 'acknowledged' }): void {
+  #onAcknowledged({ partition, values, atMs }: GroupEvent & { readonly kind: 'acknowledged' }): void {
     const waiting = this.#waiting[partition];
     for (const value of values) if (waiting?.delete(value) === false) waiting.set(value, atMs);
   }

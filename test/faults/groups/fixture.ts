@@ -240,11 +240,11 @@ export class Fixture {
     const startMs = performance.now();
     for (;;) {
       const reason = why();
-      const tookMs = performance.now() - startMs;
-      if (reason === undefined) return tookMs;
-      if (tookMs > timeoutMs) {
+      const elapsedMs = performance.now() - startMs;
+      if (reason === undefined) return elapsedMs;
+      if (elapsedMs > timeoutMs) {
         this.problem(`${problem} after ${Math.round(timeoutMs / 1000)} s: ${reason}`);
-        return tookMs;
+        return elapsedMs;
       }
       await sleep(POLL_MS);
     }

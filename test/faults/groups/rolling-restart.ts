@@ -131,7 +131,7 @@ class Rolling {
     const gaps = this.#watch(others);
     const startMs = performance.now();
     await pool.stop(slot);
-    const leftMs = performance.now() - startMs;
+    const elapsedMs = performance.now() - startMs;
     pool.start(slot);
     await fixture.until(() => (slot.owned.size > 0 ? undefined : 'it owns nothing'), `${slot.memberName} is not back`);
     await fixture.settled(`after ${slot.name} was restarted`);
@@ -141,7 +141,7 @@ class Rolling {
     for (const ms of pauses.end()) this.#moving.add(ms);
     const worst = gaps.end({ members: this.#others, staying: this.#staying, waits: this.#waitLatencies }, moved);
     console.log(
-      `${fixture.clock()} ${slot.name} left within ${Math.round(leftMs)} ms and was back with everybody reading after ${Math.round(tookMs)} ms; ${moved.size} partitions moved, longest silence of another member ${Math.round(worst)} ms`,
+      `${fixture.clock()} ${slot.name} left within ${Math.round(elapsedMs)} ms and was back with everybody reading after ${Math.round(tookMs)} ms; ${moved.size} partitions moved, longest silence of another member ${Math.round(worst)} ms`,
     );
   }
 

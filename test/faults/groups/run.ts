@@ -208,11 +208,11 @@ class Run {
   async #progress(): Promise<void> {
     const { checker } = this.fixture;
     const before = [...checker.printedUntil];
-    const tookMs = await this.fixture.until(() => {
+    const elapsedMs = await this.fixture.until(() => {
       const { printedUntil } = checker;
       const stuck = before.flatMap((end, partition) => (printedUntil[partition] === end ? [partition] : []));
       return stuck.length === 0 ? undefined : `partitions ${stuck.join(', ')}`;
     }, 'partitions are not read on');
-    console.log(`${this.fixture.clock()} every partition is read on, ${Math.round(tookMs)} ms after`);
+    console.log(`${this.fixture.clock()} every partition is read on, ${Math.round(elapsedMs)} ms after`);
   }
 }

@@ -203,12 +203,14 @@ export class Drill {
     const stopped = await this.#positions(east);
     const positions = await this.#positions(west);
     const texts = [...stopped].map(([groupId, all]) => {
-      const sorted = (list: typeof all) =>
+      const sortedJson = (list: typeof all) =>
         JSON.stringify(list.map(({ topic, partition, offset }) => `${topic}-${partition}@${offset}`).sort());
-      const isSame = sorted(all) === sorted(positions.get(groupId) ?? []);
+      const isSame = sortedJson(all) === sortedJson(positions.get(groupId) ?? []);
       return isSame
         ? []
-        : [`${groupId}: ${sorted(all)} in the second cluster, ${sorted(positions.get(groupId) ?? [])} in the first`];
+        : [
+            `${groupId}: ${sortedJson(all)} in the second cluster, ${sortedJson(positions.get(groupId) ?? [])} in the first`,
+          ];
     });
     this.#recordCheck('every commit has been mirrored', texts.flat());
     await west.run(documentedCommand('mirrors promote to-east'));

@@ -1,18 +1,18 @@
 import { checkResults } from './checker';
 import type { QueueHistory, Sent } from './checker';
 
-const sent = (number: number, change: Partial<Sent> = {}): Sent => ({
+const sentRecord = (number: number, change: Partial<Sent> = {}): Sent => ({
   number,
   key: 'k',
   isBad: false,
   offset: { partition: 0, offset: number },
   ...change,
 });
-const worked = (number: number, atMs: number, worker = 'go-1') => ({ number, atMs, worker });
+const workEvent = (number: number, atMs: number, worker = 'go-1') => ({ number, atMs, worker });
 
 const GOOD: QueueHistory = {
-  sent: [sent(1), sent(2), sent(3, { isBad: true }), sent(4, { offset: undefined })],
-  worked: [worked(1, 0), worked(2, 1_000)],
+  sent: [sentRecord(1), sentRecord(2), sentRecord(3, { isBad: true }), sentRecord(4, { offset: undefined })],
+  worked: [workEvent(1, 0), workEvent(2, 1_000)],
   letters: [{ number: 3, deliveries: 3 }],
   faultPeriods: [{ fromMs: 4_000, untilMs: 5_000 }],
   interruptions: [],
@@ -24,12 +24,12 @@ const kindsOf = (change: Partial<QueueHistory>) => checkResults({ ...GOOD, ...ch
 test('accepts a correct queue history', () => {
   expect(kindsOf({})).toEqual([]);
   // A new coordinator does not know which worker holds the record.
-  expect(kindsOf({ worked: [...GOOD.worked, worked(2, 6_000, 'python-1')] })).toEqual([]);
+  expect(kindsOf({ worked: [...GOOD.worked, workEvent(2, 6_000, 'python-1')] })).toEqual([]);
 });
 
 test('allows one reprocessing of a record for each failed delivery', () => {
   const history = (failures: number) => ({
-    worked: [...GOOD.worked, worked(1, 1_500, 'python-1'), worked(1, 2_500)],
+    worked: [...GOOD.worked, workEvent(1, 1_500, 'python-1'), workEvent(1, 2_500)],
     failuresOf: () => failures,
   });
   expect(kindsOf(history(2))).toEqual([]);
@@ -38,25 +38,25 @@ test('allows one reprocessing of a record for each failed delivery', () => {
 
 test('allows one reprocessing of each record that an interrupted worker may have held', () => {
   const interruption = { worker: 'go-1', fromMs: 0, untilMs: 1_200, maxRecords: 2 };
-  const repeated = [...GOOD.worked, worked(1, 1_500, 'python-1'), worked(2, 1_600, 'python-1')];
+  const repeated = [...GOOD.worked, workEvent(1, 1_500, 'python-1'), workEvent(2, 1_600, 'python-1')];
   const kindsWith = (change: object, all = repeated) =>
     kindsOf({ worked: all, interruptions: [{ ...interruption, ...change }] });
   expect(kindsWith({})).toEqual([]);
   expect(kindsWith({ worker: 'go-2' })).toEqual(['twice', 'twice']);
   expect(kindsWith({ fromMs: 500 })).toEqual(['twice']);
   expect(kindsWith({ maxRecords: 1 })).toEqual(['twice']);
-  expect(kindsWith({ maxRecords: 9 }, [...repeated, worked(2, 1_700, 'python-1')])).toEqual(['twice']);
+  expect(kindsWith({ maxRecords: 9 }, [...repeated, workEvent(2, 1_700, 'python-1')])).toEqual(['twice']);
 });
 
 test.each([
-  ['lost', { worked: [worked(1, 0)] }],
-  ['twice', { worked: [...GOOD.worked, worked(2, 3_000, 'python-1')] }],
-  ['order', { worked: [worked(2, 0), worked(1, 1_000)] }],
+  ['lost', { worked: [workEvent(1, 0)] }],
+  ['twice', { worked: [...GOOD.worked, workEvent(2, 3_000, 'python-1')] }],
+  ['order', { worked: [workEvent(2, 0), workEvent(1, 1_000)] }],
   ['counts', { letters: [{ number: 3, deliveries: 2 }] }],
 ])('reports %s', (kind, change) => {
   expect(kindsOf(change)).toEqual([kind]);
 });
 
 test('requires a record that always fails to be dead-lettered', () => {
-  expect(kindsOf({ letters: [], worked: [...GOOD.worked, worked(3, 2_000)] })).toEqual(['dead-letters']);
+  expect(kindsOf({ letters: [], worked: [...GOOD.worked, workEvent(3, 2_000)] })).toEqual(['dead-letters']);
 });

@@ -151,7 +151,7 @@ class Run {
     await this.cluster.startAll();
     this.#isSending = false;
     await sending;
-    await this.#emptied();
+    await this.#waitUntilEmpty();
     await this.#readLetters();
     this.#failuresOf = await readFailures(this.client, QUEUE);
     this.#reminded = await reminders.end();
@@ -299,7 +299,7 @@ class Run {
     });
   }
 
-  async #emptied(): Promise<void> {
+  async #waitUntilEmpty(): Promise<void> {
     const deadlineMs = performance.now() + EMPTY_MS;
     for (;;) {
       const [group] = await this.client

@@ -71,7 +71,7 @@ class Run {
     const { newLeader, tookMs } = await this.#awaitLeader(leaderId, killedAt);
     await workload.progress(20);
     await controllers.startOne(leaderId);
-    const lost = await this.#lost();
+    const lost = await this.#countLost();
     console.log(
       `kill ${number}: controller ${leaderId} after ${before} changes; controller ${newLeader} led ${tookMs.toFixed(0)} ms later; ${lost} lost`,
     );
@@ -93,7 +93,7 @@ class Run {
     const changes = workload.acknowledged - before;
     controllers.resume(leaderId);
     const responded = (await Promise.all(queries)).filter(Boolean).length;
-    const lost = await this.#lost();
+    const lost = await this.#countLost();
     console.log(
       `pause: controller ${leaderId} was paused for ${given.pauseSeconds} s; controller ${newLeader} led ${tookMs.toFixed(0)} ms later and acknowledged ${changes} changes; ${queries.length} queries waited for the stopped one, which answered ${responded}; ${lost} lost`,
     );
@@ -137,7 +137,7 @@ class Run {
     return { newLeader: leaderId, tookMs };
   }
 
-  async #lost(): Promise<number> {
+  async #countLost(): Promise<number> {
     const missing = await this.workload.missingTopics();
     if (missing.length > 0) this.problems.push(`acknowledged and gone: ${missing.slice(0, 10).join(', ')}`);
     return missing.length;

@@ -80,7 +80,8 @@ export class Workload {
   }
 
   start(workers: { readonly writers: number; readonly readers: number; readonly creators: number }): void {
-    const many = (count: number, step: () => Promise<void>) => Array.from({ length: count }, () => this.#worker(step));
+    const many = (count: number, step: () => Promise<void>) =>
+      Array.from({ length: count }, () => this.#runWorker(step));
     this.#workers = Promise.all([
       ...many(workers.writers, () => this.#write()),
       ...many(workers.readers, () => this.#read()),
@@ -134,7 +135,7 @@ export class Workload {
     return missing;
   }
 
-  async #worker(step: () => Promise<void>): Promise<void> {
+  async #runWorker(step: () => Promise<void>): Promise<void> {
     while (this.#running) {
       try {
         await step();
@@ -189,8 +190,8 @@ export class Workload {
     try {
       await work();
     } catch (error) {
-      const isRefused = error instanceof BarnabasError && DEFINITE_FAILURES.has(error.errorName);
-      if (isRefused) this.#recorded = this.#recorded.filter((item) => item !== recorded);
+      const isRejected = error instanceof BarnabasError && DEFINITE_FAILURES.has(error.errorName);
+      if (isRejected) this.#recorded = this.#recorded.filter((item) => item !== recorded);
       throw error;
     }
   }

@@ -73,7 +73,7 @@ class Load {
 
 async function run(cluster: ProcessCluster, client: BarnabasClient): Promise<void> {
   const admin = client.admin();
-  const healing = async (verb: string) =>
+  const healingCommand = async (verb: string) =>
     (await command(['healing', verb], { bootstrap: cluster.broker(1)?.address ?? '' })).out;
   const partitions = async () => (await admin.listTopics()).flatMap((topic) => topic.partitions);
   const replicasOn = async (id: number) => (await partitions()).filter(({ replicas }) => replicas.includes(id)).length;
@@ -100,8 +100,8 @@ async function run(cluster: ProcessCluster, client: BarnabasClient): Promise<voi
   const starts = await admin.listOffsets(
     (await partitions()).map(({ partition }) => ({ topic: TOPIC, partition, spec: 'latest' as const })),
   );
-  assert.match(await healing('pause'), /paused/);
-  assert.match(await healing('resume'), /is on/);
+  assert.match(await healingCommand('pause'), /paused/);
+  assert.match(await healingCommand('resume'), /is on/);
 
   const load = new Load(client);
   try {
@@ -111,7 +111,7 @@ async function run(cluster: ProcessCluster, client: BarnabasClient): Promise<voi
     const killedMs = performance.now();
     await cluster.kill(present(cluster.broker(4), 'broker 4'));
     const repair = await moves('full replication', async () => (await replicasOn(4)) === 0);
-    assert.match(await healing('status'), /restores the replication factor/);
+    assert.match(await healingCommand('status'), /restores the replication factor/);
     // Each of three brokers may receive one second's worth at once, and overdraw by a message from each leader.
     const minSeconds = (lostMegabytes / 3 - THROTTLE - 2) / THROTTLE;
     assert.ok(repair[1] - killedMs > DELAY_MS + 1_000 * minSeconds, 'the moves began too early, or were not throttled');

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
-import { comesTrue } from '../../support/until.js';
+import { isMetInTime } from '../../support/until.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { Pace } from '../chaos/pace.js';
 import { describe, planFaults } from '../chaos/plan.js';
@@ -105,11 +105,11 @@ async function run(directory: string): Promise<void> {
   try {
     await client.admin().createTopics([...INPUTS, ...OUTPUTS].map((name) => ({ name, partitions: PARTITIONS })));
     for (const instance of instances) instance.start(false);
-    await settled(instances);
+    await waitUntilStable(instances);
     const pacer = new Pace(Number(values.rate));
     const writing = write(client, pacer, random);
     await injectFaults(instances, cluster, random);
-    await settled(instances);
+    await waitUntilStable(instances);
     await restartOneByOne(instances, client);
     pacer.stop();
     log(`${await writing} records are written`);
@@ -139,8 +139,8 @@ async function injectFaults(
   log(`${plan.length} faults are over`);
 }
 
-async function settled(instances: readonly Instance[]): Promise<void> {
-  if (await comesTrue(async () => instances.every(({ state }) => state === 'RUNNING'))) return;
+async function waitUntilStable(instances: readonly Instance[]): Promise<void> {
+  if (await isMetInTime(async () => instances.every(({ state }) => state === 'RUNNING'))) return;
   problem(`not all instances run: ${instances.map(({ name, state }) => `${name} ${state}`).join(', ')}`);
 }
 
@@ -153,8 +153,12 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
   const members = instances.length * Number(values.threads);
   const before = await division(client, members);
   // The instances may still be restoring their state.
-  const restored = () => new Set(instances.flatMap((instance) => [...instance.restored.keys()])).size;
-  if (!(await comesTrue(() => restored() === 2 * PARTITIONS && instances.every(({ state }) => state === 'RUNNING')))) {
+  const restoredCount = () => new Set(instances.flatMap((instance) => [...instance.restored.keys()])).size;
+  if (
+    !(await isMetInTime(
+      () => restoredCount() === 2 * PARTITIONS && instances.every(({ state }) => state === 'RUNNING'),
+    ))
+  ) {
     const states = instances.map(
       ({ name, state, restored: tasks }) => `${name} ${state} [${[...tasks.keys()].join()}]`,
     );
@@ -164,15 +168,15 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
     const wasMs = performance.now();
     await instance.end('SIGTERM');
     instance.start(true);
-    if (!(await comesTrue(async () => instance.state === 'RUNNING' && instance.restored.size > 0))) {
+    if (!(await isMetInTime(async () => instance.state === 'RUNNING' && instance.restored.size > 0))) {
       problem(`${instance.name} does not run after a restart`);
     }
-    const tookMs = Math.round(performance.now() - wasMs);
+    const elapsedMs = Math.round(performance.now() - wasMs);
     // The last change is followed by its transaction marker.
     const read = [...instance.restored].filter(([, offsets]) => offsets > 2);
-    log(`${instance.name} was restarted in ${tookMs} ms and had to restore ${read.length} tasks`);
+    log(`${instance.name} was restarted in ${elapsedMs} ms and had to restore ${read.length} tasks`);
     // The group waits no longer than this for the member.
-    if (read.length > 0 && tookMs < SESSION_MS) {
+    if (read.length > 0 && elapsedMs < SESSION_MS) {
       problem(`${instance.name} had to restore ${read.map(([task, n]) => `${task}: ${n}`).join(', ')}`);
     }
   }
@@ -185,7 +189,7 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
 async function division(client: BarnabasClient, members: number): Promise<string> {
   let found = '';
   let groupState: string | undefined;
-  const isBalanced = await comesTrue(async () => {
+  const isBalanced = await isMetInTime(async () => {
     const [group] = await client.admin().describeGroups([APPLICATION]);
     groupState = group?.state;
     const shares = (group?.members ?? []).map(({ instanceId, assignment }) => {

@@ -8,16 +8,16 @@ function digestOf(make: () => Digest, chunks: readonly string[]) {
 }
 
 const whole = (...chunks: string[]) => digestOf(() => new WholeDigest(), chunks);
-const keyed = (...chunks: string[]) => digestOf(() => new KeyedDigest(), chunks);
+const keyedDigest = (...chunks: string[]) => digestOf(() => new KeyedDigest(), chunks);
 
 describe('comparison of sent and received data', () => {
   it('ignores how a stream is chunked', () => {
     expect(differences(whole('a\nbc\n'), whole('a\nb', 'c', '\n'))).toEqual([]);
-    expect(differences(keyed('k|a\nl|bc\n'), keyed('k', '|a\nl|b', 'c', '\n'))).toEqual([]);
+    expect(differences(keyedDigest('k|a\nl|bc\n'), keyedDigest('k', '|a\nl|b', 'c', '\n'))).toEqual([]);
   });
 
   it('ignores how the lines of different keys are interleaved', () =>
-    expect(differences(keyed('k|1\nl|1\nk|2\n'), keyed('l|1\nk|1\nk|2\n'))).toEqual([]));
+    expect(differences(keyedDigest('k|1\nl|1\nk|2\n'), keyedDigest('l|1\nk|1\nk|2\n'))).toEqual([]));
 
   it.each([
     ['lines of a key in another order', ['k|1\nk|2\n'], ['k|2\nk|1\n']],
@@ -25,13 +25,13 @@ describe('comparison of sent and received data', () => {
     ['a line that is there twice', ['k|1\n'], ['k|1\nk|1\n']],
     ['a line under another key', ['k|1\nl|2\n'], ['k|1\nk|2\nl|2\n']],
   ])('reports %s', (_, sent, received) => {
-    expect(differences(keyed(...sent), keyed(...received))).toHaveLength(1);
+    expect(differences(keyedDigest(...sent), keyedDigest(...received))).toHaveLength(1);
     expect(differences(whole(...sent), whole(...received))).toHaveLength(1);
   });
 
   it('reports a key that was never sent', () =>
-    expect(differences(keyed('k|1\n'), keyed('k|1\nx|1\n'))).toEqual(['x: received and never sent']));
+    expect(differences(keyedDigest('k|1\n'), keyedDigest('k|1\nx|1\n'))).toEqual(['x: received and never sent']));
 
   it('rejects a stream that ends in the middle of a line', () =>
-    expect(() => keyed('k|1\nk|2')).toThrow('the last line has no end'));
+    expect(() => keyedDigest('k|1\nk|2')).toThrow('the last line has no end'));
 });

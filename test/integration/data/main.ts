@@ -95,16 +95,16 @@ async function run(trial: Trial, corpus: Corpus, bytes: number, bootstrap: strin
   await barnabas(['topics', 'create', topic, '--partitions', `${partitions}`, ...bootstrapArgs], [], () => {});
 
   const sent = trial.digest();
-  const produceMs = await timed(() =>
+  const produceMs = await measureDuration(() =>
     barnabas(
       ['produce', topic, '--encoding', 'binary', ...trial.produceFlags, ...bootstrapArgs],
-      noted(trial.input(corpus, bytes), sent),
+      digestChunks(trial.input(corpus, bytes), sent),
       () => {},
     ),
   );
   const received = trial.digest();
   const consume = ['consume', topic, '--from-beginning', '--exit-at-end', ...trial.consumeFlags, ...bootstrapArgs];
-  const consumeMs = await timed(() => barnabas(consume, [], (chunk) => received.add(chunk)));
+  const consumeMs = await measureDuration(() => barnabas(consume, [], (chunk) => received.add(chunk)));
 
   const rate = (digest: Digest, ms: number) => `${(digest.bytes / MB / (ms / 1000)).toFixed(1)} MB/s`;
   console.log(`${topic}: ${partitions} partition${partitions === 1 ? '' : 's'}`);
@@ -118,7 +118,7 @@ async function run(trial: Trial, corpus: Corpus, bytes: number, bootstrap: strin
   return mismatches.length;
 }
 
-function* noted(chunks: Iterable<Buffer>, digest: Digest): Generator<Buffer, void, undefined> {
+function* digestChunks(chunks: Iterable<Buffer>, digest: Digest): Generator<Buffer, void, undefined> {
   for (const chunk of chunks) {
     digest.add(chunk);
     yield chunk;
@@ -133,7 +133,7 @@ function summary(digests: Digests): string {
   return `the lines of ${digests.length} keys, SHA-256 of their digests ${all}`;
 }
 
-async function timed(work: () => Promise<void>): Promise<number> {
+async function measureDuration(work: () => Promise<void>): Promise<number> {
   const started = performance.now();
   await work();
   return performance.now() - started;

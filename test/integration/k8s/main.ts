@@ -63,7 +63,8 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
   const namespace = 'looked-up';
   const problems: string[] = [];
   const kubeconfig = server.kubeconfig(directory);
-  const rendered = (replicas: number) => render(namespace, [...SECURE, `broker.replicas=${replicas}`], { kubeconfig });
+  const renderChart = (replicas: number) =>
+    render(namespace, [...SECURE, `broker.replicas=${replicas}`], { kubeconfig });
   const versionsOf = (manifests: readonly Manifest[]) =>
     manifests.flatMap(({ metadata, spec }) => {
       const version = spec?.template?.metadata?.annotations?.['barnabas.internal/secrets'];
@@ -83,29 +84,29 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
   await cluster.namespace(namespace);
   const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'users' } };
   await cluster.apply(namespace, [{ ...secret, stringData: { users: 'admin:a' } } as Manifest]);
-  const before = rendered(5);
+  const before = renderChart(5);
   await cluster.apply(namespace, before);
   const names = versionsOf(before).map((item) => item.split(' ')[0]);
   expect('pods that read users have the version of their Secret', names.length === 2, names);
-  expect('nothing restarts without a change', versionsOf(rendered(5)).join() === versionsOf(before).join(), before);
+  expect('nothing restarts without a change', versionsOf(renderChart(5)).join() === versionsOf(before).join(), before);
   await cluster.apply(namespace, [{ ...secret, stringData: { users: 'admin:b' } } as Manifest]);
-  const after = versionsOf(rendered(5));
+  const after = versionsOf(renderChart(5));
   expect(
     'a changed password restarts them',
     after.length === 2 && after.every((item) => !versionsOf(before).includes(item)),
     after,
   );
 
-  const shrunk = rendered(3);
+  const shrunk = renderChart(3);
   expect('brokers that go are emptied and forgotten', jobsOf(shrunk) === '3 4 empty 1, 3 4 forget 1', jobsOf(shrunk));
   // Helm leaves a resource behind if it timed out.
   await cluster.apply(
     namespace,
     shrunk.filter(({ metadata }) => metadata.name === 'barnabas-broker-empty'),
   );
-  expect('the same upgrade goes on', jobsOf(rendered(3)) === jobsOf(shrunk), jobsOf(rendered(3)));
-  expect('another keeps them after all', jobsOf(rendered(5)) === '3 4 keep 1', jobsOf(rendered(5)));
-  expect('or some', jobsOf(rendered(4)) === '3 3 keep 1, 4 4 empty 1, 4 4 forget 1', jobsOf(rendered(4)));
+  expect('the same upgrade goes on', jobsOf(renderChart(3)) === jobsOf(shrunk), jobsOf(renderChart(3)));
+  expect('another keeps them after all', jobsOf(renderChart(5)) === '3 4 keep 1', jobsOf(renderChart(5)));
+  expect('or some', jobsOf(renderChart(4)) === '3 3 keep 1, 4 4 empty 1, 4 4 forget 1', jobsOf(renderChart(4)));
   return problems;
 }
 

@@ -231,8 +231,8 @@ async function prove(suite: OperatorSuite, server: ApiServer): Promise<void> {
   ];
   for (const { spec, why } of rejections) {
     const { status, body } = await suite.apply('topics', 'Topic', 'wrong', spec);
-    const isRefused = status >= 400 && why.test(body.message ?? '');
-    suite.is(`the API server refuses ${JSON.stringify(spec)}`, isRefused, body.message);
+    const isRejected = status >= 400 && why.test(body.message ?? '');
+    suite.is(`the API server refuses ${JSON.stringify(spec)}`, isRejected, body.message);
   }
   const { body } = await suite.apply('users', 'User', 'wrong', { acls: [{ operation: 'read' }] });
   suite.is('and a rule about nothing', /must have at least one of topic, group/.test(body.message ?? ''), body.message);

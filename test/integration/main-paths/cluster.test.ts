@@ -33,7 +33,7 @@ beforeAll(async () => {
 afterAll(() => nodes.close());
 
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => from + index);
-const sorted = (values: readonly unknown[]) => values.map((value) => Number(String(value))).sort((a, b) => a - b);
+const sortNumbers = (values: readonly unknown[]) => values.map((value) => Number(String(value))).sort((a, b) => a - b);
 
 async function createTopic(name: string): Promise<void> {
   const configs = { 'min.insync.replicas': '2' };
@@ -76,18 +76,18 @@ test('members of a group share the partitions, and a later member resumes at the
       return condition();
     }, condition.toString());
 
-  await pollUntil(() => sorted(members.map(({ consumer }) => consumer.assignment().length)).join() === '1,2');
+  await pollUntil(() => sortNumbers(members.map(({ consumer }) => consumer.assignment().length)).join() === '1,2');
   await produce('shared', numbers(0, 30));
   await pollUntil(() => members.flatMap(({ values }) => values).length >= 30);
-  expect(sorted(members.flatMap(({ values }) => values))).toEqual(numbers(0, 30));
-  expect(sorted(members.map(({ values }) => values.length))).toEqual([10, 20]);
+  expect(sortNumbers(members.flatMap(({ values }) => values))).toEqual(numbers(0, 30));
+  expect(sortNumbers(members.map(({ values }) => values.length))).toEqual([10, 20]);
   for (const { consumer } of members) await consumer.commit();
   for (const { consumer } of members) await consumer.close();
 
   await produce('shared', numbers(30, 36));
   const later = join();
   await until(async () => (await later.poll()) >= 6);
-  expect(sorted(later.values)).toEqual(numbers(30, 36));
+  expect(sortNumbers(later.values)).toEqual(numbers(30, 36));
   await later.consumer.close();
 });
 
@@ -114,7 +114,7 @@ test('a read_committed consumer sees committed transactions and skips aborted on
   const values: unknown[] = [];
   for await (const { value } of consumer) if (values.push(value) === 6) break;
   await consumer.close();
-  expect(sorted(values)).toEqual(numbers(0, 6));
+  expect(sortNumbers(values)).toEqual(numbers(0, 6));
 });
 
 test('a Kafka client and a gRPC client read each other’s records', async () => {
@@ -132,7 +132,7 @@ test('a Kafka client and a gRPC client read each other’s records', async () =>
     await consumer.subscribe({ topic: 'mixed', fromBeginning: true });
     await consumer.run({ eachMessage: async ({ message }) => void values.push(message.value) });
     await until(() => values.length >= 12);
-    expect(sorted(values)).toEqual(numbers(0, 12));
+    expect(sortNumbers(values)).toEqual(numbers(0, 12));
   } finally {
     await Promise.all([producer.disconnect(), consumer.disconnect()]);
   }

@@ -192,7 +192,10 @@ export class Pods {
     const variables = this.#variablesOf(name, env);
     const [file = '', ...rest] = [...command, ...args].map((text) => this.#placed(text, name));
     const log = fs.openSync(path.join(this.home(name), 'log'), 'a');
-    const child = spawn(file, rest, { env: { ...variables, ...this.#mounted(name) }, stdio: ['ignore', log, log] });
+    const child = spawn(file, rest, {
+      env: { ...variables, ...this.#mountedPaths(name) },
+      stdio: ['ignore', log, log],
+    });
     fs.closeSync(log);
     return child;
   }
@@ -217,7 +220,7 @@ export class Pods {
   }
 
   /** Default paths in the scripts. */
-  #mounted(name: string): Record<string, string> {
+  #mountedPaths(name: string): Record<string, string> {
     const homeDirectory = this.home(name);
     return {
       TOKEN_DIR: path.join(homeDirectory, 'run/kubernetes'),

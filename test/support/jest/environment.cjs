@@ -49,10 +49,10 @@ module.exports = class extends TestEnvironment {
 
   async #checkHandles(state) {
     this.#cleanUp();
-    const open = await this.#findOpenHandles();
-    if (open.length === 0) return;
+    const openHandles = await this.#findOpenHandles();
+    if (openHandles.length === 0) return;
     const message =
-      `${this.#file} left handles open: ${open.join(', ')}. Close every client, server and timer that it creates. ` +
+      `${this.#file} left handles open: ${openHandles.join(', ')}. Close every client, server and timer that it creates. ` +
       `To see where they were created, run: npx jest --detectOpenHandles ${this.#file}`;
     if (WARN_ONLY.test(this.#file)) this.global.console.warn(message);
     else state.unhandledErrors.push(new Error(message));

@@ -20,15 +20,15 @@ function countHandles() {
 async function watchHandles() {
   if (process.send === undefined) await sleep(REPORTER_TIMER_MS);
   const before = countHandles();
-  const opened = () =>
+  const openedHandles = () =>
     [...countHandles()]
       .map(([type, count]) => [type, count - (before.get(type) ?? 0)])
       .filter(([type, count]) => count > 0 && !IGNORED.has(type))
       .map(([type, count]) => `${count} ${type}`);
   return async () => {
     // Counts polls instead of reading the clock, so that a stalled process does not use up the grace period.
-    for (let waitedMs = 0; waitedMs < GRACE_MS && opened().length > 0; waitedMs += POLL_MS) await sleep(POLL_MS);
-    return opened();
+    for (let waitedMs = 0; waitedMs < GRACE_MS && openedHandles().length > 0; waitedMs += POLL_MS) await sleep(POLL_MS);
+    return openedHandles();
   };
 }
 

@@ -13,7 +13,7 @@ export class SeededRandom implements Random {
   readonly #generator;
 
   constructor(seed: number) {
-    this.#generator = xoroshiro128plus(scrambled(seed));
+    this.#generator = xoroshiro128plus(mixBits(seed));
   }
 
   float(): number {
@@ -26,7 +26,7 @@ export class SeededRandom implements Random {
 }
 
 /** Adjacent seeds make the generator start with nearly equal numbers, so the seed is mixed with murmur3's finalizer. */
-function scrambled(seed: number): number {
+function mixBits(seed: number): number {
   let bits = seed | 0;
   bits = Math.imul(bits ^ (bits >>> 16), 0x85eb_ca6b);
   bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2_ae35);

@@ -67,7 +67,7 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
   if (header !== undefined && !isFirstRowKnown) {
     const isProven = isProvenHeader(header, data);
     ambiguity = headerAmbiguity({ lines, above: rows.slice(0, index), header, data, isProven }, optionNames);
-    const chosen = `line ${header.first + 1} is the header (${listed(header.cells.filter(Boolean))})`;
+    const chosen = `line ${header.first + 1} is the header (${formatList(header.cells.filter(Boolean))})`;
     if (lines.slice(0, header.first).some(hasText)) {
       notes.push(`${chosen}, and the lines above it are skipped; set ${optionNames.headerLine} to choose another line`);
     } else if (!isProven && data.length > 0) {
@@ -188,7 +188,7 @@ function namesOf(cells: readonly string[], notes: string[]): readonly string[] {
     }
     names.add(name);
   }
-  if (renamed.length > 0) notes.push(`columns with an empty or duplicate name are called ${listed(renamed)}`);
+  if (renamed.length > 0) notes.push(`columns with an empty or duplicate name are called ${formatList(renamed)}`);
   return [...names];
 }
 
@@ -217,7 +217,7 @@ function stylesOf(
   const withComma = columns.filter((_, index) => choices[index]?.style === 'comma');
   if (decimalSeparator === undefined && withComma.length > 0) {
     notes.push(
-      `the comma in ${listed(withComma)} is read as a decimal separator; set ${optionNames.decimalSeparator} or ${optionNames.textColumns} to change this`,
+      `the comma in ${formatList(withComma)} is read as a decimal separator; set ${optionNames.decimalSeparator} or ${optionNames.textColumns} to change this`,
     );
   }
   return choices.map(({ style }, index) => (asText.has(index) ? 'text' : style));
@@ -228,10 +228,10 @@ export function columnIndex(columns: readonly string[], name: string, option: st
   const exact = columns.indexOf(name);
   const index = exact === -1 ? columns.findIndex((column) => column.toLowerCase() === name.toLowerCase()) : exact;
   if (index !== -1) return index;
-  throw new DataFileError(`${option} names the column ${quoted(name)}, but the columns are ${listed(columns)}`);
+  throw new DataFileError(`${option} names the column ${quoted(name)}, but the columns are ${formatList(columns)}`);
 }
 
-function listed(names: readonly string[]): string {
+function formatList(names: readonly string[]): string {
   const displayed = names.slice(0, MAX_LISTED).map(quoted).join(', ');
   return names.length > MAX_LISTED ? `${displayed} and ${names.length - MAX_LISTED} more` : displayed;
 }

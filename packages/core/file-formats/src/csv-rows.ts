@@ -52,7 +52,7 @@ export function splitRows(
     if (error === undefined || (isUnclosed && to < lines.length)) window *= 2;
     else if (isUnclosed && mayContinue(next)) break;
     else {
-      rows.push(malformed(lines[next] ?? '', next, options, isUnclosed));
+      rows.push(malformedRow(lines[next] ?? '', next, options, isUnclosed));
       next += 1;
       window = MIN_WINDOW;
     }
@@ -70,7 +70,7 @@ function parseUntilError(text: string, options: Options): { records: string[][];
   }
 }
 
-function malformed(line: string, index: number, options: Options, isUnclosed: boolean): Row {
+function malformedRow(line: string, index: number, options: Options, isUnclosed: boolean): Row {
   const place = { first: index, last: index };
   // Many TSV files use no quoting at all, so a cell may simply begin with a quote.
   if (options.delimiter === '\t') {

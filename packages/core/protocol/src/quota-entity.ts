@@ -16,13 +16,13 @@ export interface QuotaEntity {
 
 export const QUOTA_DEFAULT = '<default>';
 
-const encoded = (name: string | null): string => (name === null ? QUOTA_DEFAULT : encodeURIComponent(name));
+const encodeName = (name: string | null): string => (name === null ? QUOTA_DEFAULT : encodeURIComponent(name));
 
 /** Returns an entity's path, or undefined if the entity is empty or combines an IP address with another component. */
 export function quotaPath({ user, clientId, ip }: QuotaEntity): string | undefined {
   const parts: string[] = [];
-  if (user !== undefined) parts.push(`users/${encoded(user)}`);
-  if (clientId !== undefined) parts.push(`clients/${encoded(clientId)}`);
+  if (user !== undefined) parts.push(`users/${encodeName(user)}`);
+  if (clientId !== undefined) parts.push(`clients/${encodeName(clientId)}`);
   if (ip === undefined) return parts.length === 0 ? undefined : parts.join('/');
-  return parts.length === 0 ? `ips/${encoded(ip)}` : undefined;
+  return parts.length === 0 ? `ips/${encodeName(ip)}` : undefined;
 }

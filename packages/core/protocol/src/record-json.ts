@@ -48,7 +48,7 @@ const SHOWN_CHARACTERS = 60;
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true });
 
 export function readJsonRecord(line: Buffer): InputRecord {
-  const json = parsed(line);
+  const json = parseLine(line);
   const unknown = Object.keys(json).find((name) => !KNOWN.has(name));
   if (unknown !== undefined) {
     throw new RecordInputError(
@@ -68,7 +68,7 @@ export function readJsonRecord(line: Buffer): InputRecord {
   };
 }
 
-function parsed(line: Buffer): Record<string, unknown> {
+function parseLine(line: Buffer): Record<string, unknown> {
   let json: unknown;
   try {
     json = JSON.parse(strictUtf8.decode(line));

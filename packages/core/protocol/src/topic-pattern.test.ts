@@ -74,8 +74,8 @@ test('matches whole names as JavaScript’s RegExp does', () => {
       fc.array(fc.string({ unit: fc.constantFrom('a', 'b', '1', '-', '_'), maxLength: 8 })),
       (source, names) => {
         const ours = new TopicPattern(source);
-        const theirs = new RegExp(`^(?:${source})$`);
-        for (const name of names) expect([name, ours.matches(name)]).toEqual([name, theirs.test(name)]);
+        const nativePattern = new RegExp(`^(?:${source})$`);
+        for (const name of names) expect([name, ours.matches(name)]).toEqual([name, nativePattern.test(name)]);
       },
     ),
     { numRuns: 500 },

@@ -85,7 +85,7 @@ export class VarintReader {
     // Almost always a small delta: one to four bytes.
     let low = 0;
     for (let shift = 0; shift < 28; shift += 7) {
-      if (position >= end) throw truncated(position);
+      if (position >= end) throw truncatedError(position);
       const byte = bytes[position++] as number;
       low |= (byte & 0x7f) << shift;
       if (byte < 0x80) {
@@ -102,7 +102,7 @@ export class VarintReader {
     let position = start;
     let high = 0;
     for (let shift = 0; shift < 28; shift += 7) {
-      if (position >= end) throw truncated(position);
+      if (position >= end) throw truncatedError(position);
       const byte = bytes[position++] as number;
       high |= (byte & 0x7f) << shift;
       if (byte < 0x80) {
@@ -122,7 +122,7 @@ export class VarintReader {
     let position = this.position;
     let value = 0;
     for (let shift = 0; shift < 28; shift += 7) {
-      if (position >= end) throw truncated(position);
+      if (position >= end) throw truncatedError(position);
       const byte = bytes[position++] as number;
       value |= (byte & 0x7f) << shift;
       if (byte < 0x80) {
@@ -131,7 +131,7 @@ export class VarintReader {
         return value;
       }
     }
-    if (position >= end) throw truncated(position);
+    if (position >= end) throw truncatedError(position);
     const last = bytes[position++] as number;
     if (last > 0x0f) throw tooLarge(position, 32);
     if (last === 0) throw overlong(position);
@@ -140,7 +140,7 @@ export class VarintReader {
   }
 }
 
-function truncated(position: number): BarnabasError {
+function truncatedError(position: number): BarnabasError {
   return new BarnabasError('INVALID_RECORD', `A varint is truncated at byte ${position}`, { position });
 }
 

@@ -153,7 +153,7 @@ export class ListenerAdmission {
 export function principalOfPeer({ principalOf }: Pick<ListenerIdentity, 'principalOf'>, peer: PeerFacts): string {
   const { certificate } = peer;
   if (principalOf === undefined || certificate === undefined) return ANONYMOUS_PRINCIPAL;
-  if (!certificate.isTrusted) throw untrusted(certificate.subject);
+  if (!certificate.isTrusted) throw untrustedError(certificate.subject);
   return principalOf(certificate.subject);
 }
 
@@ -212,7 +212,7 @@ class Connection {
       principal,
       name,
       this.peer.address,
-      this.#forwarding(principal),
+      this.#forwardingOf(principal),
       isByToken,
       groups,
     );
@@ -220,7 +220,7 @@ class Connection {
     return callers;
   }
 
-  #forwarding(principal: string): Forwarding {
+  #forwardingOf(principal: string): Forwarding {
     const { authenticator, principalOf, mayForward, isForClients = false } = this.listener;
     if (authenticator === undefined && principalOf === undefined) return isForClients ? 'own-calls' : 'client-id';
     return mayForward?.(principal) === true ? 'everything' : 'nothing';
@@ -234,7 +234,7 @@ function principalNotAllowed({ name }: ListenerIdentity, principal: string): Bar
   );
 }
 
-function untrusted(subject: string): BarnabasError {
+function untrustedError(subject: string): BarnabasError {
   return new BarnabasError(
     'SASL_AUTHENTICATION_FAILED',
     `The client certificate (${subject}) has expired or is not signed by a CA that this listener trusts`,

@@ -105,7 +105,7 @@ export class ConnectionCallers {
     const caller =
       client === undefined
         ? this.#ownCaller(clientId, isNode)
-        : this.#forwarded(clientId, client, address, isByToken, groups);
+        : this.#forwardedCaller(clientId, client, address, isByToken, groups);
     if (this.#callers.size >= MAX_CACHED) this.#callers.clear();
     this.#callers.set(key, caller);
     return caller;
@@ -117,7 +117,7 @@ export class ConnectionCallers {
     return { principal, clientId, listener, address, gateway: undefined, ...facts };
   }
 
-  #forwarded(clientId: string, client: string, address: string, isByToken: boolean, groups: string): Caller {
+  #forwardedCaller(clientId: string, client: string, address: string, isByToken: boolean, groups: string): Caller {
     const isGateway = this.forwarding !== 'clients';
     const ownCaller = { ...this.#ownCaller(clientId), gateway: isGateway ? this.principal : undefined };
     switch (this.forwarding) {
@@ -127,9 +127,9 @@ export class ConnectionCallers {
         const { groups: _ofNode, ...node } = ownCaller;
         const facts = {
           ...(isByToken && { isByToken }),
-          ...(groups !== '' && { groups: groups.split(',').map(decoded) }),
+          ...(groups !== '' && { groups: groups.split(',').map(percentDecode) }),
         };
-        return { ...node, principal: decoded(client), address: decoded(address), ...facts };
+        return { ...node, principal: percentDecode(client), address: percentDecode(address), ...facts };
       }
       case 'client-id':
       case 'own-calls':
@@ -143,7 +143,7 @@ export class ConnectionCallers {
   }
 }
 
-function decoded(value: string): string {
+function percentDecode(value: string): string {
   try {
     return decodeURIComponent(value);
   } catch {

@@ -111,7 +111,7 @@ const CLIENT_DEFAULTS: ClientLimits = {
 /** HTTP/2 windows and gRPC's message length are 31 and 32 bits wide. */
 const MAX_INT32 = 2 ** 31 - 1;
 
-function checked<L extends Limits>(limits: L): L {
+function checkLimits<L extends Limits>(limits: L): L {
   for (const [name, value] of Object.entries(limits) as [string, number][]) {
     assert(Number.isInteger(value) && value > 0 && value <= MAX_INT32, 'a limit must be a positive 31-bit integer', {
       name,
@@ -126,15 +126,15 @@ function checked<L extends Limits>(limits: L): L {
 }
 
 export function callLimits(overrides: Partial<Limits> = {}): Limits {
-  return checked({ ...CALL_DEFAULTS, ...overrides });
+  return checkLimits({ ...CALL_DEFAULTS, ...overrides });
 }
 
 export function serverLimits(overrides: Partial<ServerLimits> = {}): ServerLimits {
-  return checked({ ...SERVER_DEFAULTS, ...overrides });
+  return checkLimits({ ...SERVER_DEFAULTS, ...overrides });
 }
 
 export function clientLimits(overrides: Partial<ClientLimits> = {}): ClientLimits {
-  return checked({ ...CLIENT_DEFAULTS, ...overrides });
+  return checkLimits({ ...CLIENT_DEFAULTS, ...overrides });
 }
 
 /** These streams send records after decompression, so one message can be much larger than a batch. */

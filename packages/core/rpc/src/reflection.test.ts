@@ -11,7 +11,7 @@ import type { Handlers, RunningServer } from './types.js';
 
 const library = join(dirname(require.resolve('@grpc/reflection')), '..', 'proto');
 const fileName = (bytes: Buffer) => (FileDescriptorProto.decode(bytes) as IFileDescriptorProto).name;
-const unused = async () => {
+const notImplemented = async () => {
   throw new Error('not called');
 };
 
@@ -29,8 +29,8 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
 
   beforeAll(async () => {
     const metadata: Handlers<v1.MetadataServiceDefinition> = {
-      getMetadata: unused,
-      describeCluster: unused,
+      getMetadata: notImplemented,
+      describeCluster: notImplemented,
       watchMetadata: (_request, responses) => responses.handle({ onMessage() {}, onClose() {} }),
     };
     server = await serve({

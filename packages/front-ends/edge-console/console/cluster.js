@@ -44,7 +44,7 @@ export async function overviewPage(_, { signal, reload }) {
       ],
     ),
     element('h2', {}, 'Self-healing'),
-    renderPart(all.healing, healing),
+    renderPart(all.healing, renderHealing),
     element('h2', {}, 'Controllers'),
     renderPart(quorum, ({ leaderId, voters, observers }) =>
       table(
@@ -71,7 +71,7 @@ export async function overviewPage(_, { signal, reload }) {
   ];
 }
 
-function healing({ mode, status, moves, recentMoves, problems, manualPartitions }) {
+function renderHealing({ mode, status, moves, recentMoves, problems, manualPartitions }) {
   const rows = [...moves.map((move) => ({ ...move, isMoving: true })), ...recentMoves];
   return element(
     'div',

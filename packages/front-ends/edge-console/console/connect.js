@@ -15,7 +15,7 @@ export async function connectPage(_, { signal, reload }) {
   const { absent, connectors, plugins } = await fetchJson('connectors', {}, signal);
   if (absent !== undefined) return [heading('Connect'), notice('info', absent)];
   const rows = Object.entries(connectors).map(([name, { info, status }]) => ({ name, info, status }));
-  const failed = ({ tasks }) => tasks.filter(({ state }) => state === 'FAILED').length;
+  const failedTaskCount = ({ tasks }) => tasks.filter(({ state }) => state === 'FAILED').length;
   const create = async () => {
     const created = await configDialog({ title: 'Create connector', plugins });
     if (created !== undefined) void reload();
@@ -28,9 +28,9 @@ export async function connectPage(_, { signal, reload }) {
     ['Tasks', ({ status }) => count(status.tasks.length), 'number', ({ status }) => status.tasks.length],
     [
       'Failed tasks',
-      ({ status }) => (failed(status) > 0 ? badge('bad', count(failed(status))) : '0'),
+      ({ status }) => (failedTaskCount(status) > 0 ? badge('bad', count(failedTaskCount(status))) : '0'),
       'number',
-      ({ status }) => failed(status),
+      ({ status }) => failedTaskCount(status),
     ],
   ];
   return [

@@ -8,14 +8,14 @@ import { time } from './time-zone.js';
 
 /** A function attribute becomes a listener for the event of that name. Undefined, null and false children are skipped. */
 export function element(name, attributes = {}, ...children) {
-  return filled(document.createElement(name), attributes, children);
+  return populateElement(document.createElement(name), attributes, children);
 }
 
 export function svg(name, attributes = {}, ...children) {
-  return filled(document.createElementNS('http://www.w3.org/2000/svg', name), attributes, children);
+  return populateElement(document.createElementNS('http://www.w3.org/2000/svg', name), attributes, children);
 }
 
-function filled(node, attributes, children) {
+function populateElement(node, attributes, children) {
   for (const [key, value] of Object.entries(attributes)) {
     if (typeof value === 'function') node.addEventListener(key, value);
     else if (value !== undefined && value !== false) node.setAttribute(key, value === true ? '' : String(value));

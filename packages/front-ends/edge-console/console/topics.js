@@ -216,7 +216,7 @@ function partitionColumns(topic) {
     ['Start offset', ({ logStartOffset }) => count(logStartOffset), 'number wide'],
     ['End offset', ({ highWatermark }) => count(highWatermark), 'number', ({ highWatermark }) => highWatermark],
     ['Size', ({ sizeBytes }) => bytes(sizeBytes), 'number', ({ sizeBytes }) => sizeBytes],
-    ['Replica lag', ({ lags, error }) => error ?? lagging(lags), 'wide'],
+    ['Replica lag', ({ lags, error }) => error ?? formatLags(lags), 'wide'],
     [
       '',
       ({ partition }) =>
@@ -226,7 +226,7 @@ function partitionColumns(topic) {
   ];
 }
 
-const lagging = (lags) =>
+const formatLags = (lags) =>
   lags
     .filter(({ lag }) => lag !== 0)
     .map(({ brokerId, lag }) => `${brokerId}: ${count(lag)}`)

@@ -19,7 +19,7 @@ export async function transactionsPage(_, { signal, reload }) {
     ['Coordinator', ({ coordinatorId }) => String(coordinatorId), 'number'],
     ['', ({ transactionalId }) => button('Details', () => void describe(transactionalId, reload), 'small')],
   ];
-  const hanging = async () => {
+  const findHangingTransactions = async () => {
     const input = await dialog({
       title: 'Find hanging transactions',
       text: 'Finds transactions that have been open in a topic for more than 15 minutes and that no coordinator knows about. They block read_committed consumers.',
@@ -30,7 +30,7 @@ export async function transactionsPage(_, { signal, reload }) {
     if (input !== undefined) details.replaceChildren(...hangingParts(input, reload));
   };
   return [
-    heading('Transactions', { actions: [button('Find hanging transactions', hanging)] }),
+    heading('Transactions', { actions: [button('Find hanging transactions', findHangingTransactions)] }),
     details,
     filtered(
       all,

@@ -127,12 +127,12 @@ test('the console authenticates like the gateway’s listener, and shows only au
   ]);
   for (const file of page.text.match(/(?<=(?:src|href)=")[^"#]+/g) ?? []) expect((await get(file)).status).toBe(200);
 
-  const seen = async (headers: Readonly<Record<string, string>>) =>
+  const visibleTopics = async (headers: Readonly<Record<string, string>>) =>
     (await json('api/topics', headers))
       .filter(({ internal }: { internal: boolean }) => !internal)
       .map(({ name }: { name: string }) => name);
-  expect(await seen(basicAuth('ann', 'b'))).toEqual(['open']);
-  expect(await seen(basicAuth('admin', 'a'))).toEqual(['open', 'secret']);
+  expect(await visibleTopics(basicAuth('ann', 'b'))).toEqual(['open']);
+  expect(await visibleTopics(basicAuth('admin', 'a'))).toEqual(['open', 'secret']);
   expect((await get('api/messages?topic=secret')).status).not.toBe(200);
   expect((await json('api/access')).rules).toMatchObject({ error: 'CLUSTER_AUTHORIZATION_FAILED' });
   expect((await json('api/access', basicAuth('admin', 'a'))).rules.value).toMatchObject([{ principal: 'User:ann' }]);

@@ -29,15 +29,15 @@ export async function decodingOfTopic(client: BarnabasClient, topic: string): Pr
     .list({ prefix: topic, includeDeleted: true })
     .catch(() => []);
   const topicVersions = versions.filter(({ subject }) => subject === `${topic}-value` || subject === `${topic}-key`);
-  return decoding(client, new Set(topicVersions.slice(-MAX_LOADED).map(({ id }) => id)));
+  return createDecoder(client, new Set(topicVersions.slice(-MAX_LOADED).map(({ id }) => id)));
 }
 
 export function decodingOfRecord(client: BarnabasClient, { key, value }: v1.ConsumedRecord): Promise<Decode> {
   const ids = [key, value].flatMap((bytes) => (bytes === undefined ? [] : (headerOf(bytes)?.id ?? [])));
-  return decoding(client, new Set(ids));
+  return createDecoder(client, new Set(ids));
 }
 
-async function decoding(client: BarnabasClient, ids: ReadonlySet<number>): Promise<Decode> {
+async function createDecoder(client: BarnabasClient, ids: ReadonlySet<number>): Promise<Decode> {
   const serde = new SchemaSerde(client);
   const readers = new Map<number, SchemaReader>();
   const load = async (id: number) => {

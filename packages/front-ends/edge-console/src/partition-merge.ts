@@ -45,7 +45,7 @@ export class Merge {
       const cursor = this.#next();
       const record = cursor?.found[0];
       if (cursor === undefined || record === undefined) break;
-      if (inOrder && this.#blocking(record.timestamp).length > 0) break;
+      if (inOrder && this.#blockingCursors(record.timestamp).length > 0) break;
       if (record.timestamp !== this.#timeMs) {
         this.#timeMs = record.timestamp;
         for (const cursor of this.cursors) cursor.turns = 0;
@@ -60,7 +60,7 @@ export class Merge {
 
   /** The cursors that must be read further before more records can be emitted. */
   get unread(): readonly Cursor[] {
-    return this.#blocking(this.#next()?.found[0]?.timestamp);
+    return this.#blockingCursors(this.#next()?.found[0]?.timestamp);
   }
 
   /** The offset at which each partition resumes after the emitted records. Finished partitions are omitted. */
@@ -95,7 +95,7 @@ export class Merge {
   }
 
   /** `timeMs` is undefined if nothing has been found yet. */
-  #blocking(timeMs: number | undefined): readonly Cursor[] {
+  #blockingCursors(timeMs: number | undefined): readonly Cursor[] {
     return this.cursors.filter(({ from, to, found, edgeMs }) => {
       if (found.length > 0 || from >= to) return false;
       return timeMs === undefined || edgeMs === undefined || this.#compareTimes(edgeMs, timeMs) > 0;

@@ -118,7 +118,7 @@ test('a GET with follow=true streams new records as they are produced', async ()
 });
 
 test('an OTLP log export is split into records that fit the topic’s max.message.bytes', async () => {
-  const exported = async (user: string, ...texts: readonly string[]) => {
+  const exportLogs = async (user: string, ...texts: readonly string[]) => {
     const logRecords = texts.map((stringValue) => ({ body: { stringValue } }));
     const response = await fetch(`http://127.0.0.1:${node.http?.port}/v1/logs`, {
       method: 'POST',
@@ -128,14 +128,17 @@ test('an OTLP log export is split into records that fit the topic’s max.messag
     return [response.status, await response.json()];
   };
   const [small, large] = ['x'.repeat(900), 'y'.repeat(3_000)];
-  expect(await exported('admin:a', small, small, small, large)).toEqual([
+  expect(await exportLogs('admin:a', small, small, small, large)).toEqual([
     200,
     { partialSuccess: { rejectedLogRecords: '1', errorMessage: expect.stringContaining('max.message.bytes') } },
   ]);
   const { results } = await callApi('otlp_logs/records');
   const values = results.map(({ valueBase64 }) => Buffer.from(String(valueBase64), 'base64').toString('latin1'));
   expect(values.map((value) => value.split('x').length - 1)).toEqual([1_800, 900]);
-  expect(await exported('ann:b', small)).toEqual([403, { message: expect.stringContaining('WRITE TOPIC otlp_logs') }]);
+  expect(await exportLogs('ann:b', small)).toEqual([
+    403,
+    { message: expect.stringContaining('WRITE TOPIC otlp_logs') },
+  ]);
 });
 
 test.each<[string, number, string, RequestOptions]>([

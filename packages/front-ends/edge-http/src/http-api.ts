@@ -70,7 +70,7 @@ export class HttpApi implements HttpSite {
     response.setHeader('x-content-type-options', 'nosniff');
     try {
       this.#guard.checkSite(request);
-      const topic = name === undefined ? undefined : decoded(name);
+      const topic = name === undefined ? undefined : percentDecode(name);
       if (topic === undefined && route !== SQL) {
         sendJson(response, 404, {
           message: `Path ${route} was not found. The API serves /v1/topics/TOPIC/records and ${SQL}.`,
@@ -221,7 +221,7 @@ function toSqlLines({ rows, message }: v1.ExecuteResponse): string {
   return lines.join('') + (message === '' ? '' : `${JSON.stringify({ message })}\n`);
 }
 
-function decoded(name: string): string {
+function percentDecode(name: string): string {
   try {
     return decodeURIComponent(name);
   } catch {

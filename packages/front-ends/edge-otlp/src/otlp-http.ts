@@ -32,7 +32,7 @@ export function otlpSites({ localServer, hosts, signals }: OtlpSitesOptions): re
       const isJson = typeOf(request) === JSON_TYPE;
       try {
         guard.checkSite(request);
-        const result = await exported(localServer, signal, request, isJson);
+        const result = await exportTelemetry(localServer, signal, request, isJson);
         const body = isJson
           ? Buffer.from(otlp.responseToJson(signal, result))
           : Buffer.from(otlp.SERVICES[signal].methods.export.responseType.encode(result).finish());
@@ -47,7 +47,7 @@ export function otlpSites({ localServer, hosts, signals }: OtlpSitesOptions): re
 const typeOf = ({ headers }: IncomingMessage): string =>
   (headers['content-type'] ?? '').replace(/;.*/s, '').trim().toLowerCase();
 
-async function exported(
+async function exportTelemetry(
   localServer: LocalServer,
   signal: otlp.Signal,
   request: IncomingMessage,

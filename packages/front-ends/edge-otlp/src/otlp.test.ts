@@ -153,12 +153,12 @@ describe('OTLP export over HTTP', () => {
   }
   const JSON_TYPE = 'application/json';
   const PROTOBUF = 'application/x-protobuf';
-  const encoded = (...texts: readonly string[]) => otlp.encodeResources(requestOf(...texts).resources);
+  const encodeTexts = (...texts: readonly string[]) => otlp.encodeResources(requestOf(...texts).resources);
 
   it('accepts JSON and gzipped Protocol Buffers, and responds with the request’s content type', async () => {
     const json = await post(JSON_TYPE, JSON.stringify(logsOf('a')));
     expect(json).toMatchObject({ status: 200, type: JSON_TYPE, answer: Buffer.from('{}') });
-    const packed = await post(PROTOBUF, gzipSync(encoded('b')), { 'content-encoding': 'gzip' });
+    const packed = await post(PROTOBUF, gzipSync(encodeTexts('b')), { 'content-encoding': 'gzip' });
     expect(packed).toMatchObject({ status: 200, type: PROTOBUF, answer: Buffer.alloc(0) });
     expect(written).toEqual([['a'], ['b']]);
   });

@@ -28,7 +28,7 @@ class ProgressReader {
   async consumerGroup(): Promise<readonly PartitionState[]> {
     const { group, topics } = this.trigger;
     const named = topics.length === 0 ? [] : await this.#partitionsOf(topics);
-    const committed = await this.#committed(named);
+    const committed = await this.#committedOffsets(named);
     const topicPartitions =
       topics.length > 0 ? named : await this.#partitionsOf(new Set(committed.map(({ topic }) => topic)));
     if (topicPartitions.length === 0) throw unknownTopics(group);
@@ -87,7 +87,7 @@ class ProgressReader {
   }
 
   /** If `places` is empty, returns all of the group's committed offsets. */
-  async #committed(
+  async #committedOffsets(
     topicPartitions: readonly TopicPartition[],
   ): Promise<readonly (TopicPartition & { readonly offset: number })[]> {
     const partitions = topicPartitions.map((topicPartition) => v1.GroupPartition.create(topicPartition));

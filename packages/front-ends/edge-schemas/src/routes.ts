@@ -141,7 +141,8 @@ async function register(routeRequest: RouteRequest): Promise<unknown> {
   const registered = await schemas.registerSchema(request, options);
   // Serializers run the returned rules, which may be inherited. If there are none, they keep the schema that they sent.
   const { metadata, ruleSet } = registered.schema ?? {};
-  if (metadata !== undefined || ruleSet !== undefined) return entity(await formatted(routeRequest, registered, format));
+  if (metadata !== undefined || ruleSet !== undefined)
+    return entity(await formatSchema(routeRequest, registered, format));
   return { id: registered.version?.id, version: registered.version?.version };
 }
 
@@ -152,10 +153,10 @@ async function lookup(routeRequest: RouteRequest): Promise<unknown> {
     schema: schemaOf(await body()),
     includeDeleted: flag(given, 'deleted'),
   };
-  return entity(await formatted(routeRequest, await schemas.lookupSchema(request, options), formatOf(given)));
+  return entity(await formatSchema(routeRequest, await schemas.lookupSchema(request, options), formatOf(given)));
 }
 
-async function formatted(
+async function formatSchema(
   { schemas }: RouteRequest,
   found: v1.LookupSchemaResponse,
   format: ReturnType<typeof formatOf>,

@@ -55,7 +55,7 @@ async function handleRequest(localServer: LocalServer, request: IncomingMessage)
     throw new BarnabasError('RESOURCE_NOT_FOUND', reason, { registryCode: served === '' ? 404 : 405 });
   }
   const [, pattern, response] = route;
-  const names = pattern.split('/').flatMap((part, index) => (part === '*' ? [decoded(parts[index] ?? '')] : []));
+  const names = pattern.split('/').flatMap((part, index) => (part === '*' ? [percentDecode(parts[index] ?? '')] : []));
   const { channel, connector } = await localServer.admit(request, CLIENT_ID);
   const parameters = new URLSearchParams(query);
   try {
@@ -75,7 +75,7 @@ async function handleRequest(localServer: LocalServer, request: IncomingMessage)
 function withoutContext(parts: readonly string[]): readonly string[] {
   const [, root, context = '', ...rest] = parts;
   if (root !== 'contexts' || rest.length === 0) return parts;
-  if (!['.', ':.:'].includes(decoded(context))) throw unsupportedContext(decoded(context));
+  if (!['.', ':.:'].includes(percentDecode(context))) throw unsupportedContext(percentDecode(context));
   return ['', ...rest];
 }
 
@@ -94,7 +94,7 @@ async function fieldsOf(request: IncomingMessage): Promise<Fields> {
   throw new BarnabasError('INVALID_REQUEST', 'The request body must be a JSON object');
 }
 
-function decoded(name: string): string {
+function percentDecode(name: string): string {
   try {
     return decodeURIComponent(name);
   } catch {

@@ -37,11 +37,11 @@ test('drops its references to closed producers and consumers', async () => {
 
 test('uses system timers, which keep the process alive, if the environment has only a logger', async () => {
   const { cluster } = new Harness({ topics: { t: 1 } });
-  const holding = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
-  const before = holding();
+  const activeTimerCount = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
+  const before = activeTimerCount();
   const { bootstrap, connector } = cluster;
   const client = new BarnabasClient({ bootstrap, connector, environment: { logger: silentLogger } });
-  expect(holding()).toBeGreaterThan(before);
+  expect(activeTimerCount()).toBeGreaterThan(before);
   expect(await client.admin().listTopics()).toHaveLength(1);
   await client.close();
   cluster.close();

@@ -177,7 +177,7 @@ export class BarnabasClient {
 
   async #close(timeoutMs: number | undefined): Promise<void> {
     this.#telemetry?.close();
-    const leftMs = countdown(this.router.environment.clock, timeoutMs ?? Number.POSITIVE_INFINITY);
+    const remainingMs = countdown(this.router.environment.clock, timeoutMs ?? Number.POSITIVE_INFINITY);
     // Flush lingering records while the consumers shut down. Their handlers may still send, so producers close last.
     for (const producer of this.#producers) void producer.flush();
     await Promise.all([
@@ -186,7 +186,7 @@ export class BarnabasClient {
       ...[...this.#tables].map((table) => table.close(timeoutMs)),
     ]);
     this.#areProducersClosed = true;
-    await Promise.all([...this.#producers].map((producer) => producer.close(leftMs())));
+    await Promise.all([...this.#producers].map((producer) => producer.close(remainingMs())));
     this.router.close();
     this.#metadata.close();
     this.#pool.close();

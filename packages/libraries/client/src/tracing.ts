@@ -20,20 +20,20 @@ export function traceparentIn(headers: ProducerHeaders | undefined): string | un
 
 /** Creates a span for each record, from `send` until it succeeds or fails. */
 export function traceSends(tracer: Tracer): ProducerInterceptor {
-  const open = new Map<string, Span>();
+  const openSpans = new Map<string, Span>();
   return {
     onSend: (record) => {
       const parent = traceparentIn(record.headers);
       const attributes = { 'messaging.system': 'barnabas', 'messaging.destination.name': record.topic };
       const span = tracer.begin({ name: `send ${record.topic}`, kind: 'producer', parent, attributes });
       if (span === undefined) return record;
-      open.set(span.traceparent, span);
+      openSpans.set(span.traceparent, span);
       return withTraceparent(record, span.traceparent);
     },
     onAcknowledgement: (_metadata, error, { headers }) => {
       const traceparent = traceparentIn(headers) ?? '';
-      open.get(traceparent)?.end(error?.errorName);
-      open.delete(traceparent);
+      openSpans.get(traceparent)?.end(error?.errorName);
+      openSpans.delete(traceparent);
     },
   };
 }

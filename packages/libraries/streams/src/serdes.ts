@@ -20,7 +20,7 @@ export interface MessageCodec<T> {
   decode(bytes: Uint8Array): T;
 }
 
-function fixed<T>(
+function fixedSizeSerde<T>(
   name: string,
   size: number,
   write: (to: Buffer, value: T) => void,
@@ -60,14 +60,14 @@ const bytes: Serde<Uint8Array> = {
 };
 
 /** Any JavaScript number as an IEEE 754 double, compatible with Kafka's DoubleSerializer. */
-const number = fixed<number>(
+const number = fixedSizeSerde<number>(
   'Serdes.number',
   8,
   (to, value) => void to.writeDoubleBE(value),
   (from) => from.readDoubleBE(),
 );
 
-const integer = fixed<number>(
+const integer = fixedSizeSerde<number>(
   'Serdes.integer',
   4,
   (to, value) => void to.writeInt32BE(value),
@@ -78,7 +78,7 @@ const integer = fixed<number>(
  * A 64-bit integer, compatible with Kafka's LongSerializer, which Kafka Streams uses for counts. As with JSON, a value
  * too large for a double acts as a double in arithmetic but is written back with all its digits.
  */
-const long = fixed<number>(
+const long = fixedSizeSerde<number>(
   'Serdes.long',
   8,
   (to, value) => void to.writeBigInt64BE(BigInt(typeof value === 'object' ? String(value) : value)),
@@ -89,7 +89,7 @@ const long = fixed<number>(
   },
 );
 
-const bigint = fixed<bigint>(
+const bigint = fixedSizeSerde<bigint>(
   'Serdes.bigint',
   8,
   (to, value) => void to.writeBigInt64BE(value),
@@ -128,7 +128,7 @@ function protobuf<T>(type: MessageCodec<T>): Serde<T> {
 
 /** The serde for keys in time windows of `sizeMs`. It writes the key, then the window's start. */
 function timeWindowed<K>(inner: Serde<K>, sizeMs: number): Serde<Windowed<K>> {
-  return windowed(inner, 8, (own) => timeWindowed(own, sizeMs), {
+  return windowedSerdeOf(inner, 8, (own) => timeWindowed(own, sizeMs), {
     serialize: ({ key, window }) => Buffer.concat([inner.serialize(key), long.serialize(window.start)]),
     deserialize(value) {
       const at = split(value, 8);
@@ -140,7 +140,7 @@ function timeWindowed<K>(inner: Serde<K>, sizeMs: number): Serde<Windowed<K>> {
 
 /** The serde for keys in session windows. It writes the key, the session's end, then its start. */
 function sessionWindowed<K>(inner: Serde<K>): Serde<Windowed<K>> {
-  return windowed(inner, 16, sessionWindowed, {
+  return windowedSerdeOf(inner, 16, sessionWindowed, {
     serialize: ({ key, window }) =>
       Buffer.concat([inner.serialize(key), long.serialize(window.end), long.serialize(window.start)]),
     deserialize(value) {
@@ -162,7 +162,7 @@ interface Default {
 
 const defaults = new WeakMap<object, Default>();
 
-function windowed<K>(
+function windowedSerdeOf<K>(
   inner: Serde<K>,
   tail: number,
   make: (inner: Serde<K>) => Serde<Windowed<K>>,

@@ -154,12 +154,12 @@ export class JoinWindows {
 
   /** Sets how much earlier the other record may be. */
   before(beforeMs: number): JoinWindows {
-    return this.#checked(beforeMs, this.afterMs);
+    return this.#withCheckedBounds(beforeMs, this.afterMs);
   }
 
   /** Sets how much later the other record may be. */
   after(afterMs: number): JoinWindows {
-    return this.#checked(this.beforeMs, afterMs);
+    return this.#withCheckedBounds(this.beforeMs, afterMs);
   }
 
   /** The total length of the window in milliseconds. */
@@ -172,7 +172,7 @@ export class JoinWindows {
     return new JoinWindows(this.afterMs, this.beforeMs, this.graceMs);
   }
 
-  #checked(beforeMs: number, afterMs: number): JoinWindows {
+  #withCheckedBounds(beforeMs: number, afterMs: number): JoinWindows {
     if (!Number.isSafeInteger(beforeMs) || !Number.isSafeInteger(afterMs) || beforeMs + afterMs < 0) {
       throw new StreamsError(
         'TOPOLOGY',

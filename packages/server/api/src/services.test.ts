@@ -10,8 +10,8 @@ import type { AdminForwarderOptions } from './admin/admin-forwarder.js';
 import { createMetadataService } from './metadata/metadata-service.js';
 
 const { ErrorCode, ConfigResourceType, ConfigSource } = v1;
-const unused = () => Promise.reject(new BarnabasError('UNSUPPORTED_VERSION', 'not in this test'));
-const noController = forControllerCalls<AdminController>(() => unused);
+const notImplemented = () => Promise.reject(new BarnabasError('UNSUPPORTED_VERSION', 'not in this test'));
+const noController = forControllerCalls<AdminController>(() => notImplemented);
 const voters = [{ id: 1, host: 'controller', port: 7800 }];
 
 let network: TestNetwork;
@@ -24,7 +24,9 @@ beforeEach(() => {
 afterEach(() => network.close());
 
 function metadata(
-  autoCreateTopics: (request: internal.AutoCreateTopicsRequest) => Promise<internal.AutoCreateTopicsResponse> = unused,
+  autoCreateTopics: (
+    request: internal.AutoCreateTopicsRequest,
+  ) => Promise<internal.AutoCreateTopicsResponse> = notImplemented,
 ) {
   const { registration } = createMetadataService({ source, controllers: { voters }, controller: { autoCreateTopics } });
   network.serve('node:1', registration);

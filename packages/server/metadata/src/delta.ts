@@ -185,13 +185,13 @@ export class MetadataDelta implements ImageChanges {
   }
 
   #replayUnregisterBroker(record: internal.UnregisterBrokerRecord): void {
-    this.#registered(record.brokerId, record.brokerEpoch);
+    this.#registeredBroker(record.brokerId, record.brokerEpoch);
     this.#brokers = this.#brokers.delete(record.brokerId);
     this.#touchedBrokers.add(record.brokerId);
   }
 
   #replayBrokerRegistrationChange(record: internal.BrokerRegistrationChangeRecord): void {
-    const broker = this.#registered(record.brokerId, record.brokerEpoch);
+    const broker = this.#registeredBroker(record.brokerId, record.brokerEpoch);
     this.#setBroker({
       ...broker,
       fenced: record.fenced ?? broker.fenced,
@@ -201,7 +201,7 @@ export class MetadataDelta implements ImageChanges {
     });
   }
 
-  #registered(id: number, epoch: number): BrokerImage {
+  #registeredBroker(id: number, epoch: number): BrokerImage {
     const broker = present(this.#brokers.get(id), 'a registered broker', { id });
     assert(broker.epoch === epoch, "a record must have the broker's current epoch", {
       id,

@@ -56,9 +56,9 @@ const PATH = /^(?:users\/([^/]+)(?:\/clients\/([^/]+))?|clients\/([^/]+)|ips\/([
 export function parseQuotaPath(path: string): QuotaEntity {
   const [, user, clientOfUser, client, ip] = PATH.exec(path) ?? [];
   const entity = {
-    ...(user !== undefined && { user: decoded(user) }),
-    ...((clientOfUser ?? client) !== undefined && { clientId: decoded(clientOfUser ?? client ?? '') }),
-    ...(ip !== undefined && { ip: decoded(ip) }),
+    ...(user !== undefined && { user: percentDecode(user) }),
+    ...((clientOfUser ?? client) !== undefined && { clientId: percentDecode(clientOfUser ?? client ?? '') }),
+    ...(ip !== undefined && { ip: percentDecode(ip) }),
   };
   if (quotaPath(entity) !== path || path.length > MAX_PATH_LENGTH) {
     throw new BarnabasError(
@@ -72,7 +72,7 @@ export function parseQuotaPath(path: string): QuotaEntity {
   return entity;
 }
 
-function decoded(name: string): string | null {
+function percentDecode(name: string): string | null {
   if (name === QUOTA_DEFAULT) return null;
   try {
     return decodeURIComponent(name);

@@ -65,8 +65,12 @@ test('a principal can see and do only what its ACLs allow, and loses access when
   await expect(ann.admin().deleteTopics(['open'])).rejects.toMatchObject(denied);
   await expect(ann.admin().updateFeatures([])).rejects.toMatchObject({ errorName: 'CLUSTER_AUTHORIZATION_FAILED' });
 
-  const seen = async (client: BarnabasClient) => (await client.admin().listTopics()).map(({ name }) => name);
-  expect([await seen(admin), await seen(ann), await seen(bob)]).toEqual([['open', 'secret'], ['open'], []]);
+  const visibleTopics = async (client: BarnabasClient) => (await client.admin().listTopics()).map(({ name }) => name);
+  expect([await visibleTopics(admin), await visibleTopics(ann), await visibleTopics(bob)]).toEqual([
+    ['open', 'secret'],
+    ['open'],
+    [],
+  ]);
 
   await rule(admin, { operation: 'WRITE' }, { op: 'delete' });
   await expect(produce(ann, 'open')).rejects.toMatchObject(denied);

@@ -19,11 +19,11 @@ import type { NodeOptions, RunningNode } from './start-node.js';
 const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-https-'));
 const authority = makeAuthority({ commonName: 'The castle', days: 2 });
 const HOSTS = ['127.0.0.1', 'castle.example', '*.wild.example'];
-const certified = (commonName: string, by = authority) => {
+const certificateFor = (commonName: string, by = authority) => {
   const { key, certificate } = makeCertificate({ commonName, hosts: HOSTS, days: 2 }, by);
   return { key, cert: certificate };
 };
-const server = certified('node');
+const server = certificateFor('node');
 const SSL = {
   'ssl.keystore.key': server.key,
   'ssl.keystore.certificate.chain': server.cert,
@@ -112,14 +112,14 @@ test('authenticates HTTPS callers by password or certificate', async () => {
 
   const records = '/v1/topics/hooks/records';
   const login = { authorization: `Basic ${Buffer.from('admin:a').toString('base64')}` };
-  const untrustedCertificate = certified('ann', makeAuthority({ commonName: 'Another', days: 2 }));
+  const untrustedCertificate = certificateFor('ann', makeAuthority({ commonName: 'Another', days: 2 }));
   const statuses = async (...requested: readonly RequestOptions[]) =>
     Promise.all(requested.map(async (options) => (await httpsGet(port, records, options)).status));
-  expect(await statuses({}, { headers: login }, certified('ann'), certified('bob'), untrustedCertificate)).toEqual([
-    ...[401, 200, 200, 403, 401],
-  ]);
-  expect(await statuses({ ...certified('bob'), headers: login })).toEqual([200]);
-  const me = await httpsGet(port, '/console/api/me', certified('ann'));
+  expect(
+    await statuses({}, { headers: login }, certificateFor('ann'), certificateFor('bob'), untrustedCertificate),
+  ).toEqual([...[401, 200, 200, 403, 401]]);
+  expect(await statuses({ ...certificateFor('bob'), headers: login })).toEqual([200]);
+  const me = await httpsGet(port, '/console/api/me', certificateFor('ann'));
   expect(JSON.parse(me.body)).toMatchObject({ principal: 'User:ann' });
 
   const versions = ['TLSv1.2', 'TLSv1.3'] as const;
@@ -146,7 +146,7 @@ test('a controller that requires client certificates serves only probes without 
   const config = { 'ssl.client.auth': 'required' };
   const port = await start('controller', { roles: ['controller'], config });
   expect(await httpsGet(port, '/readyz')).toMatchObject({ status: 200 });
-  for (const options of [{}, certified('ann', makeAuthority({ commonName: 'Another', days: 2 }))]) {
+  for (const options of [{}, certificateFor('ann', makeAuthority({ commonName: 'Another', days: 2 }))]) {
     const rejected = { status: 403, body: expect.stringContaining('client certificate') };
     expect(await httpsGet(port, '/metrics', options)).toMatchObject(rejected);
   }
@@ -154,7 +154,7 @@ test('a controller that requires client certificates serves only probes without 
   const agent = new Agent({ maxCachedSessions: 10 });
   const resumed = [await httpsGet(port, '/readyz', { agent }), await httpsGet(port, '/metrics', { agent })];
   expect(resumed.map(({ status }) => status)).toEqual([200, 403]);
-  const known = { agent, ...certified('prometheus') };
+  const known = { agent, ...certificateFor('prometheus') };
   for (const isReused of [false, true]) {
     const { status, socket } = await httpsGet(port, '/metrics', known);
     expect([status, socket.isSessionReused()]).toEqual([200, isReused]);
@@ -175,7 +175,7 @@ test('the HTTP port accepts both TLS and plaintext during a migration', async ()
 test('renewed certificates apply to new connections, and open connections continue', async () => {
   const file = path.join(directory, 'renewed.pem');
   const write = (name: string) => {
-    const { key, cert } = certified(name);
+    const { key, cert } = certificateFor(name);
     writeFileSync(file, key + cert);
   };
   write('first');
@@ -220,5 +220,5 @@ test('a node does not start with HTTPS but no usable certificate', async () => {
   const expectRejection = (more: Record<string, unknown>) =>
     expect(start('refused', { config: { ...config, ...more } })).rejects;
   await expectRejection(without).toThrow(/HTTP cannot serve TLS: .*ssl\.keystore\.location/);
-  await expectRejection({ 'ssl.keystore.key': certified('other').key }).toThrow('Cannot use the TLS certificates');
+  await expectRejection({ 'ssl.keystore.key': certificateFor('other').key }).toThrow('Cannot use the TLS certificates');
 });

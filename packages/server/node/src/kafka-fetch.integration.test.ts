@@ -176,10 +176,10 @@ test('throttles all partitions of a connection by its consumer quota, and resume
     return /barnabas_quota_throttle_ms_total\{[^}]*consumer_byte_rate/.test(await metrics.expose());
   });
   const reader = new Reader('limited');
-  const received = (): number => Object.values(reader.keys).flat().length;
+  const receivedCount = (): number => Object.values(reader.keys).flat().length;
   for (let round = 0; round < 10; round++) await reader.fetch(topics);
-  expect(received()).toBeLessThan(40);
+  expect(receivedCount()).toBeLessThan(40);
   await setQuota(1e9);
-  await reader.fetchUntil(topics, () => received() >= 80);
+  await reader.fetchUntil(topics, () => receivedCount() >= 80);
   expect(reader.keys).toEqual({ first: numbers(40), second: numbers(40) });
 });

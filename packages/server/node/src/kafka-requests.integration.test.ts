@@ -55,9 +55,9 @@ async function sendRequest(frame: Buffer): Promise<Buffer> {
 function read(response: KafkaReader, form: string): void {
   for (let index = 0; index < form.length; index++) {
     const kind = form.charAt(index);
-    const open = '[({'.indexOf(kind);
-    const inner = open < 0 ? '' : insideOf(form, index);
-    index += open < 0 ? 0 : inner.length + 1;
+    const bracketIndex = '[({'.indexOf(kind);
+    const inner = bracketIndex < 0 ? '' : insideOf(form, index);
+    index += bracketIndex < 0 ? 0 : inner.length + 1;
     const mayBeNull = form.charAt(index + 1) === '?';
     index += mayBeNull ? 1 : 0;
     const lengthOf = (value: number): number => {

@@ -128,17 +128,20 @@ async function asQuorum(given: Assignments, newClusterId: () => string): Promise
     const { name = 'CONTROLLER', host = LOCALHOST, port = 0 } = listeners[0] ?? {};
     const reachable = host === '' || host === '0.0.0.0' || host === '::' ? LOCALHOST : host;
     const fixed = port === 0 ? ((await freePorts(reachable, 1))[0] ?? 0) : port;
-    assignments.set('controller.listeners', decided(`${name}://${formatAddress({ host, port: fixed })}`));
-    assignments.set('controller.quorum.voters', decided(`${id}@${formatAddress({ host: reachable, port: fixed })}`));
+    assignments.set('controller.listeners', defaultAssignment(`${name}://${formatAddress({ host, port: fixed })}`));
+    assignments.set(
+      'controller.quorum.voters',
+      defaultAssignment(`${id}@${formatAddress({ host: reachable, port: fixed })}`),
+    );
   }
   if (!assignments.has('cluster.id')) {
     const voters = String(assignments.get('controller.quorum.voters')?.value);
-    if (!voters.includes(',')) assignments.set('cluster.id', decided(newClusterId()));
+    if (!voters.includes(',')) assignments.set('cluster.id', defaultAssignment(newClusterId()));
   }
   return assignments;
 }
 
-function decided(value: string): Assignment {
+function defaultAssignment(value: string): Assignment {
   return { value, source: 'default', where: undefined };
 }
 

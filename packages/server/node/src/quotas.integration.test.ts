@@ -66,7 +66,7 @@ function clientAs(user: string, password: string): BarnabasClient {
 }
 
 /** The quotas that throttled callers, and the total throttle time in milliseconds. */
-async function throttled(metrics: PrometheusMetrics): Promise<Record<string, number>> {
+async function throttleMetrics(metrics: PrometheusMetrics): Promise<Record<string, number>> {
   const lines = (await metrics.expose()).matchAll(
     /^barnabas_quota_throttle_ms_total\{quota="(\w+)",entity="(.+)"\} (\d+)/gm,
   );
@@ -75,7 +75,7 @@ async function throttled(metrics: PrometheusMetrics): Promise<Record<string, num
 
 /** Waits until this quota has throttled a caller. */
 async function holds(quota: string, metrics = gatewayMetrics): Promise<void> {
-  await until(async () => quota in (await throttled(metrics)));
+  await until(async () => quota in (await throttleMetrics(metrics)));
 }
 
 test('throttles a tenant until its quota is raised, without affecting another tenant', async () => {
@@ -113,7 +113,7 @@ test('throttles a tenant until its quota is raised, without affecting another te
   for (let offset = 1; offset < 4; offset++) expect((await records.next()).value).toMatchObject({ offset });
   await consumer.close();
 
-  expect(await throttled(brokerMetrics)).toEqual({});
+  expect(await throttleMetrics(brokerMetrics)).toEqual({});
 });
 
 test('throttles a client that claims to be a node like any other', async () => {

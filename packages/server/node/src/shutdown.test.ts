@@ -9,16 +9,16 @@ function fakeNode(journal: string[]) {
   };
 }
 
-const settled = () => new Promise((resolve) => setImmediate(resolve));
+const flushEvents = () => new Promise((resolve) => setImmediate(resolve));
 
 test('a stopping node keeps serving for the drain time, which counts towards the grace period', async () => {
   const journal: string[] = [];
   const timers = new VirtualTime();
   const options = { stopRequested: Promise.resolve(25_000), graceMs: 25_000, drainMs: 5_000, logger: silentLogger };
   const completion = serveUntil(fakeNode(journal), { ...options, timers });
-  await settled();
+  await flushEvents();
   timers.advance(4_999);
-  await settled();
+  await flushEvents();
   expect(journal).toEqual(['drains']);
   timers.advance(1);
   expect(await completion).toBe(0);

@@ -415,7 +415,7 @@ const INTERNAL_SERVICES = 'barnabas.internal.';
  * Only one of several listeners carries inter-node traffic. It is reserved for nodes if its name says so or it is named
  * in inter.broker.listener.name. Otherwise the first listener also serves clients, subject to ACLs and quotas.
  */
-function secured(listeners: readonly Listener[], role: RoleName, parts: NodeParts): readonly ListenerSetup[] {
+function secureListeners(listeners: readonly Listener[], role: RoleName, parts: NodeParts): readonly ListenerSetup[] {
   const internal = interBrokerListener(parts.config);
   const hasDedicatedInternalListener =
     role === 'broker' && listeners.some(({ name }) => name === internal) && listeners.length > 1;
@@ -492,7 +492,7 @@ function controllerSetup(parts: NodeParts): RoleSetup {
   ];
   return {
     name: 'controller',
-    listen: secured(roleConfig['controller.listeners'], 'controller', parts),
+    listen: secureListeners(roleConfig['controller.listeners'], 'controller', parts),
     portSetting: '--controller-port',
     create: () =>
       createController({
@@ -513,7 +513,7 @@ function brokerSetup(parts: NodeParts): RoleSetup {
   const listenerName = config.node['inter.broker.listener.name'] ?? undefined;
   return {
     name: 'broker',
-    listen: secured(roleConfig.listeners, 'broker', parts),
+    listen: secureListeners(roleConfig.listeners, 'broker', parts),
     portSetting: '--broker-port',
     create: () =>
       (made.broker = createBroker({
@@ -561,7 +561,7 @@ function gatewaySetup(parts: NodeParts): RoleSetup {
   const { 'gateway.listeners': listeners } = roleConfig;
   return {
     name: 'gateway',
-    listen: secured(listeners, 'gateway', parts),
+    listen: secureListeners(listeners, 'gateway', parts),
     portSetting: '--port',
     create: () => {
       made.gateway = createGateway({

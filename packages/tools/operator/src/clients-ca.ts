@@ -70,6 +70,6 @@ export class ClientsCa {
 }
 
 function dataOf({ certificate, key }: CertifiedKey): object {
-  const encoded = (text: string) => Buffer.from(text).toString('base64');
-  return { 'tls.crt': encoded(certificate), 'tls.key': encoded(key), 'ca.crt': encoded(certificate) };
+  const toBase64 = (text: string) => Buffer.from(text).toString('base64');
+  return { 'tls.crt': toBase64(certificate), 'tls.key': toBase64(key), 'ca.crt': toBase64(certificate) };
 }

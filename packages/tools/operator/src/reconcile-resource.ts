@@ -127,7 +127,7 @@ async function applyDeclaration(
     const readiness = { ...(problem === undefined ? ready : { isReady: false, ...problem }), statusFields, ...secret };
     return { readiness, changes: steps.map(({ change }) => change) };
   } catch (error) {
-    return failed(error);
+    return failedResult(error);
   }
 }
 
@@ -141,7 +141,7 @@ async function remove(declaration: Declaration, options: ReconcileOptions): Prom
     if (declaration.kind === 'User') passwords.delete(declaration.name);
     return { readiness: undefined, changes: steps.map(({ change }) => change) };
   } catch (error) {
-    return failed(error);
+    return failedResult(error);
   }
 }
 
@@ -184,7 +184,7 @@ function notReady(reason: string, message: string): Reconciled {
   return { readiness: { isReady: false, reason, message }, changes: [] };
 }
 
-function failed(error: unknown): Reconciled {
+function failedResult(error: unknown): Reconciled {
   const message = error instanceof Error ? error.message : String(error);
   return notReady(error instanceof BarnabasError ? error.errorName : 'Failed', message);
 }

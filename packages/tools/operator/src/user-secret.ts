@@ -118,17 +118,17 @@ function saslSettingsOf(user: string, password: string, settings: ClientSettings
   if (settings['security.protocol']?.startsWith('SASL_') !== true) return {};
   const isPlain = settings['sasl.mechanism'] === 'PLAIN';
   const login = isPlain ? 'plain.PlainLoginModule' : 'scram.ScramLoginModule';
-  const quoted = (text: string) => `"${text.replaceAll(/["\\]/g, '\\$&')}"`;
+  const quoteText = (text: string) => `"${text.replaceAll(/["\\]/g, '\\$&')}"`;
   return {
     'sasl.mechanism': isPlain ? 'PLAIN' : 'SCRAM-SHA-512',
-    'sasl.jaas.config': `org.apache.kafka.common.security.${login} required username=${quoted(user)} password=${quoted(password)};`,
+    'sasl.jaas.config': `org.apache.kafka.common.security.${login} required username=${quoteText(user)} password=${quoteText(password)};`,
   };
 }
 
 /** Formats the settings as a Java properties file. */
 export function propertiesOf(settings: ClientSettings): string {
-  const escaped = (text: string) => text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n');
+  const escapeText = (text: string) => text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n');
   return Object.entries(settings)
-    .map(([key, value]) => `${key}=${escaped(value)}\n`)
+    .map(([key, value]) => `${key}=${escapeText(value)}\n`)
     .join('');
 }

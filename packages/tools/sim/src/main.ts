@@ -53,7 +53,7 @@ function program(): Command {
     .addHelpText('after', `\nInjected bugs:\n${bugs.join('\n')}`);
 }
 
-function chosen(options: Options): readonly Scenario[] {
+function selectScenarios(options: Options): readonly Scenario[] {
   const { scenario, plant: bug } = options;
   const byName = SCENARIOS.filter(({ name }) => scenario === undefined || name === scenario);
   if (bug === undefined) return byName;
@@ -95,7 +95,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const seeds = options.seeds ?? (isOneSeed ? 1 : 1000);
   const { seed: firstSeed, plant: bug, twice } = options;
   let passed = true;
-  for (const scenario of chosen(options)) {
+  for (const scenario of selectScenarios(options)) {
     const range = { firstSeed, seeds, events: options.events ?? scenario.events, bug, twice };
     passed = (await runScenario(scenario, options, range)) && passed;
   }

@@ -153,7 +153,7 @@ export abstract class Coordinator<S extends Runner> {
   runners(): RunningShard<S>[] {
     if (this.#stopped !== undefined) throw this.#stopped;
     return [...this.#shards.values()].map(({ runner, failure }) =>
-      runner === undefined ? { kind: 'none', error: failure ?? loading() } : { kind: 'active', runner },
+      runner === undefined ? { kind: 'none', error: failure ?? loadingError() } : { kind: 'active', runner },
     );
   }
 
@@ -168,7 +168,7 @@ export abstract class Coordinator<S extends Runner> {
     if (shard?.runner !== undefined) return shard.runner;
     if (shard !== undefined) {
       this.#prioritize(shard);
-      throw shard.failure ?? loading();
+      throw shard.failure ?? loadingError();
     }
     throw this.#notCoordinator(topic, partition);
   }
@@ -190,7 +190,7 @@ export abstract class Coordinator<S extends Runner> {
       );
     }
     // The metadata names this broker, but it has not started the shard yet or has just failed to.
-    if (leader === this.base.nodeId) return loading();
+    if (leader === this.base.nodeId) return loadingError();
     return new BarnabasError(
       'NOT_COORDINATOR',
       `The coordinator is broker ${leader}, which leads partition ${partition} in epoch ${leaderEpoch}. Send the request there.`,
@@ -207,7 +207,7 @@ export abstract class Coordinator<S extends Runner> {
     for (const shard of [...this.#shards.values()]) {
       const now = topic?.id === shard.topicId ? topic.partitions[shard.partition] : undefined;
       if (now?.leader === nodeId && now.leaderEpoch === shard.leaderEpoch) continue;
-      this.#drop(shard, this.#moved(topic, shard.partition));
+      this.#drop(shard, this.#leaderMovedError(topic, shard.partition));
     }
     for (const [partition, { leader, leaderEpoch }] of (topic?.partitions ?? []).entries()) {
       if (leader !== nodeId || this.#shards.has(partition) || topic === undefined) continue;
@@ -230,7 +230,7 @@ export abstract class Coordinator<S extends Runner> {
     this.#loadMore();
   }
 
-  #moved(topic: TopicImage | undefined, partition: number): BarnabasError {
+  #leaderMovedError(topic: TopicImage | undefined, partition: number): BarnabasError {
     const { leader = NO_LEADER, leaderEpoch = -1 } = topic?.partitions[partition] ?? {};
     return new BarnabasError(
       'NOT_COORDINATOR',
@@ -256,7 +256,7 @@ export abstract class Coordinator<S extends Runner> {
       if (shard.isCancelled) continue;
       this.#loads += 1;
       this.#load(shard)
-        .catch((error: unknown) => this.#failed(shard, error))
+        .catch((error: unknown) => this.#onFailed(shard, error))
         .finally(() => {
           this.#loads -= 1;
           this.#loadMore();
@@ -313,7 +313,7 @@ export abstract class Coordinator<S extends Runner> {
     });
   }
 
-  #failed(shard: Shard<S>, error: unknown): void {
+  #onFailed(shard: Shard<S>, error: unknown): void {
     if (error instanceof InvariantError) {
       this.base.onFault(error);
       return;
@@ -355,6 +355,6 @@ export abstract class Coordinator<S extends Runner> {
   }
 }
 
-function loading(): BarnabasError {
+function loadingError(): BarnabasError {
   return new BarnabasError('COORDINATOR_LOAD_IN_PROGRESS', 'The coordinator is loading its state. Wait and retry.');
 }

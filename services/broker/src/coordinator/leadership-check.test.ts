@@ -15,9 +15,9 @@ function checkWith(confirmWithReplicas: () => boolean | Promise<boolean>, confir
     (error: BarnabasError) => (state = error.errorName),
   );
   const stateAfter = async (ms: number): Promise<string> => {
-    for (let leftMs = ms; leftMs >= 0; leftMs -= 50) {
+    for (let remainingMs = ms; remainingMs >= 0; remainingMs -= 50) {
       await new Promise((resolve) => setImmediate(resolve));
-      if (leftMs > 0) time.advance(50);
+      if (remainingMs > 0) time.advance(50);
     }
     return state;
   };

@@ -60,7 +60,7 @@ export class LeadershipCheck {
     const retry = (): void => {
       if (!inFlight.controller) confirmWithController();
       if (!inFlight.replicas && this.#waiting.has(settle)) onReplicas(log.confirmWithReplicas());
-      if (clock.monotonic() - sinceMs >= timeoutMs) settle(unconfirmed());
+      if (clock.monotonic() - sinceMs >= timeoutMs) settle(unconfirmedError());
       if (this.#waiting.has(settle)) timer = timers.after(RETRY_MS, retry);
     };
     this.#waiting.add(settle);
@@ -76,7 +76,7 @@ export class LeadershipCheck {
   }
 }
 
-function unconfirmed(): BarnabasError {
+function unconfirmedError(): BarnabasError {
   return new BarnabasError(
     'COORDINATOR_NOT_AVAILABLE',
     'This broker may no longer be the coordinator: neither the in-sync replicas nor the controller confirmed its leadership within offsets.commit.timeout.ms. Find the coordinator again and retry.',

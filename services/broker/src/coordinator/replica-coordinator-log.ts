@@ -46,7 +46,7 @@ export class ReplicaCoordinatorLog implements CoordinatorLog {
     const { driver, partition, log, clock } = this.options;
     // A log that is still opening would queue the entry, and the result would not be known synchronously.
     if (partition.log.kind !== 'online') return partition.leaderError() ?? notReady();
-    if (log.isSaturated) return saturated();
+    if (log.isSaturated) return saturatedError();
     const token = new AppendToken();
     const deadline = clock.monotonic() + timeoutMs;
     driver.produce(partition, { batches: batch, ownsBuffer: false, acks: 'all', deadline, token });
@@ -97,7 +97,7 @@ function notReady(): BarnabasError {
   return new BarnabasError('COORDINATOR_NOT_AVAILABLE', "The coordinator's log is being opened. Retry the call.");
 }
 
-function saturated(): BarnabasError {
+function saturatedError(): BarnabasError {
   return new BarnabasError(
     'COORDINATOR_NOT_AVAILABLE',
     'The coordinator has too many writes waiting for the disk. Retry the call.',

@@ -20,11 +20,11 @@ const partition = (topicId: string, number: number, replicas: number[]): Body =>
     partitionEpoch: 0,
   }),
 });
-const moved = (topicId: string, number: number, replicas: number[], leader: number): Body => ({
+const partitionChange = (topicId: string, number: number, replicas: number[], leader: number): Body => ({
   $case: 'partitionChange',
   partitionChange: { topicId, partition: number, leader, isr: { ids: replicas }, replicas: { ids: replicas } },
 });
-const removed = (topicId: string): Body => ({ $case: 'removeTopic', removeTopic: { topicId } });
+const removeTopicRecord = (topicId: string): Body => ({ $case: 'removeTopic', removeTopic: { topicId } });
 const config = (resourceType: number, resourceName: string, key: string, value: string): Body => ({
   $case: 'config',
   config: { resourceType, resourceName, key, value },
@@ -69,18 +69,18 @@ describe('replica assignment changes derived from a metadata update', () => {
   });
 
   it('omits partitions that have not changed', () => {
-    expect(changesOf(after(base.image, moved('A', 2, [1, 2], 1)))).toEqual(['assign A-2 leader 1']);
+    expect(changesOf(after(base.image, partitionChange('A', 2, [1, 2], 1)))).toEqual(['assign A-2 leader 1']);
   });
 
   it('unassigns replicas that moved away, and assigns those that moved to this broker', () => {
-    expect(changesOf(after(base.image, moved('A', 0, [2, 3], 2), moved('A', 1, [1], 1)))).toEqual([
+    expect(changesOf(after(base.image, partitionChange('A', 0, [2, 3], 2), partitionChange('A', 1, [1], 1)))).toEqual([
       'unassign A-0',
       'assign A-1 leader 1',
     ]);
   });
 
   it('unassigns a deleted topic before it assigns a new topic with the same name', () => {
-    const recreated = after(base.image, removed('A'), topic('orders', 'B'), partition('B', 0, [1]));
+    const recreated = after(base.image, removeTopicRecord('A'), topic('orders', 'B'), partition('B', 0, [1]));
     expect(changesOf(recreated)).toEqual(['unassign A-0 deleted', 'unassign A-2 deleted', 'assign B-0 leader 1']);
   });
 

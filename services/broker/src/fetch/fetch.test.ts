@@ -53,7 +53,7 @@ function offsetsOf(fetched: Fetched, subscriptionId = 1): number[] {
   return offsets;
 }
 
-const reached =
+const hasReached =
   (nextOffset: number, subscriptionId = 1) =>
   (message: v1.FetchResponse) =>
     message.subscriptionId === subscriptionId && message.nextOffset >= nextOffset;
@@ -90,7 +90,7 @@ describe('Fetch', () => {
     await settle();
     expect(fetched.messages).toHaveLength(1);
     send(fetched, credit(MiB));
-    expect(await fetched.find(reached(3))).toMatchObject({ highWatermark: 3, nextOffset: 3 });
+    expect(await fetched.find(hasReached(3))).toMatchObject({ highWatermark: 3, nextOffset: 3 });
     expect(offsetsOf(fetched)).toEqual([0, 2]);
     fetched.stream.cancel();
   });
@@ -99,7 +99,7 @@ describe('Fetch', () => {
     const fetched = send(open(), subscribe(), credit(MiB));
     for (let offset = 0; offset < 5; offset++) {
       await produce('orders', [batchOf([`value ${offset}`])]);
-      await fetched.find(reached(offset + 1));
+      await fetched.find(hasReached(offset + 1));
     }
     expect(offsetsOf(fetched)).toEqual([0, 1, 2, 3, 4]);
     fetched.stream.cancel();
@@ -108,7 +108,7 @@ describe('Fetch', () => {
   it('starts at the batch that contains the requested offset', async () => {
     await produce('orders', [batchOf(['a', 'b']), batchOf(['c', 'd', 'e']), batchOf(['f'])]);
     const fetched = send(open(), subscribe({ offset: 3 }), credit(MiB));
-    await fetched.find(reached(6));
+    await fetched.find(hasReached(6));
     expect(offsetsOf(fetched)).toEqual([2, 5]);
     fetched.stream.cancel();
   });
@@ -117,18 +117,18 @@ describe('Fetch', () => {
     const topicId = await broker.topic('slow');
     await produce('slow', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'slow' }), credit(MiB));
-    await fetched.find(reached(1));
+    await fetched.find(hasReached(1));
     const release = broker.store(topicId).stallWrites();
     const response = broker.log.produce(produceRequest([recordsEntry('slow', ['b'])], v1.Acks.ALL));
     await until(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'the second is appended');
     // A consumer that subscribes now, from the start of the log, also sees only the first batch.
     const late = send(open(), subscribe({ topic: 'slow' }), credit(MiB));
-    await late.find(reached(1));
+    await late.find(hasReached(1));
     await settle();
     expect([offsetsOf(fetched), offsetsOf(late)]).toEqual([[0], [0]]);
     release();
     await response;
-    await Promise.all([fetched.find(reached(2)), late.find(reached(2))]);
+    await Promise.all([fetched.find(hasReached(2)), late.find(hasReached(2))]);
     expect([offsetsOf(fetched), offsetsOf(late)]).toEqual([
       [0, 1],
       [0, 1],
@@ -143,7 +143,7 @@ describe('Fetch', () => {
       Array.from({ length: 6 }, () => batchOf([Buffer.alloc(KiB)])),
     );
     const fetched = send(open(), subscribe(), credit(1));
-    await fetched.find(reached(1));
+    await fetched.find(hasReached(1));
     await settle();
     expect(offsetsOf(fetched)).toEqual([0]);
     // New credit first pays off the overdraft.
@@ -151,7 +151,7 @@ describe('Fetch', () => {
     await settle();
     expect(offsetsOf(fetched)).toEqual([0]);
     send(fetched, credit(KiB));
-    await fetched.find(reached(2));
+    await fetched.find(hasReached(2));
     await settle();
     expect(offsetsOf(fetched)).toEqual([0, 1]);
     fetched.stream.cancel();
@@ -163,7 +163,7 @@ describe('Fetch', () => {
       ...Array.from({ length: 6 }, () => batchOf([Buffer.alloc(KiB)])),
     ]);
     const fetched = send(open(), subscribe({ maxBytes: 3 * KiB }), credit(MiB));
-    await fetched.find(reached(7));
+    await fetched.find(hasReached(7));
     const counts = fetched.messages.map(({ batches }) => {
       let count = 0;
       forEachBatch(batches, () => (count += 1));
@@ -183,13 +183,13 @@ describe('Fetch', () => {
     await settle();
     expect(offsetsOf(fetched)).toEqual([]);
     await produce('orders', [batch]);
-    await fetched.find(reached(3));
+    await fetched.find(hasReached(3));
     expect(fetched.messages).toHaveLength(2);
     await produce('orders', [batch, batch]);
     await settle();
     expect(fetched.messages).toHaveLength(2);
     await produce('orders', [batch]);
-    await fetched.find(reached(6));
+    await fetched.find(hasReached(6));
     expect(fetched.messages).toHaveLength(3);
     fetched.stream.cancel();
   });
@@ -197,9 +197,9 @@ describe('Fetch', () => {
   it('waits for min_bytes no longer than max_wait_ms', async () => {
     await produce('orders', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ minBytes: MiB, maxWaitMs: 20 }), credit(MiB));
-    await fetched.find(reached(1));
+    await fetched.find(hasReached(1));
     await produce('orders', [batchOf(['b'])]);
-    await fetched.find(reached(2));
+    await fetched.find(hasReached(2));
     fetched.stream.cancel();
   });
 
@@ -214,7 +214,7 @@ describe('Fetch', () => {
     );
     await fetched.until((messages) => messages.length === 2);
     send(fetched, credit(MiB));
-    await Promise.all([fetched.find(reached(8, 1)), fetched.find(reached(8, 2))]);
+    await Promise.all([fetched.find(hasReached(8, 1)), fetched.find(hasReached(8, 2))]);
     const turns = fetched.messages
       .filter(({ batches: sent }) => sent.length > 0)
       .map((message) => message.subscriptionId);
@@ -231,7 +231,7 @@ describe('Fetch', () => {
   it('sends nothing more after an unsubscribe', async () => {
     const fetched = send(open(), subscribe(), credit(MiB));
     await produce('orders', [batchOf(['a'])]);
-    await fetched.find(reached(1));
+    await fetched.find(hasReached(1));
     send(fetched, unsubscribe(1), unsubscribe(1), unsubscribe(77));
     expect(await endOf(fetched)).toBeUndefined();
     const before = fetched.messages.length;
@@ -240,7 +240,7 @@ describe('Fetch', () => {
     expect(fetched.messages).toHaveLength(before);
     // The subscription id can be reused.
     send(fetched, subscribe({ offset: 1 }));
-    await fetched.find(reached(2));
+    await fetched.find(hasReached(2));
     fetched.stream.cancel();
   });
 
@@ -248,7 +248,7 @@ describe('Fetch', () => {
     await produce('orders', [batchOf([Buffer.alloc(KiB)])]);
     const fetched = send(open(), subscribe(), credit(KiB + 200));
     fetched.stream.end();
-    await fetched.find(reached(1));
+    await fetched.find(hasReached(1));
     expect(fetched.closed).toBeUndefined();
     await produce('orders', [batchOf([Buffer.alloc(KiB)])]);
     expect(await fetched.end()).toBeUndefined();
@@ -354,13 +354,13 @@ describe('the end of a fetch subscription', () => {
     const topicId = await broker.topic('passing');
     await produce('passing', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'passing' }), credit(MiB));
-    await fetched.find(reached(1));
+    await fetched.find(hasReached(1));
     broker.controller.deleteTopic(topicId);
     expect(await endOf(fetched)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     await broker.topic('passing');
     await produce('passing', [batchOf(['new'])]);
     send(fetched, subscribe({ subscriptionId: 2, topic: 'passing' }));
-    await fetched.find(reached(1, 2));
+    await fetched.find(hasReached(1, 2));
     fetched.stream.cancel();
   });
 
@@ -380,7 +380,7 @@ describe('the end of a fetch subscription', () => {
     const topicId = await broker.topic('broken');
     await produce('broken', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'broken' }), credit(MiB));
-    await fetched.find(reached(1));
+    await fetched.find(hasReached(1));
     broker.store(topicId).failNextWrite();
     await broker.log.produce(produceRequest([recordsEntry('broken', ['b'])]));
     expect(await endOf(fetched)).toBe('KAFKA_STORAGE_ERROR');
@@ -425,7 +425,7 @@ describe('a consumer that never reads', () => {
     expect(sent).toBeLessThan(3 * MiB);
     expect(read - sent).toBeLessThanOrEqual(5 * MiB);
     fetched.stream.resume();
-    await fetched.find(reached(TOTAL / (512 * KiB)));
+    await fetched.find(hasReached(TOTAL / (512 * KiB)));
     fetched.stream.cancel();
   });
 
@@ -439,7 +439,7 @@ describe('a consumer that never reads', () => {
     for (let round = 0; round < 300; round++) await new Promise((resolve) => setImmediate(resolve));
     expect(broker.metrics.total('barnabas_bytes_out_total')).toBeLessThan(8 * MiB);
     fetched.stream.resume();
-    await fetched.find(reached(TOTAL / (512 * KiB)));
+    await fetched.find(hasReached(TOTAL / (512 * KiB)));
     fetched.stream.cancel();
     connector.close();
   });

@@ -26,7 +26,7 @@ function logOf(kinds: readonly Kind[], logStartOffset = 0) {
   return { read, lagFrom: (offset: number) => recordLag(log, offset, kinds.length, kinds.length) };
 }
 
-const repeated = (kinds: readonly Kind[], times: number) => Array.from({ length: times }, () => kinds).flat();
+const repeatKinds = (kinds: readonly Kind[], times: number) => Array.from({ length: times }, () => kinds).flat();
 
 test('transaction markers, aborted records and deleted records do not count as lag', async () => {
   const kinds: Kind[] = ['committed', 'marker', 'committed', 'committed', 'marker', 'aborted', 'marker'];
@@ -35,8 +35,8 @@ test('transaction markers, aborted records and deleted records do not count as l
 });
 
 test('measures a long backlog with a bounded number of reads, and with none the second time', async () => {
-  const plain = logOf(repeated(['plain'], 50_000));
+  const plain = logOf(repeatKinds(['plain'], 50_000));
   expect([await plain.lagFrom(0), await plain.lagFrom(0), plain.read.mock.calls.length]).toEqual([50_000, 50_000, 1]);
-  const marked = logOf(repeated(['committed', 'marker'], 25_000));
+  const marked = logOf(repeatKinds(['committed', 'marker'], 25_000));
   expect([await marked.lagFrom(0), marked.read.mock.calls.length]).toEqual([25_000, 5]);
 });

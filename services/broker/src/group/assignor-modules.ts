@@ -27,7 +27,7 @@ export async function loadAssignors(
 ): Promise<readonly Assignor[]> {
   const assignors = new Map<string, Assignor>();
   for (const name of names) {
-    const assignor = BUILT_IN.get(name) ?? guarded(await ownAssignor(name, load), logger);
+    const assignor = BUILT_IN.get(name) ?? guardAssignor(await ownAssignor(name, load), logger);
     if (assignors.has(assignor.name))
       throw invalid(name, `an assignor named ${assignor.name} already exists. Rename it.`);
     assignors.set(assignor.name, assignor);
@@ -55,7 +55,7 @@ function isAssignor(value: unknown): value is Assignor {
 }
 
 /** Checks an assignment before it becomes a record, so that an error is blamed on the operator's assignor. */
-function guarded(custom: Assignor, logger: Logger): Assignor {
+function guardAssignor(custom: Assignor, logger: Logger): Assignor {
   return {
     name: custom.name,
     assign: (input) => {

@@ -126,7 +126,8 @@ class RandomizedRun {
       const outcomes = await runner.request((shard, now, image) => shard.commitOffsets(request, now, image));
       for (const [index, { error }] of outcomes.entries()) {
         const { partition = -1, offset = -1 } = offsets[index] ?? {};
-        if (error === undefined) this.acknowledged.set(partition, Math.max(offset, this.#acknowledged(partition)));
+        if (error === undefined)
+          this.acknowledged.set(partition, Math.max(offset, this.#acknowledgedOffset(partition)));
         else if (error.errorName !== 'STALE_MEMBER_EPOCH') throw error;
       }
     });
@@ -204,7 +205,7 @@ class RandomizedRun {
     });
   }
 
-  #acknowledged(partition: number): number {
+  #acknowledgedOffset(partition: number): number {
     return this.acknowledged.get(partition) ?? -1;
   }
 

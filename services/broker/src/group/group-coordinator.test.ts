@@ -93,7 +93,7 @@ async function commitAs(memberId: string, { memberEpoch }: HeartbeatResponse, of
   await runner.request((shard, now, image) => shard.commitOffsets(request, now, image));
 }
 
-async function committed(groupId = 'g'): Promise<number> {
+async function committedOffset(groupId = 'g'): Promise<number> {
   const runner = await cluster.coordinator().runnerFor(groupId);
   const partitions = [{ topicId: cluster.metadata.topicId('orders'), partition: 0 }];
   const request = { groupId, memberId: '', memberEpoch: -1, incarnation: 0, partitions };
@@ -118,7 +118,7 @@ describe('coordinator responses', () => {
   test('a read waits until earlier writes are committed', async () => {
     cluster.partition.commits = false;
     const write = new TrackedPromise(commit(5));
-    const read = new TrackedPromise(committed());
+    const read = new TrackedPromise(committedOffset());
     await cluster.settle();
     expect([write.isSettled, read.isSettled]).toEqual([false, false]);
     cluster.partition.commit();
@@ -139,7 +139,7 @@ describe('coordinator responses', () => {
     // `commit` resolves to undefined, so read the offset to check the result.
     cluster.partition.commit();
     await cluster.settle();
-    expect(await committed()).toBe(6);
+    expect(await committedOffset()).toBe(6);
   });
 
   test('an error response also waits, because it may depend on uncommitted records', async () => {
@@ -161,7 +161,7 @@ describe('coordinator responses', () => {
     await commitAs('one', firstMember, 5);
     const confirmation = deferred<void>();
     cluster.confirmLeadership = () => confirmation.promise;
-    const [read, alive] = [new TrackedPromise(committed()), watch(heartbeatAfter('one', firstMember))];
+    const [read, alive] = [new TrackedPromise(committedOffset()), watch(heartbeatAfter('one', firstMember))];
     // A committed write needs no further confirmation.
     await commitAs('one', firstMember, 6);
     await cluster.settle();
@@ -171,19 +171,19 @@ describe('coordinator responses', () => {
     confirmation.resolve();
     await cluster.settle();
     expect([read.error, alive.error]).toEqual(['NOT_COORDINATOR', 'NOT_COORDINATOR']);
-    expect(await committed()).toBe(6);
+    expect(await committedOffset()).toBe(6);
   });
 
   test('after offsets.commit.timeout.ms, a write fails with REQUEST_TIMED_OUT and a read with COORDINATOR_NOT_AVAILABLE', async () => {
     cluster.partition.commits = false;
     const write = new TrackedPromise(commit(5));
-    const read = new TrackedPromise(committed());
+    const read = new TrackedPromise(committedOffset());
     await cluster.advance(4_999);
     expect([write.isSettled, read.isSettled]).toEqual([false, false]);
     await cluster.advance(1);
     expect([write.error, read.error]).toEqual(['REQUEST_TIMED_OUT', 'COORDINATOR_NOT_AVAILABLE']);
     cluster.partition.commit();
-    expect(await committed()).toBe(5);
+    expect(await committedOffset()).toBe(5);
   });
 });
 
@@ -193,7 +193,7 @@ describe('appends to __consumer_offsets', () => {
     await expect(sendHeartbeat(joinRequest('one'))).rejects.toMatchObject({ errorName: 'COORDINATOR_NOT_AVAILABLE' });
     await expect(commit(5)).rejects.toMatchObject({ errorName: 'COORDINATOR_NOT_AVAILABLE' });
     cluster.partition.appendError = undefined;
-    expect(await committed()).toBe(-1);
+    expect(await committedOffset()).toBe(-1);
     const runner = await cluster.coordinator().runnerFor('g');
     expect(runner.shard.size).toBe(0);
   });
@@ -238,7 +238,10 @@ describe('coordinator failover and loading', () => {
     await commit(7, 'empty');
     const firstMember = await sendHeartbeat(joinRequest('one'));
     cluster.partition.commits = false;
-    const waiting = [watch(heartbeatAfter('one', firstMember, { memberEpoch: -1 })), new TrackedPromise(committed())];
+    const waiting = [
+      watch(heartbeatAfter('one', firstMember, { memberEpoch: -1 })),
+      new TrackedPromise(committedOffset()),
+    ];
     const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.settle();
     await cluster.move(2, { lost: true });
@@ -250,7 +253,7 @@ describe('coordinator failover and loading', () => {
       errorName: 'NOT_COORDINATOR',
       facts: { leader: 2, leaderEpoch: 1 },
     });
-    expect(await committed('empty')).toBe(7);
+    expect(await committedOffset('empty')).toBe(7);
     expect(await sendHeartbeat(heartbeatAfter('one', firstMember))).toMatchObject({
       memberEpoch: 1,
       assignment: undefined,
@@ -265,7 +268,7 @@ describe('coordinator failover and loading', () => {
     await expect(before.request((shard) => shard.listGroups(new Set()))).rejects.toMatchObject({
       errorName: 'NOT_COORDINATOR',
     });
-    expect(await committed()).toBe(7);
+    expect(await committedOffset()).toBe(7);
   });
 
   test('returns COORDINATOR_NOT_AVAILABLE if the partition has no leader', async () => {
@@ -290,7 +293,7 @@ describe('coordinator failover and loading', () => {
     open();
     await cluster.settle();
     await expect(cluster.coordinator(2).runnerFor('g')).rejects.toMatchObject({ errorName: 'NOT_COORDINATOR' });
-    expect(await committed()).toBe(7);
+    expect(await committedOffset()).toBe(7);
   });
 
   test('loads the partition that a request needs before the others', async () => {
@@ -319,7 +322,7 @@ describe('coordinator failover and loading', () => {
       errorName: 'COORDINATOR_NOT_AVAILABLE',
     });
     await cluster.advance(500);
-    expect(await committed()).toBe(7);
+    expect(await committedOffset()).toBe(7);
   });
 
   test('stays unavailable if the log contains an unknown record type', async () => {
@@ -391,10 +394,10 @@ describe('timers', () => {
     await cluster.start();
     await commit(5);
     await cluster.advance(59_000);
-    expect(await committed()).toBe(5);
+    expect(await committedOffset()).toBe(5);
     await cluster.advance(11_000);
     expect((await cluster.coordinator().runnerFor('g')).shard.size).toBe(0);
-    expect(await committed()).toBe(-1);
+    expect(await committedOffset()).toBe(-1);
   });
 });
 

@@ -25,7 +25,7 @@ export function localReplicas({ brokerId, driver, clock, mirror }: DescribeRepli
   const describeReplica = (topic: string, partition: number): v1.DescribeReplicasResult => {
     const replica = driver()?.find(topic, partition);
     const error = replica === undefined ? replicaErrors.unknownPartition({ topic, partition }) : replica.leaderError();
-    if (replica === undefined || error !== undefined) return rejected(topic, partition, replica, error);
+    if (replica === undefined || error !== undefined) return rejectedResult(topic, partition, replica, error);
     const progress = mirror?.(replica);
     const sizeBytes = driver()?.openedLog(replica)?.sizeInBytes;
     const writeError = driver()?.writeError(replica);
@@ -74,7 +74,7 @@ function described(partition: ReplicaPartition, now: number): v1.DescribeReplica
 
 const UNKNOWN_OFFSETS = { logStartOffset: -1, highWatermark: -1, logEndOffset: -1 };
 
-function rejected(
+function rejectedResult(
   topic: string,
   partition: number,
   replica: ReplicaPartition | undefined,

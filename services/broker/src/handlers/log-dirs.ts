@@ -16,7 +16,7 @@ export interface LogDirsAccess {
 }
 
 export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: LogDirsAccess): LocalLogDirs {
-  const opened = (): LogManager => {
+  const requireLogManager = (): LogManager => {
     const manager = logs();
     if (manager === undefined)
       throw new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting. Retry the call.');
@@ -26,7 +26,7 @@ export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: Log
     brokerId,
     describe: async (topics) => {
       const ids = topics.map((topic) => source.image.topics.named(topic)?.id ?? '');
-      const directories = await opened().describe(topics.length === 0 ? undefined : new Set(ids));
+      const directories = await requireLogManager().describe(topics.length === 0 ? undefined : new Set(ids));
       return directories.map(({ directory, disk, logs: held }) => ({
         path: directory,
         ...disk,
@@ -44,7 +44,7 @@ export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: Log
     move: ({ topic, partition, logDir }) => {
       const topicId = source.image.topics.named(topic)?.id;
       if (topicId === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} does not exist`);
-      opened().moveLog({ topic, topicId, partition }, logDir);
+      requireLogManager().moveLog({ topic, topicId, partition }, logDir);
     },
   };
 }

@@ -102,7 +102,7 @@ export class LinkSynchronizer {
     if ((await source.clusterId()) === clusterId)
       throw new BarnabasError('INVALID_REQUEST', 'The link points to this cluster itself');
     const startedAt = clock.monotonic();
-    const isIncluded = chosen(config.topics, config['topics.exclude']);
+    const isIncluded = nameFilter(config.topics, config['topics.exclude']);
     const [topics, mirrors] = await Promise.all([source.admin.listTopics(), source.mirrors()]);
     const selectedTopics = topics.filter(({ name }) => isIncluded(name));
     const remote = new Map(mirrors.topics.map((topic) => [topic.topicId, topic]));
@@ -118,7 +118,7 @@ export class LinkSynchronizer {
     const before = problems.length;
     for (const positions of [this.#positions, this.#shares]) {
       await this.#attempt(problems, async () => {
-        const isFollowed = chosen(config.groups, config['groups.exclude']);
+        const isFollowed = nameFilter(config.groups, config['groups.exclude']);
         problems.push(...(await positions.follow(this.#pairs(topics), isFollowed)));
       });
     }
@@ -201,7 +201,7 @@ export class LinkSynchronizer {
       requested.map((name) => ({ type: 'topic' as const, name })),
     );
     const image = this.#parts.image();
-    const isCopied = chosen('.*', this.source.config['config.properties.exclude']);
+    const isCopied = nameFilter('.*', this.source.config['config.properties.exclude']);
     const resources = this.#pairs(topics).flatMap(({ source, mirror: { name } }) => {
       const settings = described[requested.indexOf(source.name)];
       if (settings === undefined) return [];
@@ -232,7 +232,7 @@ export class LinkSynchronizer {
 }
 
 /** Matches names that fit `include` but not `exclude`. An empty pattern matches nothing. */
-function chosen(include: string, exclude: string): (name: string) => boolean {
+function nameFilter(include: string, exclude: string): (name: string) => boolean {
   const includePattern = new TopicPattern(include);
   const unwanted = exclude === '' ? undefined : new TopicPattern(exclude);
   return (name) => includePattern.matches(name) && unwanted?.matches(name) !== true;

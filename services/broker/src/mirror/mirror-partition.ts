@@ -105,7 +105,7 @@ export class MirrorPartition {
     this.#unfollowEnds?.();
     this.#subscription?.close();
     this.#endPause();
-    this.#interrupt(stopped());
+    this.#interrupt(stoppedError());
   }
 
   progress(): v1.MirrorProgress {
@@ -115,7 +115,7 @@ export class MirrorPartition {
     const topicId = this.source.router.view.topic(mirror.topic)?.topicId ?? mirror.topicId;
     // The source does not end a subscription when its topic is deleted and created again.
     const isDifferentTopic = mirror.topicId !== '' && mirror.topicId !== topicId;
-    const error = isDifferentTopic ? recreated(mirror.topic, partition.topic) : this.#error;
+    const error = isDifferentTopic ? recreatedTopicError(mirror.topic, partition.topic) : this.#error;
     return { sourceEndOffset, lag, lagMs: this.#lagMs ?? -1, error: error && errorToProto(error) };
   }
 
@@ -135,12 +135,12 @@ export class MirrorPartition {
     this.#follow()
       .catch((thrown: unknown) => {
         if (thrown instanceof InvariantError) this.#parts.onFault(thrown);
-        else this.#failed(toBarnabasError(thrown));
+        else this.#onFailed(toBarnabasError(thrown));
       })
       .catch((fault: unknown) => this.#parts.onFault(fault as Error));
   }
 
-  #failed(error: BarnabasError): void {
+  #onFailed(error: BarnabasError): void {
     this.#unlisten();
     this.#subscription?.close();
     this.#subscription = undefined;
@@ -186,7 +186,8 @@ export class MirrorPartition {
     const { mirror, partition } = this.#parts;
     const options = { timeoutMs: FIND_TOPIC_MS, allowAutoTopicCreation: false };
     const topic = await this.source.router.view.ensureTopic(mirror.topic, options);
-    if (mirror.topicId !== '' && mirror.topicId !== topic.topicId) throw recreated(mirror.topic, partition.topic);
+    if (mirror.topicId !== '' && mirror.topicId !== topic.topicId)
+      throw recreatedTopicError(mirror.topic, partition.topic);
     return topic;
   }
 
@@ -418,14 +419,14 @@ function divergingOf({ facts }: BarnabasError): { leaderEpoch: number; offset: n
   return typeof leaderEpoch === 'number' && typeof offset === 'number' ? { leaderEpoch, offset } : undefined;
 }
 
-function recreated(sourceTopic: string, topic: string): BarnabasError {
+function recreatedTopicError(sourceTopic: string, topic: string): BarnabasError {
   return new BarnabasError(
     'INCONSISTENT_TOPIC_ID',
     `Source topic ${sourceTopic} was deleted and recreated. Its mirror ${topic} has the only copy of the old records. Promote the mirror to keep them, or delete it to copy the new topic instead.`,
   );
 }
 
-function stopped(): BarnabasError {
+function stoppedError(): BarnabasError {
   return new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker no longer replicates the mirror partition');
 }
 

@@ -149,11 +149,11 @@ describe('ProduceStream with a slow disk', () => {
         if (!send(responses, counts[index], produceRequest([batchEntry('orders', batch())]))) break;
       }
     });
-    const queued = () => broker.metrics.sample('barnabas_queued_request_bytes');
-    await until(() => queued() > 0, 'bytes wait for the disk');
+    const queuedBytes = () => broker.metrics.sample('barnabas_queued_request_bytes');
+    await until(() => queuedBytes() > 0, 'bytes wait for the disk');
     for (let round = 0; round < 50; round++) await new Promise((resolve) => setImmediate(resolve));
     // Allow one message beyond the limit per stream, plus the messages in flight when it was paused.
-    expect(queued()).toBeLessThanOrEqual(400 * KiB + 4 * (60 * KiB));
+    expect(queuedBytes()).toBeLessThanOrEqual(400 * KiB + 4 * (60 * KiB));
     release();
     for (const [index, responses] of streams.entries()) {
       const { response } = await responseTo(responses, counts[index] ?? 0);
@@ -162,7 +162,7 @@ describe('ProduceStream with a slow disk', () => {
       await responses.end();
       expect(responses.messages).toHaveLength(counts[index] ?? 0);
     }
-    expect(queued()).toBe(0);
+    expect(queuedBytes()).toBe(0);
     expect(await endOf('orders')).toBe(1 + counts.reduce((sum, count) => sum + count, 0));
   });
 

@@ -12,7 +12,7 @@ const schemas = [
 type State = Parameters<Parameters<SchemaRegistry['read']>[0]>[0];
 const state = { withId: (id: number) => schemas.filter((schema) => schema.id === id) } as unknown as State;
 const registry: Pick<SchemaRegistry, 'read'> = { read: async (query) => query(state) };
-const framed = (id: number): Buffer => Buffer.from([0, 0, 0, 0, id, 42]);
+const frameOf = (id: number): Buffer => Buffer.from([0, 0, 0, 0, id, 42]);
 
 function batch(...values: readonly (Buffer | null)[]): Buffer {
   const builder = new BatchBuilder({ compression: 'gzip', maxBytes: 10_000 });
@@ -35,16 +35,16 @@ function passed(gate: SchemaGate, partition: ReplicaPartition, batches: Buffer):
 }
 
 test.each([
-  ['subject', [framed(1), framed(1), null], 'appended'],
-  ['subject', [framed(1), framed(2)], 'schema id 2, which is not registered under orders-value'],
-  ['registered', [framed(1), framed(2)], 'appended'],
-  ['registered', [framed(9)], 'schema id 9, which is not registered'],
-  ['subject', [framed(3)], 'schema id 3, which is not registered'],
+  ['subject', [frameOf(1), frameOf(1), null], 'appended'],
+  ['subject', [frameOf(1), frameOf(2)], 'schema id 2, which is not registered under orders-value'],
+  ['registered', [frameOf(1), frameOf(2)], 'appended'],
+  ['registered', [frameOf(9)], 'schema id 9, which is not registered'],
+  ['subject', [frameOf(3)], 'schema id 3, which is not registered'],
   ['subject', [Buffer.from('{"id":1}')], 'does not start with a schema id'],
   ['subject', [Buffer.alloc(0)], 'does not start with a schema id'],
 ] as const)('checks schema ids with value.schema.validation=%s: %j', async (validation, values, expected) => {
   const gate = new SchemaGate({ registry, onFault: fail });
-  const outcome = await passed(gate, partitionWith(validation), Buffer.concat([batch(framed(1)), batch(...values)]));
+  const outcome = await passed(gate, partitionWith(validation), Buffer.concat([batch(frameOf(1)), batch(...values)]));
   expect(outcome).toContain(expected);
   if (expected !== 'appended') expect(outcome).toMatch(/^INVALID_RECORD: Topic orders/);
 });
@@ -65,9 +65,9 @@ test('keeps the order of a partition’s entries, and a rejected entry does not 
   const partition = partitionWith('subject');
   const order: string[] = [];
   const enter = (name: string, id: number) =>
-    passed(gate, partition, batch(framed(id))).then((outcome) => order.push(`${name} ${outcome.slice(0, 8)}`));
+    passed(gate, partition, batch(frameOf(id))).then((outcome) => order.push(`${name} ${outcome.slice(0, 8)}`));
   const all = [enter('first', 1), enter('second', 9), enter('third', 1)];
-  await passed(gate, partitionWith('subject'), batch(framed(1)));
+  await passed(gate, partitionWith('subject'), batch(frameOf(1)));
   expect(order).toEqual([]);
   release();
   await Promise.all(all);

@@ -247,7 +247,7 @@ export class BatchSender implements Throttled {
     served.state = 'waiting';
     served.isMarked = false;
     const { handle } = served;
-    const batches = joined(result.batches);
+    const batches = concatBatches(result.batches);
     this.sendGate.send(response({ $case: 'batches', batches: { handle, batches, mark: markToProto(0, served.mark) } }));
     // Requeue at the back for fairness.
     if (served.position < served.partition.logEndOffset) this.#queue(served);
@@ -258,7 +258,7 @@ function isInTieredStorage({ log, position }: ServedPartition): boolean {
   return log?.tier?.isUsed === true && position < log.tier.localStartOffset;
 }
 
-function joined(batches: readonly Buffer[]): Buffer {
+function concatBatches(batches: readonly Buffer[]): Buffer {
   const [only] = batches;
   return batches.length === 1 && only !== undefined ? only : Buffer.concat(batches);
 }

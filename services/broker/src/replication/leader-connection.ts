@@ -146,8 +146,8 @@ export class LeaderConnection {
         this.#isFull = false;
         this.user.onDrain();
       },
-      onEnd: () => this.#lost(open, undefined),
-      onClose: (error) => this.#lost(open, error),
+      onEnd: () => this.#onLost(open, undefined),
+      onClose: (error) => this.#onLost(open, error),
     });
     const hello = { clusterId, followerId, followerEpoch, session, leaderId: this.leaderId };
     this.write(request({ $case: 'hello', hello }));
@@ -177,7 +177,7 @@ export class LeaderConnection {
   }
 
   /** Handles a stream that has ended or that this side has aborted. */
-  #lost(open: Open, error: BarnabasError | undefined): void {
+  #onLost(open: Open, error: BarnabasError | undefined): void {
     if (this.#open !== open) return;
     this.#clearStream();
     if (open.isReady) this.#failures = 0;
@@ -192,7 +192,7 @@ export class LeaderConnection {
     const open = this.#open;
     if (open === undefined) return;
     open.stream.cancel();
-    this.#lost(open, error);
+    this.#onLost(open, error);
   }
 
   #clearStream(): void {

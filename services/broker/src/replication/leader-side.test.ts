@@ -56,7 +56,7 @@ const acknowledge = (stableEndOffset: number, handle = 7) =>
 const credit = (bytes: number) => request({ $case: 'credit', credit: { bytes, throttledBytes: 0 } });
 
 /** Connects a follower and completes the handshake. */
-async function following(session = 1): Promise<Follower> {
+async function startFollower(session = 1): Promise<Follower> {
   const follower = connect();
   follower.stream.write(hello({ session }));
   await follower.find(({ part }) => part?.$case === 'hello');
@@ -94,8 +94,8 @@ describe('the replication handshake', () => {
   });
 
   it('a new session closes the follower’s previous stream, and an older session is rejected', async () => {
-    const first = await following(5);
-    const second = await following(6);
+    const first = await startFollower(5);
+    const second = await startFollower(6);
     expect(await first.end()).toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
     const late = connect();
     late.stream.write(hello({ session: 4 }));
@@ -107,7 +107,7 @@ describe('the replication handshake', () => {
 describe('follow requests', () => {
   it('reports whether and where the follower’s log diverges', async () => {
     await produce('a', 'b');
-    const follower = await following();
+    const follower = await startFollower();
     follower.stream.write(follow({ handle: 1 }));
     follower.stream.write(follow({ handle: 2, lastEpoch: 0, logEndOffset: 2 }));
     follower.stream.write(follow({ handle: 3, lastEpoch: 0, logEndOffset: 9 }));
@@ -131,7 +131,7 @@ describe('follow requests', () => {
     });
     await broker.caughtUp();
     expect((await broker.log.deleteRecords(request)).results[0]).toMatchObject({ logStartOffset: 2 });
-    const follower = await following();
+    const follower = await startFollower();
     follower.stream.write(follow({ handle: 1, lastEpoch: 0, logStartOffset: 0, logEndOffset: 1 }));
     expect(await positionOf(follower, 1)).toEqual({ $case: 'restart', restart: { offset: 0 } });
     follower.stream.write(follow({ handle: 2 }));
@@ -145,7 +145,7 @@ describe('follow requests', () => {
     ['an unknown topic', { topicId: 'nowhere' }, 'UNKNOWN_TOPIC_ID'],
     ['a future leader epoch', { leaderEpoch: 4 }, 'UNKNOWN_LEADER_EPOCH'],
   ])('rejects a follow request for %s, and keeps the stream open', async (_, change, code) => {
-    const follower = await following();
+    const follower = await startFollower();
     follower.stream.write(follow({ handle: 1, ...change }));
     expect(await endOf(follower, 1)).toBe(code);
     follower.stream.write(follow({ handle: 2 }));
@@ -153,7 +153,7 @@ describe('follow requests', () => {
   });
 
   it('ends a follow request with FENCED_LEADER_EPOCH when the leader epoch changes', async () => {
-    const follower = await following();
+    const follower = await startFollower();
     follower.stream.write(follow());
     await positionOf(follower);
     broker.controller.changePartition(topicId, 0, { leader: 1 });
@@ -168,7 +168,7 @@ describe('follow requests', () => {
 describe('replicated batches', () => {
   it('sends batches unchanged and within credit, as soon as they are appended', async () => {
     await produce('a');
-    const follower = await following();
+    const follower = await startFollower();
     follower.stream.write(follow());
     await positionOf(follower);
     expect(batchesOf(follower)).toEqual([]);
@@ -194,7 +194,7 @@ describe('replicated batches', () => {
 
 it('an in-sync partition does not wait for credit that a lagging partition has used up', async () => {
   await produce('a');
-  const follower = await following();
+  const follower = await startFollower();
   follower.stream.write(follow({ handle: 1 }));
   await positionOf(follower, 1);
   follower.stream.write(credit(1));
@@ -214,7 +214,7 @@ it('an in-sync partition does not wait for credit that a lagging partition has u
 
 describe('follower acknowledgements', () => {
   it('acknowledgements add the follower to the ISR and advance the high watermark, which it then receives', async () => {
-    const follower = await following();
+    const follower = await startFollower();
     follower.stream.write(follow());
     await positionOf(follower);
     follower.stream.write(acknowledge(0));
@@ -235,7 +235,7 @@ describe('follower acknowledgements', () => {
   });
 
   it('fails the stream for an acknowledgement beyond the log end, and ignores one for an unknown request', async () => {
-    const follower = await following();
+    const follower = await startFollower();
     follower.stream.write(acknowledge(5, 99));
     follower.stream.write(follow());
     await positionOf(follower);
@@ -246,7 +246,7 @@ describe('follower acknowledgements', () => {
 
   it('retries a rejected ISR expansion when the follower’s registration changes', async () => {
     broker.controller.proposalErrors.push(new BarnabasError('INELIGIBLE_REPLICA', 'not now'));
-    const follower = await following();
+    const follower = await startFollower();
     follower.stream.write(follow());
     await positionOf(follower);
     follower.stream.write(acknowledge(0));

@@ -48,7 +48,7 @@ export class LeaderSide {
   replicate(stream: FollowerStream): void {
     if (this.#stopped) {
       stream.handle({ onMessage() {}, onClose() {} });
-      stream.end(stopping());
+      stream.end(stoppingError());
       return;
     }
     new ServedStream(stream, this.options, this.#streams, (hello, accepted) => this.#accept(hello, accepted));
@@ -72,7 +72,7 @@ export class LeaderSide {
 
   stop(): void {
     this.#stopped = true;
-    for (const end of [...this.#streams]) end(stopping());
+    for (const end of [...this.#streams]) end(stoppingError());
     this.options.throttle.stop();
   }
 
@@ -171,7 +171,7 @@ class ServedStream {
       throw new BarnabasError('INVALID_REQUEST', 'A replication stream must have only one hello');
     const { nodeId: leaderId, brokerEpoch } = this.options;
     const leaderBrokerEpoch = brokerEpoch();
-    if (leaderBrokerEpoch === undefined) throw stopping();
+    if (leaderBrokerEpoch === undefined) throw stoppingError();
     this.accept(hello, this.#end);
     const follower = { brokerId: hello.followerId, brokerEpoch: hello.followerEpoch };
     this.#session = new LeaderSession(this.options, follower, (message) => this.#write(message));
@@ -220,6 +220,6 @@ function stale({ followerId, followerEpoch, session }: internal.FollowerHello): 
   );
 }
 
-function stopping(): BarnabasError {
+function stoppingError(): BarnabasError {
   return new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting or shutting down. Retry later.');
 }

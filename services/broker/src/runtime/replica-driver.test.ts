@@ -79,7 +79,7 @@ const noReplication: ReplicationPort = {
 };
 
 /** Produces the batches, and resolves with the outcome. */
-function produced(fixture: DriverFixture, batches: Buffer, ownsBuffer = false): Promise<ProduceOutcome> {
+function produceBatches(fixture: DriverFixture, batches: Buffer, ownsBuffer = false): Promise<ProduceOutcome> {
   const { promise, resolve } = deferred<ProduceOutcome>();
   const token = { answer: resolve, appended() {}, written() {} };
   fixture.driver.produce(fixture.partition, { batches, ownsBuffer, acks: 'leader', deadline: 1000, token });
@@ -118,7 +118,7 @@ describe('a replica that is removed and assigned again', () => {
     const fixture = await createDriver();
     const { driver, factory } = fixture;
     driver.startReplication(noReplication);
-    await produced(fixture, createBatch());
+    await produceBatches(fixture, createBatch());
     const location = factory.locations().find((name) => name.includes('orders')) ?? '';
     const resumeWrites = present(factory.store(location), 'the store of an open log').stallWrites();
     const written = deferred<void>();
@@ -146,9 +146,12 @@ describe('a produce entry', () => {
     'modifies the batch buffer in place only if the caller transferred ownership: %s',
     async (handedOver, baseOffset) => {
       const fixture = await createDriver();
-      await produced(fixture, createBatch());
+      await produceBatches(fixture, createBatch());
       const batch = createBatch();
-      await expect(produced(fixture, batch, handedOver)).resolves.toMatchObject({ kind: 'appended', baseOffset: 1 });
+      await expect(produceBatches(fixture, batch, handedOver)).resolves.toMatchObject({
+        kind: 'appended',
+        baseOffset: 1,
+      });
       expect(batch.readBigInt64BE(0)).toBe(baseOffset);
     },
   );

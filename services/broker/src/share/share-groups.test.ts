@@ -93,7 +93,7 @@ class WireConsumer {
   }
 }
 
-async function described(): Promise<v1.DescribedShareGroup> {
+async function describeShareGroup(): Promise<v1.DescribedShareGroup> {
   const shares = broker.connector.channel(BROKER_ADDRESS).client(v1.ShareServiceDefinition);
   const { groups } = await shares.describeShareGroups({ groupIds: ['workers'] });
   return groups[0] as v1.DescribedShareGroup;
@@ -188,7 +188,7 @@ test('delivers a delayed record when it is due, and never delivers an expired on
   expect(Date.now()).toBeGreaterThanOrEqual(now + 300);
   await consumer.acknowledge(0, ACCEPT);
   await consumer.acknowledge(1, ACCEPT);
-  expect((await described()).partitions.find(({ partition }) => partition === 0)).toMatchObject({
+  expect((await describeShareGroup()).partitions.find(({ partition }) => partition === 0)).toMatchObject({
     startOffset: 3,
     depth: 0,
   });
@@ -201,7 +201,7 @@ test('BY_DURATION starts at the first recent record, or at the log end if there 
   const hour = { autoOffsetReset: v1.ShareOffsetReset.BY_DURATION, autoOffsetResetDurationMs: 3_600_000 };
   const consumer = new WireConsumer(hour);
   expect(await consumer.got(1)).toEqual(['of this hour/1']);
-  const { partitions, settings } = await described();
+  const { partitions, settings } = await describeShareGroup();
   expect(partitions.map(({ startOffset }) => startOffset)).toEqual([1, 1]);
   expect(settings).toMatchObject(hour);
 });
@@ -222,7 +222,7 @@ test('delivers a redriven dead letter only to its own group', async () => {
   const consumer = new WireConsumer();
   expect(await consumer.got(1)).toEqual(['for workers/1']);
   await consumer.acknowledge(0, ACCEPT);
-  expect((await described()).partitions[0]).toMatchObject({ startOffset: 2, depth: 0 });
+  expect((await describeShareGroup()).partitions[0]).toMatchObject({ startOffset: 2, depth: 0 });
 });
 
 test('redelivers a record when its lock expires or its consumer leaves', async () => {
@@ -236,7 +236,7 @@ test('redelivers a record when its lock expires or its consumer leaves', async (
   await slow.close();
   await other.got(1);
   await other.close();
-  const group = await described();
+  const group = await describeShareGroup();
   expect([group.members, group.partitions.map(({ depth }) => depth)]).toEqual([[], [1, 0]]);
 });
 
@@ -244,7 +244,7 @@ test('a consumer that replaces its broken stream gets its records back without w
   const broken = new WireConsumer({ recordLockDurationMs: 600_000 });
   await send('a');
   await broken.got(1);
-  const [replacesMemberId = ''] = (await described()).members.map(({ memberId }) => memberId);
+  const [replacesMemberId = ''] = (await describeShareGroup()).members.map(({ memberId }) => memberId);
   const secondConsumer = new WireConsumer({ recordLockDurationMs: 600_000 }, { replacesMemberId });
   expect(await secondConsumer.got(1)).toEqual(['a/2']);
   expect((await broken.recorded.end())?.errorName).toBe('FENCED_MEMBER_EPOCH');
@@ -285,7 +285,7 @@ test('while the state topic lacks replicas, consumers keep their records and ack
   const other = new WireConsumer();
   await other.recorded.until(() => other.recorded.messages.length > 0);
   const accepted = firstConsumer.acknowledge(0, ACCEPT);
-  expect((await described()).partitions[0]).toMatchObject({ startOffset: 0, inFlight: 1 });
+  expect((await describeShareGroup()).partitions[0]).toMatchObject({ startOffset: 0, inFlight: 1 });
   await setStateMinIsr(1);
   expect(await accepted).toEqual([]);
   const [next] = await Promise.race([firstConsumer.got(2), other.got(1)].map(async (got) => (await got).slice(-1)));
@@ -301,14 +301,14 @@ test('keeps the locks of a consumer that disconnects while the state topic lacks
   await disconnected.acknowledge(1, RENEW);
   await setStateMinIsr(2);
   disconnected.recorded.stream.cancel();
-  while ((await described()).members.length > 0) await broker.caughtUp();
-  expect((await described()).partitions[0]).toMatchObject({ inFlight: 2 });
+  while ((await describeShareGroup()).members.length > 0) await broker.caughtUp();
+  expect((await describeShareGroup()).partitions[0]).toMatchObject({ inFlight: 2 });
   const next = new WireConsumer();
   await next.recorded.until(() => next.recorded.messages.length > 0);
   const accepted = next.acknowledge(0, ACCEPT, '', disconnected.records[0]);
   await setStateMinIsr(1);
   expect(await accepted).toEqual([]);
-  expect((await described()).partitions[0]).toMatchObject({ startOffset: 1, inFlight: 1 });
+  expect((await describeShareGroup()).partitions[0]).toMatchObject({ startOffset: 1, inFlight: 1 });
   expect(next.records).toEqual([]);
 });
 
@@ -347,10 +347,10 @@ test('skips deleted records, and closes consumer streams when the topic is delet
   const next = new WireConsumer();
   expect(await next.got(1)).toEqual(['d/1']);
   await next.acknowledge(0, ACCEPT);
-  expect((await described()).partitions[0]).toMatchObject({ partition: 0, startOffset: 4, depth: 0 });
+  expect((await describeShareGroup()).partitions[0]).toMatchObject({ partition: 0, startOffset: 4, depth: 0 });
   broker.controller.append({ $case: 'removeTopic', removeTopic: { topicId: ordersId } });
   expect((await next.recorded.end())?.errorName).toBe('UNKNOWN_TOPIC_ID');
-  expect((await described()).partitions).toEqual([]);
+  expect((await describeShareGroup()).partitions).toEqual([]);
 });
 
 test('appends a released record again if retention could delete it before its redelivery', async () => {
@@ -367,5 +367,5 @@ test('appends a released record again if retention could delete it before its re
     [1, 1],
   ]);
   await consumer.acknowledge(1, ACCEPT);
-  expect((await described()).partitions[1]).toMatchObject({ startOffset: 2, depth: 0 });
+  expect((await describeShareGroup()).partitions[1]).toMatchObject({ startOffset: 2, depth: 0 });
 });

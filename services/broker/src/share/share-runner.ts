@@ -109,7 +109,7 @@ export class ShareRunner implements Runner {
       ...options,
       codec: SHARE_RECORDS,
       maxPauseMs: MAX_PAUSE_MS,
-      hooks: { written: (records) => this.#written(records) },
+      hooks: { written: (records) => this.#onWritten(records) },
     });
     this.#writes = new RetryingWrites({
       runtime: this.#runtime,
@@ -611,7 +611,7 @@ export class ShareRunner implements Runner {
     return position;
   }
 
-  #written(records: readonly ShareRecord[]): void {
+  #onWritten(records: readonly ShareRecord[]): void {
     // Later records with the same keys may now be ready.
     this.#scheduleDispatch();
     for (const { type, groupId } of records)

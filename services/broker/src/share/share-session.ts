@@ -57,7 +57,7 @@ export class ShareSession implements ShareConsumer {
       if (!stream.write({ response: { $case: 'records', records: { records: [...records] } } })) this.#isFull = true;
     });
     stream.handle({
-      onMessage: (message) => this.#received(message),
+      onMessage: (message) => this.#onReceived(message),
       onEnd: () => {
         this.#hasClientEnded = true;
         this.#endIfDone();
@@ -74,7 +74,7 @@ export class ShareSession implements ShareConsumer {
 
   send(records: readonly v1.SharedRecord[]): boolean {
     if (this.#isStopped) return true;
-    this.#started();
+    this.#onStarted();
     for (const record of records) this.#outgoing.add(record, sizeOf(record));
     return !this.#isFull;
   }
@@ -88,10 +88,10 @@ export class ShareSession implements ShareConsumer {
 
   // --- from the client; an exception ends the stream ---
 
-  #received({ request }: v1.ShareConsumeRequest): void {
+  #onReceived({ request }: v1.ShareConsumeRequest): void {
     if (request?.$case === 'start' && !this.#isJoining) {
       this.#isJoining = true;
-      this.#join(request.start).catch((error: unknown) => this.#failed(error));
+      this.#join(request.start).catch((error: unknown) => this.#onFailed(error));
       return;
     }
     if (request?.$case === 'demand' && this.#running !== undefined) {
@@ -113,7 +113,7 @@ export class ShareSession implements ShareConsumer {
     }
     this.#open += 1;
     this.#acknowledge(request.acknowledge, this.#running)
-      .catch((error: unknown) => this.#failed(error))
+      .catch((error: unknown) => this.#onFailed(error))
       .finally(() => {
         this.#open -= 1;
         this.#endIfDone();
@@ -131,7 +131,7 @@ export class ShareSession implements ShareConsumer {
       runner.leave(groupId, member, false);
       return;
     }
-    this.#started();
+    this.#onStarted();
     this.#endIfDone();
   }
 
@@ -147,7 +147,7 @@ export class ShareSession implements ShareConsumer {
     );
   }
 
-  #started(): void {
+  #onStarted(): void {
     if (this.#isStarted || this.#running === undefined) return;
     this.#isStarted = true;
     const { groupId, runner } = this.#running;
@@ -171,7 +171,7 @@ export class ShareSession implements ShareConsumer {
     this.stream.write({ response: { $case: 'acknowledged', acknowledged: { correlationId, refusedOffsets, error } } });
   }
 
-  #failed(error: unknown): void {
+  #onFailed(error: unknown): void {
     if (error instanceof InvariantError) this.parts.onFault(error);
     this.end(toBarnabasError(error));
   }

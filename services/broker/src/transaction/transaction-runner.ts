@@ -72,7 +72,7 @@ export class TransactionRunner implements Runner {
       ...options,
       codec: TRANSACTION_RECORDS,
       maxPauseMs: MAX_PAUSE_MS,
-      hooks: { written: (records) => this.#written(records) },
+      hooks: { written: (records) => this.#onWritten(records) },
     });
   }
 
@@ -138,7 +138,7 @@ export class TransactionRunner implements Runner {
       const response = await attempt(freshId);
       if (response.kind === 'ready') return response;
       if (response.kind === 'needs-id') freshId = await nextProducerId();
-      else if (!(await this.#settled(request.transactionalId, deadline - clock.monotonic()))) {
+      else if (!(await this.#waitUntilSettled(request.transactionalId, deadline - clock.monotonic()))) {
         throw new BarnabasError(
           'CONCURRENT_TRANSACTIONS',
           `The previous transaction of ${request.transactionalId} is still being completed. Retry the call.`,
@@ -150,18 +150,18 @@ export class TransactionRunner implements Runner {
   /** Decides the outcome, then waits briefly for the participants to be notified. */
   async end(request: EndRequest): Promise<ProducerIdentity & { readonly isNotified: boolean }> {
     const next = await this.request((shard, now) => shard.end(request, now));
-    return { ...next, isNotified: await this.#settled(request.transactionalId, SETTLE_MS) };
+    return { ...next, isNotified: await this.#waitUntilSettled(request.transactionalId, SETTLE_MS) };
   }
 
   /** As `end`, for a client that sends the state of a prepared transaction. */
   async complete(transactionalId: string, state: string): Promise<boolean | undefined> {
     const committed = await this.request((shard, now) => shard.complete(transactionalId, state, now));
-    await this.#settled(transactionalId, SETTLE_MS);
+    await this.#waitUntilSettled(transactionalId, SETTLE_MS);
     return committed;
   }
 
   /** Waits up to `timeoutMs` for all participants to be notified, and returns whether they were. */
-  async #settled(transactionalId: string, timeoutMs: number): Promise<boolean> {
+  async #waitUntilSettled(transactionalId: string, timeoutMs: number): Promise<boolean> {
     const ending = this.#endings.get(transactionalId);
     if (ending === undefined) return true;
     if (timeoutMs <= 0) return false;
@@ -174,7 +174,7 @@ export class TransactionRunner implements Runner {
     }
   }
 
-  #written(records: readonly TransactionRecord[]): void {
+  #onWritten(records: readonly TransactionRecord[]): void {
     this.options.metrics.wrote(records);
     for (const { transactionalId, value } of records) {
       const ending = pendingCompletionOf(transactionalId, value);

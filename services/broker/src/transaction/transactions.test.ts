@@ -30,7 +30,7 @@ class WireProducer {
 
   async init(timeoutMs = 0): Promise<this> {
     const request = { transactionalId: this.transactionalId, transactionTimeoutMs: timeoutMs };
-    const response = await retried(() =>
+    const response = await withRetries(() =>
       transactions.initTransactions(v1.InitTransactionsRequest.create({ ...request })),
     );
     this.#take(response);
@@ -85,7 +85,7 @@ class WireProducer {
 }
 
 /** Retries a call while the coordinator is loading. */
-async function retried<T extends { error: v1.Error | undefined }>(call: () => Promise<T>): Promise<T> {
+async function withRetries<T extends { error: v1.Error | undefined }>(call: () => Promise<T>): Promise<T> {
   for (;;) {
     const response = await call();
     if (errorCodeOf(response.error) !== 'COORDINATOR_LOAD_IN_PROGRESS') return response;
@@ -186,7 +186,7 @@ async function commitOffset({ transactionalId, producerId, producerEpoch }: Wire
     transaction: { transactionalId, producerId, producerEpoch },
     offsets: [{ partition, offset, leaderEpoch: undefined, metadata: '', rewinds: undefined }],
   });
-  const { error, results } = await retried(() => broker.groups.commitOffsets(request));
+  const { error, results } = await withRetries(() => broker.groups.commitOffsets(request));
   expect([errorCodeOf(error), errorCodeOf(results[0]?.error)]).toEqual([undefined, undefined]);
 }
 
@@ -288,9 +288,9 @@ describe('transactions that a partition leader may commit', () => {
     await level(5);
     const first = await new WireProducer('p').init();
     expect([await first.sendTo(0, 'a'), await first.end(true, true)]).toEqual([undefined, undefined]);
-    const described = async () =>
+    const describeTransaction = async () =>
       (await transactions.describeTransactions({ transactionalIds: ['p'] })).transactions[0];
-    expect(await described()).toMatchObject({
+    expect(await describeTransaction()).toMatchObject({
       state: v1.TransactionState.COMPLETE_COMMIT,
       partitions: [{ topic: 'orders', partition: 0 }],
     });

@@ -222,12 +222,12 @@ class Balancer {
   #movesFrom({ current }: Draft, from: number): readonly (readonly number[])[] {
     const led = current[0] === from ? current.slice(1).filter((id) => this.#loads.has(id)) : [];
     const others = [...this.#loads.keys()].filter((to) => this.#mayMove(current, from, to));
-    return [...led.map((leader) => ledBy(current, leader)), ...others.map((to) => moved(current, from, to))];
+    return [...led.map((leader) => ledBy(current, leader)), ...others.map((to) => replaceReplica(current, from, to))];
   }
 
   #movesTo({ current }: Draft, to: number): readonly (readonly number[])[] {
     if (current.includes(to)) return current[0] === to ? [] : [ledBy(current, to)];
-    return current.filter((from) => this.#mayMove(current, from, to)).map((from) => moved(current, from, to));
+    return current.filter((from) => this.#mayMove(current, from, to)).map((from) => replaceReplica(current, from, to));
   }
 
   /** Checks BA1 and BA2. A replica on an excluded broker is never moved. */
@@ -307,7 +307,7 @@ function ledBy(replicas: readonly number[], leader: number): readonly number[] {
   return [leader, ...replicas.filter((id) => id !== leader)];
 }
 
-function moved(replicas: readonly number[], from: number, to: number): readonly number[] {
+function replaceReplica(replicas: readonly number[], from: number, to: number): readonly number[] {
   return replicas.map((id) => (id === from ? to : id));
 }
 

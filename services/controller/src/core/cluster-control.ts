@@ -63,7 +63,7 @@ export class ClusterControl {
     const registration = { endpoints, rack, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
     const registerBroker = { brokerId, incarnationId, brokerEpoch, fenced: true, ...registration };
     plan.add([{ record: { $case: 'registerBroker', registerBroker } }]);
-    if (existing !== undefined) this.#restarted(plan, existing, request);
+    if (existing !== undefined) this.#onBrokerRestarted(plan, existing, request);
     if (seen === undefined || !isRolledBack(image, brokerId, seen)) return plan.decide({ brokerEpoch, ...known });
     skipAhead(plan, { brokerId, brokerEpoch }, seen);
     return plan.decide({ brokerEpoch, ...known, isMetadataOlder: true });
@@ -204,7 +204,7 @@ export class ClusterControl {
    * Updates partitions for a new incarnation, since the previous one may still be their leader. After an unclean
    * shutdown the broker may have lost unsynced writes. With a different log directory it has lost everything.
    */
-  #restarted(plan: Plan, earlier: BrokerImage, request: internal.RegisterBrokerRequest): void {
+  #onBrokerRestarted(plan: Plan, earlier: BrokerImage, request: internal.RegisterBrokerRequest): void {
     const { id } = earlier;
     const { previousBrokerEpoch, logDirectoryId = earlier.logDirectoryId } = request;
     // Registrations from earlier versions have no directory id. Assume that the disk is the same.

@@ -56,7 +56,7 @@ export function alterConfigs(
       if ((counts.get(idOf(resource)) ?? 0) > 1) {
         throw new BarnabasError('INVALID_REQUEST', 'The request names this resource more than once');
       }
-      const changed = existing(plan.image, resource);
+      const changed = requireResource(plan.image, resource);
       const before = plan.image;
       const records = recordsFor(before, changed, ops);
       const after = entriesAfter(before, changed, records);
@@ -119,7 +119,7 @@ function idOf(resource: v1.ConfigResource | undefined): string {
   return `${resource?.type ?? 0}/${resource?.name ?? ''}`;
 }
 
-function existing(image: MetadataImage, resource: v1.ConfigResource | undefined): ConfigResource {
+function requireResource(image: MetadataImage, resource: v1.ConfigResource | undefined): ConfigResource {
   switch (resource?.type) {
     case v1.ConfigResourceType.TOPIC:
       if (image.topics.named(resource.name) !== undefined) return { type: 'topic', name: resource.name };

@@ -34,9 +34,9 @@ export function decommissionBroker(
   options: DecommissionOptions,
 ): Decision<Progress> {
   checkReplicationServed(image);
-  const broker = existing(image, brokerId);
+  const broker = requireBroker(image, brokerId);
   const plan = new Plan(image);
-  if (!broker.decommissioning) plan.add([decommissioning(broker, true)]);
+  if (!broker.decommissioning) plan.add([decommissionRecord(broker, true)]);
   const stuck = moveAway(plan, brokerId, options);
   return plan.decide({ remainingPartitions: replicasOn(plan.image, brokerId), stuck });
 }
@@ -48,9 +48,9 @@ export function cancelDecommission(
   { defaults }: DecommissionOptions,
 ): Decision<Progress> {
   checkReplicationServed(image);
-  const broker = existing(image, brokerId);
+  const broker = requireBroker(image, brokerId);
   const plan = new Plan(image);
-  if (broker.decommissioning) plan.add([decommissioning(broker, false)]);
+  if (broker.decommissioning) plan.add([decommissionRecord(broker, false)]);
   const elections = new PartitionElections(plan.image, defaults);
   const units: Unit[] = [];
   const stuck: v1.PartitionReassignmentResult[] = [];
@@ -75,7 +75,7 @@ export function unregisterBroker(
   sessions: BrokerSessions,
   nowMs: number,
 ): Decision<void> {
-  const broker = existing(image, brokerId);
+  const broker = requireBroker(image, brokerId);
   if (isUp(broker) || sessions.isAlive(broker, nowMs)) {
     throw new BarnabasError(
       'INVALID_REQUEST',
@@ -153,13 +153,13 @@ function replicasOn(image: MetadataImage, brokerId: number): number {
   return count;
 }
 
-function existing(image: MetadataImage, brokerId: number): BrokerImage {
+function requireBroker(image: MetadataImage, brokerId: number): BrokerImage {
   const broker = image.brokers.get(brokerId);
   if (broker !== undefined) return broker;
   throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered`);
 }
 
-function decommissioning({ id, epoch }: BrokerImage, value: boolean): internal.MetadataRecord {
+function decommissionRecord({ id, epoch }: BrokerImage, value: boolean): internal.MetadataRecord {
   const brokerRegistrationChange = { brokerId: id, brokerEpoch: epoch, decommissioning: value };
   return { record: { $case: 'brokerRegistrationChange', brokerRegistrationChange } };
 }

@@ -37,7 +37,7 @@ function update(level: number, options: Options = {}): number {
   return core.image.features.get(name) ?? 0;
 }
 
-const rejected = (message: RegExp) =>
+const rejectionOf = (message: RegExp) =>
   expect.objectContaining({ errorName: 'FEATURE_UPDATE_FAILED', message: expect.stringMatching(message) });
 
 test('upgrades a feature level when every node supports it', () => {
@@ -57,9 +57,9 @@ test('upgrades a feature level when every node supports it', () => {
 
 test('rejects an upgrade that a broker does not support, even a fenced one', () => {
   core.register(core.registration(7, { features: ONLY_FIRST }));
-  expect(() => update(2)).toThrow(rejected(/broker 7 supports levels 1 to 1\. Upgrade the node, or unregister it/));
+  expect(() => update(2)).toThrow(rejectionOf(/broker 7 supports levels 1 to 1\. Upgrade the node, or unregister it/));
   core.register(core.registration(7, { features: [] }));
-  expect(() => update(2)).toThrow(rejected(/broker 7 supports levels 1 to 1/));
+  expect(() => update(2)).toThrow(rejectionOf(/broker 7 supports levels 1 to 1/));
   core.register(core.registration(7, { features: announcedFeatures() }));
   expect(update(2)).toBe(2);
 });
@@ -70,25 +70,25 @@ test('rejects an upgrade if a controller does not support it or does not respond
     { id: 3, supported },
   ];
   expect(() => update(2, { controllers: withThirdController(undefined) })).toThrow(
-    rejected(/Controller 3 did not report/),
+    rejectionOf(/Controller 3 did not report/),
   );
   const first = new Map([[NAME, { minLevel: 1, maxLevel: 1 }]]);
   expect(() => update(2, { controllers: withThirdController(first) })).toThrow(
-    rejected(/controller 3 supports levels 1 to 1/),
+    rejectionOf(/controller 3 supports levels 1 to 1/),
   );
 });
 
 test('rejects an unknown feature or an unsupported level', () => {
-  expect(() => update(99)).toThrow(rejected(/controller 1 supports levels 1 to 8/));
-  expect(() => update(1, { name: 'warp' })).toThrow(rejected(/controller 1 does not support this feature/));
+  expect(() => update(99)).toThrow(rejectionOf(/controller 1 supports levels 1 to 8/));
+  expect(() => update(1, { name: 'warp' })).toThrow(rejectionOf(/controller 1 does not support this feature/));
   expect(update(0, { name: 'warp' })).toBe(0);
-  expect(() => update(0, { allowDowngrade: true })).toThrow(rejected(/Cannot set metadata.version to 0/));
+  expect(() => update(0, { allowDowngrade: true })).toThrow(rejectionOf(/Cannot set metadata.version to 0/));
 });
 
 test('storage.version cannot be downgraded', () => {
   const name = 'storage.version';
   expect(update(1, { name })).toBe(1);
-  expect(() => update(0, { name, allowDowngrade: true })).toThrow(rejected(/Cannot downgrade storage.version/));
+  expect(() => update(0, { name, allowDowngrade: true })).toThrow(rejectionOf(/Cannot downgrade storage.version/));
 });
 
 test('rejects the registration of a broker that does not support the current level', () => {
@@ -101,16 +101,16 @@ test('rejects the registration of a broker that does not support the current lev
 test('a downgrade requires allow_downgrade, and metadata that the lower level can represent', () => {
   setLevel(2);
   for (const id of [1, 2]) core.join(id);
-  expect(() => update(1)).toThrow(rejected(/allow_downgrade/));
+  expect(() => update(1)).toThrow(rejectionOf(/allow_downgrade/));
   core.createTopic('a', { replicationFactor: 2 });
-  expect(() => update(1, { allowDowngrade: true })).toThrow(rejected(/topic a has more than one replica/));
+  expect(() => update(1, { allowDowngrade: true })).toThrow(rejectionOf(/topic a has more than one replica/));
   core.run(core.topics.deleteTopics(core.image, ['a']));
   const change = { brokerId: 1, brokerEpoch: core.broker(1).epoch, decommissioning: true };
   const record = (decommissioning: boolean) => ({
     record: { $case: 'brokerRegistrationChange' as const, brokerRegistrationChange: { ...change, decommissioning } },
   });
   core.write(record(true));
-  expect(() => update(1, { allowDowngrade: true })).toThrow(rejected(/broker 1 is being decommissioned/));
+  expect(() => update(1, { allowDowngrade: true })).toThrow(rejectionOf(/broker 1 is being decommissioned/));
   core.write(record(false));
   core.createTopic('b');
   expect(update(1, { allowDowngrade: true })).toBe(1);
@@ -134,7 +134,7 @@ test.each([
       config: { resourceType, resourceName, key, value },
     });
     core.write({ record: config('1') });
-    expect(() => update(level, { allowDowngrade: true })).toThrow(rejected(message));
+    expect(() => update(level, { allowDowngrade: true })).toThrow(rejectionOf(message));
     core.write({ record: config() });
     expect(update(level, { allowDowngrade: true })).toBe(level);
   },

@@ -94,15 +94,15 @@ function checkDirection(image: MetadataImage, { name, level, allowDowngrade }: v
   const current = image.features.get(name) ?? 0;
   if (level > current) return;
   if (!allowDowngrade) {
-    throw failed(`${name} is at level ${current}. Set allow_downgrade to lower it.`);
+    throw updateFailedError(`${name} is at level ${current}. Set allow_downgrade to lower it.`);
   }
   if (name === STORAGE_VERSION) {
-    throw failed(
+    throw updateFailedError(
       `Cannot downgrade ${name}: brokers may have stored records in a format that earlier releases cannot read`,
     );
   }
   if (name === STREAMS_VERSION) {
-    throw failed(`Cannot downgrade ${name}: groups may have records that earlier releases cannot read`);
+    throw updateFailedError(`Cannot downgrade ${name}: groups may have records that earlier releases cannot read`);
   }
   if (name !== METADATA_VERSION) return;
   const blocker =
@@ -111,7 +111,7 @@ function checkDirection(image: MetadataImage, { name, level, allowDowngrade }: v
     usersIn(image, level) ??
     (level < REPLICATION_METADATA_VERSION ? replicationIn(image) : undefined);
   if (blocker === undefined) return;
-  throw failed(`${name} ${level} cannot represent the current metadata: ${blocker}`);
+  throw updateFailedError(`${name} ${level} cannot represent the current metadata: ${blocker}`);
 }
 
 function callersIn({ configs }: MetadataImage, level: number): string | undefined {
@@ -163,15 +163,19 @@ function fitsFirstVersion(partition: PartitionImage): boolean {
 function checkControllers(controllers: readonly ControllerFeatures[], name: string, level: number): void {
   for (const { id, supported } of controllers) {
     if (supported === undefined) {
-      throw failed(`Controller ${id} did not report its supported features. Start it, or remove it from the quorum.`);
+      throw updateFailedError(
+        `Controller ${id} did not report its supported features. Start it, or remove it from the quorum.`,
+      );
     }
-    if (!supportsLevel(supported, name, level)) throw failed(unsupported(`controller ${id}`, supported, name, level));
+    if (!supportsLevel(supported, name, level))
+      throw updateFailedError(unsupported(`controller ${id}`, supported, name, level));
   }
 }
 
 function checkBrokers(image: MetadataImage, name: string, level: number): void {
   for (const { id, features } of image.brokers.values()) {
-    if (!supportsLevel(features, name, level)) throw failed(unsupported(`broker ${id}`, features, name, level));
+    if (!supportsLevel(features, name, level))
+      throw updateFailedError(unsupported(`broker ${id}`, features, name, level));
   }
 }
 
@@ -187,6 +191,6 @@ function unsupported(
   return `Cannot set ${name} to ${level}: ${node} ${description}. Upgrade the node, or unregister it if it no longer exists.`;
 }
 
-function failed(text: string): BarnabasError {
+function updateFailedError(text: string): BarnabasError {
   return new BarnabasError('FEATURE_UPDATE_FAILED', text);
 }

@@ -131,9 +131,9 @@ class Step {
         (partitionRef) => partitionRef.partition.replicas.includes(id) && counts(partitionRef),
       );
     for (const broker of downBrokers.filter(({ id }) => holds(id, () => true))) {
-      const leftMs = rules.deadAfterMs() - history.unchangedMs(broker, nowMs);
-      if (leftMs > 0)
-        return `Broker ${broker.id} is down. Its replicas move in ${duration(leftMs)}, unless it returns.`;
+      const remainingMs = rules.deadAfterMs() - history.unchangedMs(broker, nowMs);
+      if (remainingMs > 0)
+        return `Broker ${broker.id} is down. Its replicas move in ${duration(remainingMs)}, unless it returns.`;
       this.#dead.add(broker.id);
     }
     // A broker that has only replicas which can never move must not block all later repairs.
@@ -215,7 +215,7 @@ class Step {
             this.#hasSlot() && isFull() && this.#isIdle(partitionRef)
               ? this.#layout.destinations(partitionRef, id)
               : [];
-          if (to !== undefined) this.#start(partitionRef, moved(partitionRef, id, to), 'disk');
+          if (to !== undefined) this.#start(partitionRef, replaceReplica(partitionRef, id, to), 'disk');
         }
         if (!isFull() || !this.#hasSlot()) continue;
         this.#report(
@@ -234,7 +234,7 @@ class Step {
       if (!this.#hasSlot()) return;
       const targets = partitionRef.partition.replicas
         .toSorted((one, other) => layout.countOf(other) - layout.countOf(one))
-        .flatMap((from) => layout.destinations(partitionRef, from).map((to) => moved(partitionRef, from, to)));
+        .flatMap((from) => layout.destinations(partitionRef, from).map((to) => replaceReplica(partitionRef, from, to)));
       const target = targets.find((replicas) => layout.unusedDomains(replicas) < unused);
       if (target !== undefined) this.#start(partitionRef, target, 'spread');
     }
@@ -379,7 +379,7 @@ class Step {
   }
 }
 
-function moved({ partition }: PartitionAt, from: number, to: number): readonly number[] {
+function replaceReplica({ partition }: PartitionAt, from: number, to: number): readonly number[] {
   return partition.replicas.map((id) => (id === from ? to : id));
 }
 

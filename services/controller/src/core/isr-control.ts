@@ -48,7 +48,7 @@ export function alterPartitions(
       if ((named.get(keyOf(entry)) ?? 0) > 1) {
         throw new BarnabasError('INVALID_REQUEST', 'The request names this partition more than once');
       }
-      const partitionRef = existing(image, entry);
+      const partitionRef = requirePartition(image, entry);
       checkEntry(image, broker, entry, partitionRef.partition);
       const record = elections.change(partitionRef, { isr: entry.isr.map(({ brokerId }) => brokerId) });
       units.push([record ?? epochBumpRecord(partitionRef)]);
@@ -127,7 +127,7 @@ function timesNamed(entries: readonly PartitionId[]): ReadonlyMap<string, number
   return times;
 }
 
-function existing(image: MetadataImage, { topicId, partition: number }: PartitionId): PartitionAt {
+function requirePartition(image: MetadataImage, { topicId, partition: number }: PartitionId): PartitionAt {
   const topic = image.topics.withId(topicId);
   if (topic === undefined) {
     throw new BarnabasError('UNKNOWN_TOPIC_ID', `Topic id ${JSON.stringify(topicId)} does not exist`);

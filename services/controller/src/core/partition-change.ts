@@ -155,7 +155,7 @@ class Transition {
     const { replicas, addingReplicas, removingReplicas } = assignment;
     const minIsr = this.context.rules.minIsr(replicas.length);
     const { isr, leader, clean, accepted } = this.#elect(assignment, minIsr);
-    const lostReplicas = this.#lost().filter(({ brokerId }) => isr.includes(brokerId));
+    const lostReplicas = this.#lostReplicas().filter(({ brokerId }) => isr.includes(brokerId));
     const isUnusable = (id: number) =>
       this.#isOffline(id) && id !== accepted && (this.#isKnownOffline(id) || lostReplicas.some(isOnBroker(id)));
     return {
@@ -191,7 +191,7 @@ class Transition {
     }
     const last = this.#lastKnownIsr(assignment, isr, eligible);
     // This leader rejects all clients with a description of its loss, until an unclean election accepts the loss.
-    const replicaWithLoss = last.find((id) => brokerStates.serves(id) && this.#lost().some(isOnBroker(id)));
+    const replicaWithLoss = last.find((id) => brokerStates.serves(id) && this.#lostReplicas().some(isOnBroker(id)));
     if (replicaWithLoss === undefined) return { isr: last, leader: NO_LEADER, clean: true };
     if (this.event.election !== 'unclean') return { isr: last, leader: replicaWithLoss, clean: true };
     return { isr: [replicaWithLoss], leader: replicaWithLoss, clean: false, accepted: replicaWithLoss };
@@ -274,11 +274,11 @@ class Transition {
     if (id === offline || id === lost?.brokerId) return true;
     if (!this.partition.offlineReplicas.includes(id) || isr?.includes(id) === true) return false;
     // A restart does not recover lost records.
-    return id !== restarted || this.#lost().some(isOnBroker(id));
+    return id !== restarted || this.#lostReplicas().some(isOnBroker(id));
   }
 
   /** Returns the replicas that have lost records and have not yet confirmed that they continue without them. */
-  #lost(): readonly LostReplicaImage[] {
+  #lostReplicas(): readonly LostReplicaImage[] {
     const { lost, isr } = this.event;
     const known = (this.partition.lostReplicas ?? []).filter(({ brokerId }) => brokerId !== lost?.brokerId);
     return [...known, ...(lost === undefined ? [] : [lost])].filter(({ brokerId }) => isr?.includes(brokerId) !== true);

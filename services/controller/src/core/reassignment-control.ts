@@ -69,11 +69,11 @@ export function listReassignments(
     if (partition === undefined || !isReassigning(partition)) return [];
     const { replicas, addingReplicas, removingReplicas } = partition;
     const lists = { replicas, addingReplicas, removingReplicas };
-    return [{ topic, partition: number, ...copied(lists) }];
+    return [{ topic, partition: number, ...copyAssignment(lists) }];
   });
 }
 
-function copied({ replicas, addingReplicas, removingReplicas }: Assignment) {
+function copyAssignment({ replicas, addingReplicas, removingReplicas }: Assignment) {
   return {
     replicas: [...replicas],
     addingReplicas: [...addingReplicas],

@@ -23,7 +23,7 @@ function set(name: string, entries: Readonly<Record<string, string>>): v1.Error 
   return core.run(alterConfigs(core.image, { resources, validateOnly: false }, core.settings))[0]?.error;
 }
 
-const rejected = (code: v1.ErrorCode, message: RegExp) => ({
+const rejectionOf = (code: v1.ErrorCode, message: RegExp) => ({
   code,
   retriable: false,
   message: expect.stringMatching(message) as string,
@@ -33,11 +33,11 @@ test('enforces max.topics and max.partitions for a tenant’s topics only', () =
   core.createTopic('shop.old', { partitions: 2 });
   expect(set('shop', { 'max.topics': '2', 'max.partitions': '5' })).toBeUndefined();
   expect(core.createTopic('shop.new', { partitions: 4 }).error).toEqual(
-    rejected(ErrorCode.POLICY_VIOLATION, /shop would have 6 partitions.* 5 \(max.partitions\)/),
+    rejectionOf(ErrorCode.POLICY_VIOLATION, /shop would have 6 partitions.* 5 \(max.partitions\)/),
   );
   expect(core.createTopic('shop.new', { partitions: 2 }).error).toBeUndefined();
   expect(core.createTopic('shop.third').error).toEqual(
-    rejected(ErrorCode.POLICY_VIOLATION, /would have 3 topics.* 2 \(max.topics\)/),
+    rejectionOf(ErrorCode.POLICY_VIOLATION, /would have 3 topics.* 2 \(max.topics\)/),
   );
   const grow = (totalCount: number) => {
     const request = { topics: [{ name: 'shop.new', totalCount, assignments: [] }], validateOnly: false, timeoutMs: 0 };
@@ -58,11 +58,11 @@ test('counts all topics of one request against the tenant’s limit', () => {
 test('rejects tenants with overlapping prefixes or shared users', () => {
   set('shop', { users: 'ann;bob' });
   expect(set('shops', { prefix: 'shop.eu.' })).toEqual(
-    rejected(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./),
+    rejectionOf(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./),
   );
-  expect(set('all', { prefix: 'sh' })).toEqual(rejected(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./));
+  expect(set('all', { prefix: 'sh' })).toEqual(rejectionOf(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./));
   expect(set('bank', { users: 'carl;bob' })).toEqual(
-    rejected(ErrorCode.INVALID_CONFIG, /bob already belongs to tenant shop/),
+    rejectionOf(ErrorCode.INVALID_CONFIG, /bob already belongs to tenant shop/),
   );
   expect(set('shop', { users: 'ann' })).toBeUndefined();
   expect(set('bank', { users: 'carl;bob' })).toBeUndefined();

@@ -57,7 +57,7 @@ export class TopicControl {
     const results = [...new Set(names)].map((name): v1.CreateTopicsResult => {
       try {
         const existing = plan.image.topics.named(name);
-        if (existing !== undefined) return created(existing);
+        if (existing !== undefined) return createdResult(existing);
         rejectInternal(name);
         this.#rejectAutoCreation(name);
         return this.#create(plan, { name, assignments: [], configs: {} }, budget, true);
@@ -81,7 +81,7 @@ export class TopicControl {
     try {
       if (!isSystemTopic(name)) throw notInternal(name);
       const existing = image.topics.named(name);
-      if (existing !== undefined) return reply({ result: created(existing), created: false });
+      if (existing !== undefined) return reply({ result: createdResult(existing), created: false });
       const max = Math.max(this.settings.defaultReplicationFactor, maxReplicas(image));
       const replicas = Math.min(replicationFactor, max);
       const topic = { name, partitions, replicationFactor: replicas, assignments: [], configs: { ...configs } };
@@ -298,7 +298,7 @@ function existingTopic(image: MetadataImage, name: string): TopicImage {
   throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${JSON.stringify(name)} does not exist`);
 }
 
-function created({ name, id: topicId, partitions }: TopicImage): v1.CreateTopicsResult {
+function createdResult({ name, id: topicId, partitions }: TopicImage): v1.CreateTopicsResult {
   const [first] = partitions;
   const replicationFactor = first === undefined ? 0 : targetOf(first).length;
   return { name, topicId, partitions: partitions.length, replicationFactor, error: undefined };

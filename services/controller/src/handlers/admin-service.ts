@@ -141,7 +141,7 @@ function describeConfig(
       return { resource, entries: describeTopicConfig(image, name, keys), error: undefined };
     }
     const text = `Topic ${JSON.stringify(name)} does not exist`;
-    return rejected(resource, new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', text));
+    return rejectedResult(resource, new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', text));
   }
   if (type === v1.ConfigResourceType.BROKER) {
     return { resource, entries: describeBrokerConfig(image, keys, remoteBroker(name)), error: undefined };
@@ -154,9 +154,9 @@ function describeConfig(
     return { resource, entries: describeOwnConfig(image, configResource, keys), error: undefined };
   }
   const text = 'The type of a configuration resource must be TOPIC, BROKER, GROUP or CLIENT_METRICS';
-  return rejected(resource, new BarnabasError('INVALID_REQUEST', text));
+  return rejectedResult(resource, new BarnabasError('INVALID_REQUEST', text));
 }
 
-function rejected(resource: v1.ConfigResource, error: BarnabasError): v1.DescribeConfigsResult {
+function rejectedResult(resource: v1.ConfigResource, error: BarnabasError): v1.DescribeConfigsResult {
   return { resource, entries: [], error: errorToProto(error) };
 }

@@ -22,19 +22,19 @@ const ANY_VOTER = -1;
 export function quorumHandlers(runtime: ControllerRuntime) {
   return {
     async describeQuorum(): Promise<v1.DescribeQuorumResponse> {
-      const raft = leading(runtime);
+      const raft = requireLeader(runtime);
       await raft.readBarrier();
       return describe(runtime, raft);
     },
     async addVoter(request: v1.AddVoterRequest, context: CallContext): Promise<v1.AddVoterResponse> {
-      const raft = leading(runtime);
+      const raft = requireLeader(runtime);
       const endpoint = endpointOf(request);
       const voter = { ...keyOf(request), ...(endpoint === undefined ? {} : { endpoint }) };
       await raft.addVoter(voter, { timeoutMs: timeoutOf(context, request.timeoutMs) });
       return {};
     },
     async removeVoter(request: v1.RemoveVoterRequest, context: CallContext): Promise<v1.RemoveVoterResponse> {
-      await leading(runtime).removeVoter(keyOf(request), { timeoutMs: timeoutOf(context, request.timeoutMs) });
+      await requireLeader(runtime).removeVoter(keyOf(request), { timeoutMs: timeoutOf(context, request.timeoutMs) });
       return {};
     },
     async transferQuorumLeadership(
@@ -42,13 +42,15 @@ export function quorumHandlers(runtime: ControllerRuntime) {
       context: CallContext,
     ): Promise<v1.TransferQuorumLeadershipResponse> {
       const target = to === ANY_VOTER ? undefined : to;
-      const leaderId = await leading(runtime).transferLeadership(target, { timeoutMs: timeoutOf(context, timeoutMs) });
+      const leaderId = await requireLeader(runtime).transferLeadership(target, {
+        timeoutMs: timeoutOf(context, timeoutMs),
+      });
       return { leaderId };
     },
   };
 }
 
-function leading(runtime: ControllerRuntime): RaftNode {
+function requireLeader(runtime: ControllerRuntime): RaftNode {
   if (runtime.raft?.status.role !== 'leader') throw runtime.notController();
   return runtime.raft;
 }

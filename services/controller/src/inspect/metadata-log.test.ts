@@ -8,7 +8,7 @@ const DIRECTORY = 'metadata';
 const SECRET = 'salt=c2FsdA==,stored_key=c3RvcmVk,server_key=c2VydmVy,iterations=4096';
 
 /** Returns the store of a stopped controller, optionally after it has taken a snapshot. */
-async function written({ withSnapshot = false } = {}): Promise<MemoryStoreFactory> {
+async function populatedStore({ withSnapshot = false } = {}): Promise<MemoryStoreFactory> {
   const store = new MemoryStoreFactory();
   const config = withSnapshot ? { 'metadata.log.max.record.bytes.between.snapshots': 1024 } : {};
   const controller = await startController({ store, config });
@@ -37,7 +37,7 @@ async function dump(store: MemoryStoreFactory): Promise<DumpedMetadata[]> {
 const recordsOf = (items: readonly DumpedMetadata[]) => items.flatMap((item) => (item.kind === 'record' ? [item] : []));
 
 test('dumps every record with its offset, and hides secrets', async () => {
-  const items = await dump(await written());
+  const items = await dump(await populatedStore());
   expect(items[0]).toMatchObject({
     kind: 'snapshot',
     index: 0,
@@ -53,7 +53,7 @@ test('dumps every record with its offset, and hides secrets', async () => {
 });
 
 test('builds the image from a snapshot and the log entries after it', async () => {
-  const store = await written({ withSnapshot: true });
+  const store = await populatedStore({ withSnapshot: true });
   const stored = await readStoredMetadata(store, DIRECTORY);
   expect(stored?.problem).toBeUndefined();
   expect(stored?.snapshotIndex).toBeGreaterThan(0);
@@ -64,7 +64,7 @@ test('builds the image from a snapshot and the log entries after it', async () =
 });
 
 test('reports a corrupt entry; the dump continues after it, but the image ends before it', async () => {
-  const store = await written();
+  const store = await populatedStore();
   const open = await store.open(DIRECTORY);
   const { entries } = await open.readChunk({ gte: Buffer.from('e'), lt: Buffer.from('f'), chunkBytes: 1 << 20 });
   const position = entries.findIndex(({ value }) => value.includes('group-20'));

@@ -44,13 +44,13 @@ export async function* dumpMetadataLog(
 ): AsyncGenerator<DumpedMetadata, void, undefined> {
   const store = await factory.openReadOnly(directory);
   try {
-    for await (const part of readStoredLog(store)) yield* dumped(part);
+    for await (const part of readStoredLog(store)) yield* dumpPart(part);
   } finally {
     await store.close();
   }
 }
 
-function* dumped(part: StoredPart): Generator<DumpedMetadata> {
+function* dumpPart(part: StoredPart): Generator<DumpedMetadata> {
   switch (part.kind) {
     case 'snapshot':
       yield { kind: 'snapshot', ...part.mark, voters: votersOf(part.configuration) };
@@ -157,7 +157,7 @@ async function readImage(store: KeyValueStore): Promise<Omit<StoredMetadata, key
         for (const chunk of part.pieces) image = loader.add(internal.MetadataSnapshotChunk.decode(chunk));
         break;
       case 'entry': {
-        const next = attempt(() => replayed(image ?? emptyImage, part));
+        const next = attempt(() => replayEntry(image ?? emptyImage, part));
         if (next instanceof Error)
           return until(`entry ${part.entry.index} of the log cannot be applied: ${next.message}`);
         image = next;
@@ -176,7 +176,7 @@ async function readImage(store: KeyValueStore): Promise<Omit<StoredMetadata, key
   return until(undefined);
 }
 
-function replayed(image: MetadataImage, { entry }: StoredEntry): MetadataImage {
+function replayEntry(image: MetadataImage, { entry }: StoredEntry): MetadataImage {
   if (entry.kind !== 'command') return image;
   const { records, endOffset, term } = decodeCommand(entry.command);
   const delta = new MetadataDelta(image);

@@ -104,7 +104,7 @@ export class ControllerRuntime implements StateMachine {
       expire: () => this.#expireSessions(),
     });
     const { timers, probe } = environment;
-    this.brokerWatch = new BrokerWatch({ timers, probe, onGone: (broker) => this.#onBrokerGone(broker) });
+    this.brokerWatch = new BrokerWatch({ timers, probe, onGone: (broker) => this.#onBrokerUnreachable(broker) });
     this.#elections = electionMetrics(environment.metrics);
     this.#commits = commitMetrics(environment.metrics);
     this.healer = new Healer({
@@ -113,7 +113,7 @@ export class ControllerRuntime implements StateMachine {
       withFailedDisks: this.full.failed,
       environment,
       image: () => this.timeline.latest,
-      submit: (decide) => this.submit(decide, NO_DEADLINE_MS).catch((error: unknown) => void this.#superseded(error)),
+      submit: (decide) => this.submit(decide, NO_DEADLINE_MS).catch((error: unknown) => void this.#onSuperseded(error)),
     });
     this.#balance = new LeaderBalance({
       timers: environment.timers,
@@ -289,7 +289,7 @@ export class ControllerRuntime implements StateMachine {
         this.#active.resolve();
         void this.#updateOwnEndpoint();
       })
-      .catch((error: unknown) => this.#superseded(error));
+      .catch((error: unknown) => this.#onSuperseded(error));
   }
 
   /** If this controller's address has changed since it became a voter, records the new one in the log as leader. */
@@ -314,7 +314,7 @@ export class ControllerRuntime implements StateMachine {
     }
   }
 
-  #onBrokerGone(broker: BrokerImage): void {
+  #onBrokerUnreachable(broker: BrokerImage): void {
     this.sessions.end(broker, this.now());
     this.#expireSessions(broker.id);
   }
@@ -335,20 +335,20 @@ export class ControllerRuntime implements StateMachine {
         }
         this.#watch.arm();
       })
-      .catch((error: unknown) => this.#superseded(error));
+      .catch((error: unknown) => this.#onSuperseded(error));
   }
 
   async #rebalanceLeaders(): Promise<Rebalance | undefined> {
     try {
       return await this.submit((image) => rebalanceLeaders(image, this.settings, this.full), NO_DEADLINE_MS);
     } catch (error) {
-      this.#superseded(error);
+      this.#onSuperseded(error);
       return undefined;
     }
   }
 
   /** Handles an internal decision that failed because leadership was lost. The next leader repeats the work. */
-  #superseded(error: unknown): void {
+  #onSuperseded(error: unknown): void {
     if (error instanceof BarnabasError) {
       this.#logger.debug('Lost leadership before a metadata change was committed', {
         error: error.message,

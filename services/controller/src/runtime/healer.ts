@@ -53,10 +53,10 @@ export class Healer {
   describe(image: MetadataImage): v1.DescribeHealingResponse {
     const nowMs = this.options.environment.clock.monotonic();
     const { hold, started, problems } = this.#decide(image).response;
-    const moves = healingMovesOf(image).moves.map((move) => described(image, move, this.history.ageOf(move, nowMs)));
+    const moves = healingMovesOf(image).moves.map((move) => describeMove(image, move, this.history.ageOf(move, nowMs)));
     const recentMoves = this.history.ended
       .slice(0, MAX_RECENT_MOVES)
-      .map(({ move, atMs }) => described(image, move, nowMs - atMs));
+      .map(({ move, atMs }) => describeMove(image, move, nowMs - atMs));
     const idle = problems.length > 0 ? 'Some problems need an operator.' : 'There is nothing to do.';
     return {
       mode: MODES[healingModeOf(image)],
@@ -105,7 +105,7 @@ export class Healer {
   #log({ started, problems }: HealingStep): void {
     const { environment, image } = this.options;
     for (const move of started) {
-      const { topic, partition, from, to, reason } = described(image(), move, 0);
+      const { topic, partition, from, to, reason } = describeMove(image(), move, 0);
       environment.logger.info('Self-healing is moving a partition', { topic, partition, from, to, reason });
     }
     if (problems.length > 0 && !this.#hadProblems) {
@@ -118,7 +118,7 @@ export class Healer {
   }
 }
 
-function described(image: MetadataImage, move: HealingMoveImage, ageMs: number): v1.HealingMove {
+function describeMove(image: MetadataImage, move: HealingMoveImage, ageMs: number): v1.HealingMove {
   const { topicId, partition, from, to } = move;
   const reasons: Readonly<Record<HealingMoveImage['reason'], string>> = {
     gone: 'restores the replication factor after the loss of a broker',

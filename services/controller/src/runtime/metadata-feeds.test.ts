@@ -48,7 +48,7 @@ function follow(fromOffset: number, capacity?: number, clusterId = ''): FakeStre
 }
 
 /** Returns the image that a follower builds from these messages. */
-function applied(messages: readonly Response[], base: MetadataImage = emptyImage): MetadataImage {
+function applyMessages(messages: readonly Response[], base: MetadataImage = emptyImage): MetadataImage {
   let image = base;
   let loader = new SnapshotLoader();
   for (const { part } of messages) {
@@ -78,7 +78,7 @@ test('a new follower gets a chunked snapshot, then every batch', () => {
   commitTopics(3, 5);
   const more = stream.take();
   expect(kinds(more)).toEqual(['records', 'records']);
-  expect(plainImage(applied(more, applied(first)))).toEqual(plainImage(timeline.committed));
+  expect(plainImage(applyMessages(more, applyMessages(first)))).toEqual(plainImage(timeline.committed));
 });
 
 test('a reconnecting follower gets only the batches that it missed', () => {
@@ -98,7 +98,7 @@ test('a reconnecting follower gets a snapshot if its offset is no longer in the 
   const reconnected = follow(1);
   const messages = reconnected.take();
   expect(kinds(messages).slice(0, 2)).toEqual(['leader', 'snapshot']);
-  expect(plainImage(applied(messages))).toEqual(plainImage(timeline.committed));
+  expect(plainImage(applyMessages(messages))).toEqual(plainImage(timeline.committed));
 });
 
 test('applies backpressure for a slow follower, which then catches up from a snapshot', () => {
@@ -116,8 +116,8 @@ test('applies backpressure for a slow follower, which then catches up from a sna
   stream.drain(1000);
   received.push(...stream.take());
   expect(kinds(received).filter((kind) => kind === 'snapshot').length).toBeGreaterThan(20);
-  expect(applied(received.slice(2)).offset).toBe(timeline.committed.offset);
-  expect(plainImage(applied(received.slice(2)))).toEqual(plainImage(timeline.committed));
+  expect(applyMessages(received.slice(2)).offset).toBe(timeline.committed.offset);
+  expect(plainImage(applyMessages(received.slice(2)))).toEqual(plainImage(timeline.committed));
 });
 
 test('a follower that is ahead of the controller gets nothing until the controller catches up', () => {
@@ -143,7 +143,7 @@ test('sends a snapshot to its followers after the controller installs one from t
   });
   timeline.restore(image);
   feeds.restart();
-  expect(plainImage(applied(stream.take()))).toEqual(plainImage(image));
+  expect(plainImage(applyMessages(stream.take()))).toEqual(plainImage(image));
 });
 
 test('announces a new Raft leader once', () => {

@@ -69,7 +69,7 @@ export class MetadataFeeds {
   }
 
   add(request: internal.FollowMetadataRequest, stream: ResponseStream<internal.FollowMetadataResponse>): void {
-    if (this.#isStopped) throw stopping();
+    if (this.#isStopped) throw stoppingError();
     this.#check(request);
     const feed: Feed = {
       node: request.node ?? earlierRelease(request.nodeId),
@@ -192,6 +192,6 @@ function earlierRelease(id: number): v1.NodeVersion {
   return { role: id < 0 ? v1.NodeRole.GATEWAY : v1.NodeRole.BROKER, id, address: '', version: '' };
 }
 
-function stopping(): BarnabasError {
+function stoppingError(): BarnabasError {
   return new BarnabasError('NOT_CONTROLLER', 'This controller is shutting down. Follow another controller.');
 }

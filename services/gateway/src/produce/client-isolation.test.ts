@@ -155,10 +155,10 @@ test('in-flight records count against queued bytes even after their request has 
   cluster.broker(1).hold();
   const lateRequest = { ...request(recordsEntry('alive', ['late'.repeat(1000)])), timeoutMs: 20 };
   expect(codes(await cluster.run(cluster.client('one').produce(lateRequest)))).toEqual([code('REQUEST_TIMED_OUT')]);
-  const queued = async () =>
+  const queuedBytes = async () =>
     Number(/barnabas_gateway_queued_request_bytes (\d+)/.exec(await cluster.metrics.expose())?.[1]);
-  expect(await queued()).toBeGreaterThan(4000);
+  expect(await queuedBytes()).toBeGreaterThan(4000);
   cluster.broker(1).release();
   await until(() => cluster.broker(1).values('alive', 0).length === 1);
-  await until(async () => (await queued()) <= 0);
+  await until(async () => (await queuedBytes()) <= 0);
 });

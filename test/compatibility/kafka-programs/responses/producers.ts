@@ -50,14 +50,14 @@ async function transact(
   index: number,
   versions: typeof FIXED_EPOCH_VERSIONS,
 ): Promise<void> {
-  const titled = (title: string): string => `${transactionalId}: ${title}`;
+  const titleOf = (title: string): string => `${transactionalId}: ${title}`;
   const producerIdentity = {
     transactionalId,
     ...(await initProducer(kafkaClient, transactionalId, versions.initProducerId)),
   };
   const init = (title: string, terms: Request<'initProducerId'>) => {
     const request = { transactionalId, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1, ...terms };
-    return kafkaClient.keep(titled(title), 'initProducerId', request, versions.initProducerId);
+    return kafkaClient.keep(titleOf(title), 'initProducerId', request, versions.initProducerId);
   };
   const add = async (title: string, v3AndBelowProducerId = producerIdentity.producerId) => {
     const producer = {
@@ -65,19 +65,19 @@ async function transact(
       v3AndBelowProducerEpoch: producerIdentity.producerEpoch,
     };
     const request = { ...producer, v3AndBelowProducerId, v3AndBelowTopics: [{ name: TOPIC, partitions: [index] }] };
-    if (versions === FIXED_EPOCH_VERSIONS) await kafkaClient.keep(titled(title), 'addPartitionsToTxn', request, 3);
+    if (versions === FIXED_EPOCH_VERSIONS) await kafkaClient.keep(titleOf(title), 'addPartitionsToTxn', request, 3);
   };
   const write = (title: string, baseSequence: number) => {
     const batch = batchOf([1], { ...producerIdentity, baseSequence, isTransactional: true });
     return kafkaClient.keep(
-      titled(title),
+      titleOf(title),
       'produce',
       { ...toWrite(TOPIC, index, batch), transactionalId },
       versions.produce,
     );
   };
   const end = (title: string, committed: boolean, producerId = producerIdentity.producerId) =>
-    kafkaClient.keep(titled(title), 'endTxn', { ...producerIdentity, producerId, committed }, versions.endTxn);
+    kafkaClient.keep(titleOf(title), 'endTxn', { ...producerIdentity, producerId, committed }, versions.endTxn);
   const stable = {
     replicaId: -1,
     isolationLevel: 1,
@@ -88,8 +88,8 @@ async function transact(
   await add('another producer', 999_999);
   await add('first');
   await write('first', 0);
-  await kafkaClient.keep(titled('open'), 'listOffsets', stable);
-  await kafkaClient.keep(titled('open'), 'describeTransactions', { transactionalIds: [transactionalId, 'none'] });
+  await kafkaClient.keep(titleOf('open'), 'listOffsets', stable);
+  await kafkaClient.keep(titleOf('open'), 'describeTransactions', { transactionalIds: [transactionalId, 'none'] });
   await end('another producer', true, 999_999);
   const next = await end('commit', true);
   await waitFor('the commit', async () => {
@@ -100,7 +100,7 @@ async function transact(
   });
   await end('commit again', true);
   await end('abort after the commit', false);
-  await kafkaClient.keep(titled('committed'), 'listOffsets', stable);
+  await kafkaClient.keep(titleOf('committed'), 'listOffsets', stable);
   if (versions === EPOCH_PER_TRANSACTION_VERSIONS) producerIdentity.producerEpoch = next.producerEpoch;
   await initProducer(kafkaClient, transactionalId, versions.initProducerId);
   await write('fenced', versions === EPOCH_PER_TRANSACTION_VERSIONS ? 0 : 1);

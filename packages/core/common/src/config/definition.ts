@@ -124,7 +124,7 @@ export class ConfigDefinition<K extends ConfigKeys> {
     for (const [name, definition] of Object.entries(this.#keys)) {
       const assignment = assignments.get(name);
       if (assignment !== undefined) values[name] = readValue(name, definition, assignment, problems);
-      else if (definition.required) problems.push(missing(name, definition));
+      else if (definition.required) problems.push(missingKeyProblem(name, definition));
       else values[name] = definition.defaultValue;
       sources.set(name, assignment?.source ?? 'default');
     }
@@ -298,7 +298,7 @@ function notAllowed(
   };
 }
 
-function missing(name: string, definition: AnyKey): ConfigProblem {
+function missingKeyProblem(name: string, definition: AnyKey): ConfigProblem {
   const { allowed } = definition.type;
   return { key: name, allowed, text: `Configuration key ${name} is required, and must be ${allowed}` };
 }

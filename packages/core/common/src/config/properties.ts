@@ -31,7 +31,7 @@ export function parseProperties(text: string): readonly Property[] {
     if (isContinued(whole)) whole = whole.slice(0, -1);
     const [, key = '', value = ''] =
       /^((?:\\.|[^\\=: \t\f])*)(?:[ \t\f]*[=:][ \t\f]*|[ \t\f]+|$)(.*)$/s.exec(whole) ?? [];
-    properties.push({ key: unescaped(key), value: withoutQuotes(unescaped(withoutTrailingBlanks(value))), line });
+    properties.push({ key: unescapeText(key), value: withoutQuotes(unescapeText(withoutTrailingBlanks(value))), line });
   }
   return properties;
 }
@@ -51,7 +51,7 @@ function withoutQuotes(value: string): string {
   return /^"([^"]*)"$/.exec(value)?.[1] ?? value;
 }
 
-function unescaped(text: string): string {
+function unescapeText(text: string): string {
   return text.replaceAll(/\\(?:u([0-9A-Fa-f]{4})|(.?))/gs, (_, code: string | undefined, letter = '') =>
     code === undefined ? (ESCAPES[letter as string] ?? String(letter)) : String.fromCharCode(Number.parseInt(code, 16)),
   );

@@ -46,7 +46,7 @@ export function translate(pattern: string, isOneLine: boolean): Translation {
 }
 
 /** Replaces `\Q…\E` with escaped characters. */
-const unquoted = (pattern: string): string =>
+const unquote = (pattern: string): string =>
   pattern.replace(/\\Q([^]*?)(?:\\E|$)|\\[^]/g, (all, text?: string) =>
     text === undefined ? all : text.replace(/[^]/gu, (one) => `\\x{${(one.codePointAt(0) ?? 0).toString(16)}}`),
   );
@@ -67,7 +67,7 @@ class Translator {
     private readonly pattern: string,
     private readonly isOneLine: boolean,
   ) {
-    this.#rest = unquoted(pattern);
+    this.#rest = unquote(pattern);
   }
 
   translation(): Translation {
@@ -86,7 +86,7 @@ class Translator {
     return match;
   }
 
-  #nested<T>(read: () => T): T {
+  #readNested<T>(read: () => T): T {
     if (++this.#depth > MAX_DEPTH) this.#fail(`it is nested more than ${MAX_DEPTH} levels deep`);
     const result = read();
     this.#depth -= 1;
@@ -110,7 +110,7 @@ class Translator {
         this.#readFlags();
         continue;
       }
-      const piece = this.#repeated();
+      const piece = this.#readRepetition();
       pieces.push(piece);
       this.#captured = [...this.#captured, ...piece.captures];
     }
@@ -130,7 +130,7 @@ class Translator {
     this.#flags = new Set([...this.#flags, ...on].filter((flag) => !off.includes(flag)));
   }
 
-  #repeated(): Piece {
+  #readRepetition(): Piece {
     const firstGroup = this.#groupCount + 1;
     const atom = this.#atom();
     const match = this.#take(/^([*+?]|\{(\d{1,9})(?:(,)(\d{0,9}))?\})([?+]?)/);
@@ -173,7 +173,7 @@ class Translator {
   }
 
   #atom(): Piece {
-    if (this.#take(/^\(/)) return this.#nested(() => this.#group());
+    if (this.#take(/^\(/)) return this.#readNested(() => this.#group());
     if (this.#take(/^\[/)) return oneOf(this.#class());
     if (this.#take(/^\./)) return oneOf(complement(this.#flags.has('s') ? [] : LINE_TERMINATORS));
     if (/^[*+?{]/.test(this.#rest))
@@ -248,7 +248,7 @@ class Translator {
   }
 
   #classMember(): CharacterSet {
-    if (this.#take(/^\[/)) return this.#nested(() => this.#class());
+    if (this.#take(/^\[/)) return this.#readNested(() => this.#class());
     if (this.#rest.startsWith('\\v-')) this.#fail('write \\x0B for a range that starts at the vertical tab');
     const escaped = this.#escapedSet();
     if (escaped !== undefined) return escaped;

@@ -45,12 +45,12 @@ export function secureHttp(server: Server, { context, onChange, clientAuth }: Ht
   };
   secure.on('secureConnection', dispatch).on('tlsClientError', (_error, socket) => socket.destroy());
 
-  const open = new Set<Socket>();
+  const openSockets = new Set<Socket>();
   server.removeAllListeners('connection').on('connection', (socket: Socket) => {
-    open.add(socket);
+    openSockets.add(socket);
     const destroy = (): void => void socket.destroy();
     // An error event without a listener would end the process.
-    socket.on('error', destroy).once('close', () => open.delete(socket));
+    socket.on('error', destroy).once('close', () => openSockets.delete(socket));
     socket.setTimeout(HANDSHAKE_MS, destroy);
     socket.once('end', destroy).on('readable', function begin() {
       const first = socket.read() as Buffer | null;
@@ -63,7 +63,7 @@ export function secureHttp(server: Server, { context, onChange, clientAuth }: Ht
   });
   return () => {
     stopRenewing();
-    for (const socket of open) socket.destroy();
+    for (const socket of openSockets) socket.destroy();
   };
 }
 

@@ -31,9 +31,9 @@ const JAVA_ATTRIBUTE = /([\w.]+)=((?:\\.|[^\\,+])*)(,|\+|$)/gy;
 export function toKafkaSpelling(subject: string): string {
   return respelled(subject, NODE_FORMAT, '+', (name, value) => {
     const [, oid, type] = ATTRIBUTES.find(([known]) => known === name) ?? [];
-    const bytes = Buffer.from(unescaped(value));
+    const bytes = Buffer.from(unescapeText(value));
     if (oid === undefined || type === undefined || bytes.length > 0xff) {
-      return `${name === 'street' ? 'STREET' : name}=${escaped(unescaped(value), /[,=+<>#;"\\]|^ | $/g)}`;
+      return `${name === 'street' ? 'STREET' : name}=${escapeText(unescapeText(value), /[,=+<>#;"\\]|^ | $/g)}`;
     }
     const header = bytes.length < 0x80 ? [type, bytes.length] : [type, 0x81, bytes.length];
     return `${oid}=#${Buffer.from([...header, ...bytes]).toString('hex')}`;
@@ -44,9 +44,9 @@ export function toKafkaSpelling(subject: string): string {
 export function fromKafkaSpelling(subject: string): string {
   return respelled(subject, JAVA_ATTRIBUTE, ' + ', (name, value) => {
     const [known] = ATTRIBUTES.find(([, oid]) => oid === name) ?? [];
-    const text = known === undefined ? unescaped(value) : decoded(value);
+    const text = known === undefined ? unescapeText(value) : decodeHexValue(value);
     if (text === undefined) return `${name}=${value}`;
-    return `${known ?? (name === 'STREET' ? 'street' : name)}=${escaped(text, /[,+<>;"\\]|^[ #]| $/g)}`;
+    return `${known ?? (name === 'STREET' ? 'street' : name)}=${escapeText(text, /[,+<>;"\\]|^[ #]| $/g)}`;
   });
 }
 
@@ -66,7 +66,7 @@ function respelled(
 }
 
 /** The text of `#` and a DER string; undefined for anything else. */
-function decoded(value: string): string | undefined {
+function decodeHexValue(value: string): string | undefined {
   if (!/^#([\da-f]{2}){2,}$/i.test(value)) return undefined;
   const der = Buffer.from(value.slice(1), 'hex');
   const start = der[1] === 0x81 ? 3 : 2;
@@ -74,5 +74,5 @@ function decoded(value: string): string | undefined {
   return isString && der[start - 1] === der.length - start ? der.toString('utf8', start) : undefined;
 }
 
-const unescaped = (value: string): string => value.replaceAll(/\\(.)/g, '$1');
-const escaped = (text: string, special: RegExp): string => text.replaceAll(special, '\\$&');
+const unescapeText = (value: string): string => value.replaceAll(/\\(.)/g, '$1');
+const escapeText = (text: string, special: RegExp): string => text.replaceAll(special, '\\$&');

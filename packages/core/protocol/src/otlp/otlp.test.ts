@@ -90,7 +90,7 @@ const EXAMPLES = {
 } satisfies Record<Signal, object>;
 const SIGNALS = Object.keys(EXAMPLES) as Signal[];
 
-const encoded = (signal: Signal, example: object = EXAMPLES[signal]): Buffer =>
+const encodeExample = (signal: Signal, example: object = EXAMPLES[signal]): Buffer =>
   otlp.encodeResources(otlp.requestFromJson(signal, JSON.stringify(example)).resources);
 const decoded = (signal: Signal, bytes: Uint8Array): unknown => {
   const bytesOf = (name: string, value: unknown) =>
@@ -100,7 +100,7 @@ const decoded = (signal: Signal, bytes: Uint8Array): unknown => {
 };
 
 test.each(SIGNALS)('converts %s between JSON and bytes as protobufjs does', (signal) => {
-  const bytes = encoded(signal);
+  const bytes = encodeExample(signal);
   expect(decoded(signal, bytes)).toEqual(EXAMPLES[signal]);
   expect(JSON.parse(otlp.toOtlpJson(signal, bytes))).toEqual(EXAMPLES[signal]);
   // The size matches protobufjs to the byte, because repeated numbers are packed.
@@ -141,7 +141,7 @@ function spanOf(span: object) {
 test('rejects corrupted bytes unless protobufjs also accepts them', () => {
   let rejected = 0;
   const damaged = fc.constantFrom(...SIGNALS).chain((signal) => {
-    const bytes = encoded(signal);
+    const bytes = encodeExample(signal);
     return fc.record({
       signal: fc.constant(signal),
       at: fc.nat(bytes.length - 1),
@@ -151,7 +151,7 @@ test('rejects corrupted bytes unless protobufjs also accepts them', () => {
   });
   fc.assert(
     fc.property(damaged, ({ signal, at, value, cut }) => {
-      const bytes = Buffer.from(encoded(signal));
+      const bytes = Buffer.from(encodeExample(signal));
       bytes[at] = value;
       const sent = cut ? bytes.subarray(0, at) : bytes;
       try {
@@ -169,7 +169,9 @@ test('rejects corrupted bytes unless protobufjs also accepts them', () => {
   expect(rejected).toBeGreaterThan(runs(20, 0));
   let deep: object = { stringValue: 'x' };
   for (let level = 0; level < 60; level += 1) deep = { arrayValue: { values: [deep] } };
-  expect(() => encoded('logs', { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: deep }] }] }] })).toThrow('deep');
+  expect(() => encodeExample('logs', { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: deep }] }] }] })).toThrow(
+    'deep',
+  );
 });
 
 test('splits a request into items and reassembles it, preserving unknown fields', () => {

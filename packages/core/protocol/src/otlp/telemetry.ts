@@ -78,9 +78,9 @@ export function itemsOf(resources: readonly Uint8Array[]): TelemetryItem[] {
 export function resourcesOf(items: readonly TelemetryItem[]): Uint8Array[] {
   return runs(items, ({ resource }) => resource).map(([resource, ofResource]) => {
     const scopes = runs(ofResource, ({ scope }) => scope).map(([scope, ofScope]) =>
-      Buffer.concat([scope, ...ofScope.flatMap(({ bytes }) => delimited(INNER, bytes))]),
+      Buffer.concat([scope, ...ofScope.flatMap(({ bytes }) => lengthDelimited(INNER, bytes))]),
     );
-    return Buffer.concat([resource, ...scopes.flatMap((scope) => delimited(INNER, scope))]);
+    return Buffer.concat([resource, ...scopes.flatMap((scope) => lengthDelimited(INNER, scope))]);
   });
 }
 
@@ -99,10 +99,10 @@ function runs(
 
 /** Encodes resources as one LogsData, MetricsData or TracesData message, which is also a valid export request. */
 export function encodeResources(resources: readonly Uint8Array[]): Buffer {
-  return Buffer.concat(resources.flatMap((resource) => delimited(RESOURCE, resource)));
+  return Buffer.concat(resources.flatMap((resource) => lengthDelimited(RESOURCE, resource)));
 }
 
-function delimited(number: number, content: Uint8Array): readonly [Uint8Array, Uint8Array] {
+function lengthDelimited(number: number, content: Uint8Array): readonly [Uint8Array, Uint8Array] {
   const tag = (number << 3) | LENGTH_DELIMITED;
   return [protobuf.Writer.create().uint32(tag).uint32(content.length).finish(), content];
 }

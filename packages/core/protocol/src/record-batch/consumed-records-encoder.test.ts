@@ -15,7 +15,7 @@ function batch(baseOffset: number, records: readonly Record[], compression: Comp
   return built;
 }
 
-function numbered(baseOffset: number, count: number, compression: CompressionType = 'none'): Buffer {
+function numberedBatch(baseOffset: number, count: number, compression: CompressionType = 'none'): Buffer {
   const records = Array.from({ length: count }, (_, index) => plainRecord(Buffer.from(`value ${baseOffset + index}`)));
   return batch(baseOffset, records, compression);
 }
@@ -99,7 +99,7 @@ describe('records encoded from batches', () => {
   });
 
   it('skips control batches, and continues after them', () => {
-    const batches = Buffer.concat([numbered(0, 2), marker(2), numbered(3, 1), marker(4)]);
+    const batches = Buffer.concat([numberedBatch(0, 2), marker(2), numberedBatch(3, 1), marker(4)]);
     const chunks = read({ batches, from: 0, nextOffset: 5 }, { maxRecords: 2, maxBytes: Infinity });
     expect(offsets(chunks)).toEqual([0, 1, 3]);
     expect(chunks.map(({ nextOffset }) => nextOffset)).toEqual([2, 5]);
@@ -125,10 +125,10 @@ describe('records encoded from batches', () => {
   });
 
   it('returns the valid records before it reports a later corrupt batch', () => {
-    const corrupt = numbered(3, 2);
+    const corrupt = numberedBatch(3, 2);
     corrupt.writeUInt8(corrupt.readUInt8(corrupt.length - 2) ^ 1, corrupt.length - 2);
     const encoder = new ConsumedRecordsEncoder({
-      batches: Buffer.concat([numbered(0, 3), corrupt]),
+      batches: Buffer.concat([numberedBatch(0, 3), corrupt]),
       from: 0,
       nextOffset: 5,
     });

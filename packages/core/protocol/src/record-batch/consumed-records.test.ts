@@ -22,7 +22,7 @@ function batch(baseOffset: number, records: readonly Record[], compression: Comp
   return built;
 }
 
-function numbered(baseOffset: number, count: number, compression: CompressionType = 'none'): Buffer {
+function numberedBatch(baseOffset: number, count: number, compression: CompressionType = 'none'): Buffer {
   const records = Array.from({ length: count }, (_, index) => record(Buffer.from(String(baseOffset + index))));
   return batch(baseOffset, records, compression);
 }
@@ -35,7 +35,7 @@ function offsets(of: readonly ConsumedChunk[]): number[] {
   return of.flatMap(({ records }) => records.map(({ offset }) => offset));
 }
 
-function corrupted(batches: Buffer, batchIndex: number): Buffer {
+function corruptBatch(batches: Buffer, batchIndex: number): Buffer {
   const copy = Buffer.from(batches);
   const hit = [...splitBatches(copy)][batchIndex];
   if (hit === undefined) throw new Error(`there is no batch ${batchIndex}`);
@@ -73,7 +73,7 @@ describe('consumed records', () => {
   });
 
   it.each(['none', 'zstd'] as const)('returns only the records in the requested offset range (%s)', (compression) => {
-    const batches = Buffer.concat([numbered(0, 5, compression), numbered(5, 5, compression)]);
+    const batches = Buffer.concat([numberedBatch(0, 5, compression), numberedBatch(5, 5, compression)]);
     expect(offsets(chunks(batches, { from: 3, until: 8 }))).toEqual([3, 4, 5, 6, 7]);
     expect(chunks(batches, { from: 10 })).toEqual([]);
     expect(chunks(batches, { until: 0 })).toEqual([]);
@@ -88,7 +88,7 @@ describe('consumed records', () => {
       timestamp: 1_000,
     });
     patchBatch(marker, 0, { baseOffset: 2, partitionLeaderEpoch: 0 });
-    expect(offsets(chunks(Buffer.concat([numbered(0, 2), marker, numbered(3, 1)])))).toEqual([0, 1, 3]);
+    expect(offsets(chunks(Buffer.concat([numberedBatch(0, 2), marker, numberedBatch(3, 1)])))).toEqual([0, 1, 3]);
   });
 
   it('splits records into chunks that exceed the size limit by at most one record', () => {
@@ -118,13 +118,13 @@ describe('consumed records', () => {
   });
 
   it('splits records into chunks by record count, across batches', () => {
-    const small = chunks(Buffer.concat([numbered(0, 4_000), numbered(4_000, 4_000)]));
+    const small = chunks(Buffer.concat([numberedBatch(0, 4_000), numberedBatch(4_000, 4_000)]));
     expect(small.map(({ records }) => records.length)).toEqual([5_000, 3_000]);
     expect(offsets(small)).toEqual(Array.from({ length: 8_000 }, (_, offset) => offset));
   });
 
   it('rejects a batch with a wrong CRC if checkCrcs is set', () => {
-    const batches = corrupted(Buffer.concat([numbered(0, 5_000), numbered(5_000, 1)]), 1);
+    const batches = corruptBatch(Buffer.concat([numberedBatch(0, 5_000), numberedBatch(5_000, 1)]), 1);
     const checked = consumedRecords(EVERYTHING, batches, { checkCrcs: true });
     expect(checked.next().value?.records).toHaveLength(5_000);
     expect(() => checked.next()).toThrow(errorNamed('CORRUPT_MESSAGE'));
@@ -132,7 +132,7 @@ describe('consumed records', () => {
   });
 
   it('rejects a truncated batch, with or without checkCrcs', () => {
-    const cut = numbered(0, 3).subarray(0, -1);
+    const cut = numberedBatch(0, 3).subarray(0, -1);
     for (const checkCrcs of [true, false])
       expect(() => chunks(cut, {}, checkCrcs)).toThrow(errorNamed('CORRUPT_MESSAGE'));
   });

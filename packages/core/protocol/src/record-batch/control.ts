@@ -69,19 +69,19 @@ export function buildTransactionMarker(marker: TransactionMarker): Buffer {
 export function readControlRecord(record: Pick<Record, 'key' | 'value'>): ControlRecord {
   const key = view(record.key, KEY_BYTES, 'key');
   const type = key.readInt16BE(2);
-  if (key.readInt16BE(0) < 0) throw malformed('its key has a negative version');
+  if (key.readInt16BE(0) < 0) throw malformedError('its key has a negative version');
   if (type !== ABORT && type !== COMMIT) return { kind: 'other', type };
   const value = view(record.value, VALUE_BYTES, 'value');
-  if (value.readInt16BE(0) < 0) throw malformed('its value has a negative version');
+  if (value.readInt16BE(0) < 0) throw malformedError('its value has a negative version');
   return { kind: type === COMMIT ? 'commit' : 'abort', coordinatorEpoch: value.readInt32BE(2) };
 }
 
 /** A later version may append fields, so trailing bytes are allowed. */
 function view(bytes: Uint8Array | null, atLeast: number, field: string): Buffer {
-  if (bytes === null || bytes.length < atLeast) throw malformed(`its ${field} is truncated`);
+  if (bytes === null || bytes.length < atLeast) throw malformedError(`its ${field} is truncated`);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-function malformed(reason: string): BarnabasError {
+function malformedError(reason: string): BarnabasError {
   return new BarnabasError('INVALID_RECORD', `Invalid control record: ${reason}`);
 }

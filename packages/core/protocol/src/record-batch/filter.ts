@@ -50,7 +50,7 @@ export function filterBatches(batches: Buffer, filter: v1.RecordFilter, checkCrc
       if (checkCrcs) validateBatch(bytes);
       const reader = new RecordReader(bytes);
       scannedBytes += reader.content.length;
-      rest = header.isControl ? undefined : matching(bytes, reader, filter);
+      rest = header.isControl ? undefined : filterBatch(bytes, reader, filter);
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
     }
@@ -62,7 +62,7 @@ export function filterBatches(batches: Buffer, filter: v1.RecordFilter, checkCrc
 }
 
 /** Returns the batch with only the matching records, or undefined if there are none. */
-function matching(batch: Buffer, reader: RecordReader, filter: v1.RecordFilter): Buffer | undefined {
+function filterBatch(batch: Buffer, reader: RecordReader, filter: v1.RecordFilter): Buffer | undefined {
   const { header, content } = reader;
   const span = newSpan();
   const kept: Buffer[] = [];

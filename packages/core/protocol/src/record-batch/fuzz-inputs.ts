@@ -66,26 +66,28 @@ export function makeCorpus(random: Random): Seed[] {
 export function makeInput(random: Random, corpus: readonly Seed[]): Buffer {
   if (random.below(20) === 0) return noise(random, random.below(300));
   let input =
-    random.below(4) === 0 ? damagedBelow(random, pick(random, corpus)) : damaged(random, pick(random, corpus).batch);
+    random.below(4) === 0
+      ? damagedBelow(random, pick(random, corpus))
+      : corruptBatch(random, pick(random, corpus).batch);
   if (random.below(8) === 0) input = Buffer.concat([pick(random, corpus).batch, input]);
   return input;
 }
 
 /** Corrupts the encoded batch. */
-function damaged(random: Random, batch: Buffer): Buffer {
+function corruptBatch(random: Random, batch: Buffer): Buffer {
   const mutated = mutate(batch, random);
-  return random.below(2) === 0 ? mutated : repaired(mutated, random.below(4) !== 0);
+  return random.below(2) === 0 ? mutated : repairBatch(mutated, random.below(4) !== 0);
 }
 
 /** Corrupts the records before compression, in an otherwise valid batch. */
 function damagedBelow(random: Random, seed: Seed): Buffer {
   const type = COMPRESSION_TYPES[seed.batch.readUInt16BE(layout.ATTRIBUTES_AT) & layout.COMPRESSION_MASK] ?? 'none';
   const records = compress(type, mutate(seed.records, random));
-  return repaired(Buffer.concat([seed.batch.subarray(0, layout.RECORDS_AT), records]), true);
+  return repairBatch(Buffer.concat([seed.batch.subarray(0, layout.RECORDS_AT), records]), true);
 }
 
 /** Recomputes the CRC and the length. */
-function repaired(batch: Buffer, repairLength: boolean): Buffer {
+function repairBatch(batch: Buffer, repairLength: boolean): Buffer {
   if (batch.length < layout.RECORDS_AT) return batch;
   const copy = Buffer.from(batch);
   if (repairLength) copy.writeInt32BE(copy.length - layout.LENGTH_OVERHEAD_BYTES, layout.BATCH_LENGTH_AT);
@@ -122,7 +124,7 @@ const MUTATIONS: readonly Mutation[] = [
   },
   function writeLongVarint(bytes, random) {
     const length = 1 + random.below(10);
-    return spliced(bytes, random.below(bytes.length), length, Buffer.alloc(length, 0xff));
+    return spliceBytes(bytes, random.below(bytes.length), length, Buffer.alloc(length, 0xff));
   },
   function cut(bytes, random) {
     return bytes.subarray(0, random.below(bytes.length + 1));
@@ -131,18 +133,18 @@ const MUTATIONS: readonly Mutation[] = [
     return Buffer.concat([bytes, noise(random, 1 + random.below(70))]);
   },
   function remove(bytes, random) {
-    return spliced(bytes, random.below(bytes.length), 1 + random.below(8), Buffer.alloc(0));
+    return spliceBytes(bytes, random.below(bytes.length), 1 + random.below(8), Buffer.alloc(0));
   },
   function insert(bytes, random) {
-    return spliced(bytes, random.below(bytes.length), 0, noise(random, 1 + random.below(8)));
+    return spliceBytes(bytes, random.below(bytes.length), 0, noise(random, 1 + random.below(8)));
   },
   function repeat(bytes, random) {
     const from = random.below(bytes.length);
-    return spliced(bytes, random.below(bytes.length), 0, bytes.subarray(from, from + random.below(40)));
+    return spliceBytes(bytes, random.below(bytes.length), 0, bytes.subarray(from, from + random.below(40)));
   },
 ];
 
-function spliced(bytes: Buffer, at: number, removed: number, inserted: Buffer): Buffer {
+function spliceBytes(bytes: Buffer, at: number, removed: number, inserted: Buffer): Buffer {
   return Buffer.concat([bytes.subarray(0, at), inserted, bytes.subarray(at + removed)]);
 }
 

@@ -66,8 +66,8 @@ export function fuzz(options: FuzzOptions): FuzzReport {
 /** Reads an input twice, surrounded by different bytes, and compares the results. */
 function check(input: Buffer, random: Random, describe: () => string): string {
   try {
-    const first = read(surrounded(input, 0x00));
-    const second = read(surrounded(input, 0xff));
+    const first = read(padWithPoison(input, 0x00));
+    const second = read(padWithPoison(input, 0xff));
     assert(first === second, 'the bytes around the input changed the outcome', { first, second });
     patchIfValid(Buffer.from(input), random);
     return first.startsWith('accepted') ? 'accepted' : (first.split(':', 1)[0] ?? '');
@@ -77,7 +77,7 @@ function check(input: Buffer, random: Random, describe: () => string): string {
 }
 
 /** Returns the input as a view into a buffer of poison bytes. */
-function surrounded(input: Buffer, poison: number): Buffer {
+function padWithPoison(input: Buffer, poison: number): Buffer {
   const buffer = Buffer.alloc(input.length + 2 * POISON_BYTES, poison);
   input.copy(buffer, POISON_BYTES);
   return buffer.subarray(POISON_BYTES, POISON_BYTES + input.length);

@@ -24,7 +24,7 @@ export class ConnectionLifetime {
     if (maxAgeMs !== undefined)
       this.#after(maxAgeMs * (1 + (Math.random() * 2 - 1) * AGE_JITTER), () => this.#retire());
     if (maxIdleMs !== undefined) {
-      session.on('stream', (stream: ServerHttp2Stream) => this.#opened(stream));
+      session.on('stream', (stream: ServerHttp2Stream) => this.#onStreamOpened(stream));
       this.#watchIdle(maxIdleMs);
     }
     session.once('close', () => {
@@ -38,7 +38,7 @@ export class ConnectionLifetime {
     if (maxAgeGraceMs !== undefined) this.#after(maxAgeGraceMs, () => this.session.destroy());
   }
 
-  #opened(stream: ServerHttp2Stream): void {
+  #onStreamOpened(stream: ServerHttp2Stream): void {
     this.#openCalls += 1;
     stream.once('close', () => {
       this.#openCalls -= 1;

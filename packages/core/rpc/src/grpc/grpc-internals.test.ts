@@ -88,8 +88,8 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
       serverStream.handle({ onMessage() {}, onClose() {} });
       stream.resolve(serverStream);
     };
-    const open = call('Chat');
-    open.on('error', () => {});
+    const chatCall = call('Chat');
+    chatCall.on('error', () => {});
     const serverStream = await stream.promise;
     const ping = () => serverStream.ping?.() ?? Promise.reject(new Error('the stream does not support ping'));
     // More concurrent pings than HTTP/2 allows.
@@ -110,9 +110,9 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     session.destroy();
     const socket = connectSocket(server.port, '127.0.0.1');
     session = connect(`http://127.0.0.1:${server.port}`, { createConnection: () => socket }).on('error', () => {});
-    const open = call('Chat').on('error', () => {});
-    open.write(frame(Buffer.alloc(0)));
-    await once(open, 'data');
+    const chatCall = call('Chat').on('error', () => {});
+    chatCall.write(frame(Buffer.alloc(0)));
+    await once(chatCall, 'data');
     const recorder = await received.promise;
     socket.end();
     expect((await recorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');

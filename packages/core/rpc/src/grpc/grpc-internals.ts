@@ -206,11 +206,11 @@ function connectWithin(timeoutMs: number, address: TcpSocketConnectOpts): Promis
       if (socket.bytesRead === 0) socket.destroy(new Error(`no response within ${timeoutMs} ms`));
     }, timeoutMs);
     timer.unref();
-    const closed = () => reject(new Error('the connection closed while it was being established'));
+    const onClose = () => reject(new Error('the connection closed while it was being established'));
     socket.once('close', () => clearTimeout(timer));
-    socket.once('error', reject).once('close', closed);
+    socket.once('error', reject).once('close', onClose);
     socket.once('connect', () => {
-      socket.off('error', reject).off('close', closed);
+      socket.off('error', reject).off('close', onClose);
       // Until a session takes over, an error event without a listener would end the process.
       socket.on('error', () => {});
       resolve(socket);

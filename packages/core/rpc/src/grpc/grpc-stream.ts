@@ -157,7 +157,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     this.#buffered += size;
     this.#writtenBytes += MESSAGE_PREFIX_BYTES + size;
     this.heartbeats?.sent();
-    this.parts.writable?.write(bytes, () => this.#written(size));
+    this.parts.writable?.write(bytes, () => this.#onWritten(size));
     if (this.#buffered > this.limits.maxBufferedBytes && this.#buffered > size) {
       this.abandon(sendBufferOverflow(this.#buffered, this.limits.maxBufferedBytes));
       return true;
@@ -215,7 +215,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     });
   }
 
-  #written(size: number): void {
+  #onWritten(size: number): void {
     this.#buffered -= size;
     if (!this.#rejected || this.#buffered > this.limits.writeHighWaterBytes / 2) return;
     this.#rejected = false;

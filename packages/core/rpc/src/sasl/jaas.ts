@@ -19,11 +19,11 @@ export function parseJaas(text: string): readonly JaasLogin[] {
   const logins: JaasLogin[] = [];
   while (!reader.isAtEnd()) {
     const module = reader.word();
-    if (!/^(?:required|requisite|sufficient|optional)$/i.test(reader.word())) throw malformed();
+    if (!/^(?:required|requisite|sufficient|optional)$/i.test(reader.word())) throw malformedError();
     const options = new Map<string, string>();
     while (!reader.consume(';')) {
       const name = reader.word();
-      if (!reader.consume('=')) throw malformed();
+      if (!reader.consume('=')) throw malformedError();
       options.set(name, reader.value());
     }
     logins.push({ module, options });
@@ -83,10 +83,10 @@ class JaasReader {
 }
 
 function fail(): never {
-  throw malformed();
+  throw malformedError();
 }
 
-function malformed(): BarnabasError {
+function malformedError(): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
     'sasl.jaas.config must be a JAAS line of the form: LoginModule required name="value" …; (the configured value is hidden)',

@@ -44,7 +44,7 @@ export class PlainMechanism {
     const own = this.#digests.get(user);
     const isPasswordValid = timingSafeEqual(digest(password), own ?? NO_DIGEST) && own !== undefined;
     // Always run this check, whatever the first result and even for an unknown user, to keep the timing constant.
-    const stored = this.users === undefined ? undefined : await this.#stored(user, password);
+    const stored = this.users === undefined ? undefined : await this.#storedCredential(user, password);
     if (isPasswordValid) return { principal: `User:${user}`, isValid: () => true };
     const { users } = this;
     if (stored === undefined || users === undefined) throw notAuthenticated();
@@ -54,7 +54,7 @@ export class PlainMechanism {
     };
   }
 
-  async #stored(user: string, password: string): Promise<ScramCredential | undefined> {
+  async #storedCredential(user: string, password: string): Promise<ScramCredential | undefined> {
     const credential = this.users?.credentialsOf(user)[0];
     const checked = credential ?? UNKNOWN_USER;
     return (await passwordMatches(checked, password)) && credential !== undefined ? credential : undefined;

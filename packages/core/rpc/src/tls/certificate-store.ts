@@ -187,7 +187,7 @@ function load(sources: CertificateSources): Loaded {
     ...(chain === undefined || key === undefined ? {} : { cert: Buffer.from(chain), key: Buffer.from(key) }),
     ...(sources.keyPassword === undefined ? {} : { passphrase: sources.keyPassword }),
   };
-  return { material, expiresAt: checked(material), digest: digestOf(material) };
+  return { material, expiresAt: checkMaterial(material), digest: digestOf(material) };
 }
 
 function read(path: string, name: string): string {
@@ -200,7 +200,7 @@ function read(path: string, name: string): string {
 }
 
 /** Validates the material and returns the certificate's expiry. Throws if TLS would reject it. */
-function checked(material: TlsMaterial): number | undefined {
+function checkMaterial(material: TlsMaterial): number | undefined {
   let expiresAt: number | undefined;
   try {
     createSecureContext(material);

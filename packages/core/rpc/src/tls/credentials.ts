@@ -102,14 +102,14 @@ export class RenewableChannelCredentials extends ChannelCredentials {
           checkHostName ? checkServerIdentity(serverName, certificate) : undefined,
         ALPNProtocols: ['h2'],
       });
-      const failed = (error: Error) => {
+      const onError = (error: Error) => {
         tlsSocket.destroy();
         reject(error);
       };
-      const closed = () => reject(new Error('the connection closed during the TLS handshake'));
-      tlsSocket.once('error', failed).once('close', closed);
+      const onClose = () => reject(new Error('the connection closed during the TLS handshake'));
+      tlsSocket.once('error', onError).once('close', onClose);
       tlsSocket.once('secureConnect', () => {
-        tlsSocket.off('error', failed).off('close', closed);
+        tlsSocket.off('error', onError).off('close', onClose);
         resolve({ socket: tlsSocket, secure: true });
       });
     });

@@ -46,7 +46,7 @@ function parseRules(text: string): readonly Rule[] {
   while (RULE.lastIndex < text.length) {
     const position = RULE.lastIndex;
     const match = RULE.exec(text);
-    if (match === null) throw malformed(text.slice(position));
+    if (match === null) throw malformedError(text.slice(position));
     const [, isDefault, pattern = '', replacement = '', letters = ''] = match;
     try {
       rules.push({
@@ -55,14 +55,14 @@ function parseRules(text: string): readonly Rule[] {
         letterCase: letters as Rule['letterCase'],
       });
     } catch (error) {
-      throw malformed(text.slice(position), error);
+      throw malformedError(text.slice(position), error);
     }
   }
-  if (rules.length === 0) throw malformed(text);
+  if (rules.length === 0) throw malformedError(text);
   return rules;
 }
 
-function malformed(part: string, cause?: unknown): BarnabasError {
+function malformedError(part: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
     `Invalid rule "${part}" in ssl.principal.mapping.rules: expected a comma-separated list of DEFAULT or RULE:pattern/replacement/[LU]${cause instanceof Error ? `. ${cause.message}` : ''}`,

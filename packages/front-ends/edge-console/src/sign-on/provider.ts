@@ -40,7 +40,7 @@ export class Provider {
 
   /** With `forcePrompt`, the provider must authenticate the user even if it has a session. */
   async begin(forcePrompt: boolean): Promise<{ readonly url: URL; readonly attempt: SignInAttempt }> {
-    const [openId, configuration] = await Promise.all([library(), this.#discovered()]);
+    const [openId, configuration] = await Promise.all([library(), this.#discoverOnce()]);
     const attempt = {
       state: openId.randomState(),
       nonce: openId.randomNonce(),
@@ -60,7 +60,7 @@ export class Provider {
 
   /** `query` is that of the callback. Rejects with SASL_AUTHENTICATION_FAILED, or BROKER_NOT_AVAILABLE. */
   async finish(query: string, { state, nonce, verifier }: SignInAttempt): Promise<VerifiedUser> {
-    const [openId, configuration] = await Promise.all([library(), this.#discovered()]);
+    const [openId, configuration] = await Promise.all([library(), this.#discoverOnce()]);
     const { redirectUrl, userClaim, groupsClaim } = this.settings;
     let claims: Readonly<Record<string, unknown>>;
     try {
@@ -77,16 +77,16 @@ export class Provider {
     } catch (error) {
       throw error instanceof BarnabasError
         ? error
-        : rejected(`The provider did not confirm the sign-in: ${reasonOf(error)}`);
+        : authenticationError(`The provider did not confirm the sign-in: ${reasonOf(error)}`);
     }
     const name = claims[userClaim];
     if (typeof name !== 'string' || !/^[^\p{Cc}\p{Cs}]+$/u.test(name)) {
-      throw rejected(
+      throw authenticationError(
         `The provider returned no claim "${userClaim}". Check console.oidc.sub.claim.name and console.oidc.scopes.`,
       );
     }
     if (userClaim === 'email' && String(claims['email_verified']) === 'false') {
-      throw rejected('The provider has not verified this email address');
+      throw authenticationError('The provider has not verified this email address');
     }
     return {
       principal: `User:${name}`,
@@ -95,7 +95,7 @@ export class Provider {
     };
   }
 
-  #discovered(): Promise<OpenId.Configuration> {
+  #discoverOnce(): Promise<OpenId.Configuration> {
     this.#configuration ??= this.#discover().catch((error: unknown) => {
       this.#configuration = undefined;
       throw new BarnabasError(
@@ -122,7 +122,8 @@ export class Provider {
   }
 }
 
-const rejected = (message: string): BarnabasError => new BarnabasError('SASL_AUTHENTICATION_FAILED', message);
+const authenticationError = (message: string): BarnabasError =>
+  new BarnabasError('SASL_AUTHENTICATION_FAILED', message);
 
 /** The OAuth error code if there is one, and otherwise the innermost message. */
 function reasonOf(caught: unknown): string {

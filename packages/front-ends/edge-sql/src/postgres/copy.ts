@@ -49,7 +49,7 @@ export function copyOf(text: string): CopyStatement {
   }
   const open = /^COPY\s*\(/i.exec(text)?.[0].length;
   if (open === undefined) throw invalid('expected a table name or a parenthesized SELECT after COPY', 'COPY'.length);
-  const end = closing(text, open);
+  const end = closingIndex(text, open);
   const to = /^\)\s*TO\s+/i.exec(text.slice(end))?.[0].length;
   if (to === undefined) throw invalid('expected TO STDOUT', Math.min(text.length, end + 1));
   return { query: text.slice(open, end), shift: open, format: formatOf(text, end + to) };
@@ -58,7 +58,7 @@ export function copyOf(text: string): CopyStatement {
 const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|\/\*[\s\S]*?\*\/|[()]|[^'"()/-]+|[\s\S]/g;
 
 /** Finds the closing parenthesis that matches the one opened before `start`. */
-function closing(text: string, start: number): number {
+function closingIndex(text: string, start: number): number {
   let depth = 1;
   TOKEN.lastIndex = start;
   for (let piece = TOKEN.exec(text); piece !== null; piece = TOKEN.exec(text)) {
@@ -110,7 +110,7 @@ function formatOf(text: string, at: number): Format {
 function optionsIn(text: string, start: number): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   const isNew = text[start] === '(';
-  const end = isNew ? closing(text, start + 1) : text.length;
+  const end = isNew ? closingIndex(text, start + 1) : text.length;
   const pattern = isNew ? OPTION : OLD_OPTION;
   for (
     let position = isNew ? start + 1 : start;

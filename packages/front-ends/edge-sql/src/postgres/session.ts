@@ -257,7 +257,7 @@ export class Session {
     const isBinary = (at: number): boolean => (formats.length === 1 ? formats[0] : formats[at]) === 1;
     // The type of an untyped binary parameter can only be inferred from the statement.
     const hasUntypedBinary = values.some((_, index) => isBinary(index) && (prepared.oids[index] ?? 0) === 0);
-    const { oids } = hasUntypedBinary ? await this.#described(prepared) : (prepared.described ?? prepared);
+    const { oids } = hasUntypedBinary ? await this.#describeOnce(prepared) : (prepared.described ?? prepared);
     const parameters = values.map((bytes, index) =>
       parameterOf(oids[index] ?? 0, isBinary(index), bytes, index + 1, this.parts.settings.zone),
     );
@@ -273,7 +273,7 @@ export class Session {
     if (kind === 'S') {
       const prepared = this.#preparedAs(name);
       about(prepared);
-      const { oids, columns } = await this.#described(prepared);
+      const { oids, columns } = await this.#describeOnce(prepared);
       out.write(send.parameterDescription(oids));
       out.write(columns === undefined ? send.noData() : send.rowDescription(columns));
       return;
@@ -284,7 +284,7 @@ export class Session {
     // A statement that modifies data does not run until Execute.
     const isStarted = text !== undefined && (hasRows(text) || commandOf(text) !== undefined);
     const columns = isStarted
-      ? (await this.#whileRunning((signal) => this.#started(portal, signal))).columns
+      ? (await this.#whileRunning((signal) => this.#ensureStarted(portal, signal))).columns
       : undefined;
     out.write(
       columns === undefined ? send.noData() : send.rowDescription(columns, formatPerColumn(portal.formats, columns)),
@@ -302,7 +302,7 @@ export class Session {
     }
     if (portal.isOver) throw new PostgresError(SQLSTATE.notReady, 'the portal has no more rows');
     await this.#whileRunning(async (signal) => {
-      const run = await this.#started(portal, signal);
+      const run = await this.#ensureStarted(portal, signal);
       portal.isOver = true;
       try {
         portal.isOver = await this.#send(run, portal.formats, limit);
@@ -312,7 +312,7 @@ export class Session {
     });
   }
 
-  async #started(portal: Portal, signal: AbortSignal): Promise<Run> {
+  async #ensureStarted(portal: Portal, signal: AbortSignal): Promise<Run> {
     portal.run ??= await this.#begin(portal.prepared.statement?.text ?? '', portal.parameters, signal);
     return portal.run;
   }
@@ -428,7 +428,7 @@ export class Session {
   }
 
   /** Determines the statement's parameter and column types, and caches them. */
-  async #described(prepared: Prepared): Promise<Described> {
+  async #describeOnce(prepared: Prepared): Promise<Described> {
     prepared.described ??= await this.#whileRunning((signal) => this.#find(prepared, signal));
     return prepared.described;
   }

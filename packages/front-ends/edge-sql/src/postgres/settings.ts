@@ -183,7 +183,7 @@ export class Settings {
     if (next !== undefined && ACCEPTED_VALUES[name]?.test(next) === false) {
       throw new PostgresError(SQLSTATE.invalidParameter, `value ${JSON.stringify(next)} is not supported for ${name}`);
     }
-    const stored = next === undefined ? undefined : normalized(name, next);
+    const stored = next === undefined ? undefined : normalizeValue(name, next);
     const [values, reason] = IGNORED_SETTINGS[name] ?? [];
     if (value !== undefined && values?.test(value) === true)
       this.#notices.add(`this value of ${name} has no effect: ${reason}`);
@@ -214,7 +214,7 @@ export class Settings {
   }
 }
 
-function normalized(name: string, value: string): string {
+function normalizeValue(name: string, value: string): string {
   if (name === 'client_encoding') return 'UTF8';
   if (name.endsWith('_read_only')) return ON.test(value) ? 'on' : 'off';
   if (name !== 'TimeZone') return value;

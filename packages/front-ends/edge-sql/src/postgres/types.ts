@@ -16,7 +16,7 @@ export interface Column {
 /** Timestamps are in microseconds since the start of 2000. */
 const EPOCH_MS = 946_684_800_000;
 
-const fixed = (size: number, write: (bytes: Buffer, value: unknown) => void) => (value: unknown) => {
+const fixedSizeWriter = (size: number, write: (bytes: Buffer, value: unknown) => void) => (value: unknown) => {
   const bytes = Buffer.alloc(size);
   write(bytes, value);
   return bytes;
@@ -78,40 +78,42 @@ export const NAME = define('name');
 export const INT8 = define(
   'int8',
   toText,
-  fixed(8, (bytes, value) => bytes.writeBigInt64BE(BigInt(value as number | bigint))),
+  fixedSizeWriter(8, (bytes, value) => bytes.writeBigInt64BE(BigInt(value as number | bigint))),
 );
 export const INT2 = define(
   'int2',
   toText,
-  fixed(2, (bytes, value) => bytes.writeInt16BE(Number(value))),
+  fixedSizeWriter(2, (bytes, value) => bytes.writeInt16BE(Number(value))),
 );
 export const INT4 = define(
   'int4',
   toText,
-  fixed(4, (bytes, value) => bytes.writeInt32BE(Number(value))),
+  fixedSizeWriter(4, (bytes, value) => bytes.writeInt32BE(Number(value))),
 );
 export const TEXT = define('text');
 export const OID = define(
   'oid',
   toText,
-  fixed(4, (bytes, value) => bytes.writeUInt32BE(Number(value))),
+  fixedSizeWriter(4, (bytes, value) => bytes.writeUInt32BE(Number(value))),
 );
 export const JSON_TYPE = define('json', (value) => stringifyJson(value));
 export const FLOAT4 = define(
   'float4',
   doubleText,
-  fixed(4, (bytes, value) => bytes.writeFloatBE(Number(value))),
+  fixedSizeWriter(4, (bytes, value) => bytes.writeFloatBE(Number(value))),
 );
 export const FLOAT8 = define(
   'float8',
   doubleText,
-  fixed(8, (bytes, value) => bytes.writeDoubleBE(Number(value))),
+  fixedSizeWriter(8, (bytes, value) => bytes.writeDoubleBE(Number(value))),
 );
 export const VARCHAR = define('varchar');
 export const TIMESTAMPTZ = define(
   'timestamptz',
   (value) => timeText(value),
-  fixed(8, (bytes, value) => bytes.writeBigInt64BE(BigInt((value as number) - EPOCH_MS) * MICROSECONDS_PER_MS)),
+  fixedSizeWriter(8, (bytes, value) =>
+    bytes.writeBigInt64BE(BigInt((value as number) - EPOCH_MS) * MICROSECONDS_PER_MS),
+  ),
 );
 const TIMESTAMP = define(
   'timestamp',
@@ -132,7 +134,7 @@ const DAY_MS = 86_400_000;
 export const DATE = define(
   'date',
   (value) => timeText(value).replace(/ [\d:.]+\+00/, ''),
-  fixed(4, (bytes, value) => bytes.writeInt32BE(Math.floor(((value as number) - EPOCH_MS) / DAY_MS))),
+  fixedSizeWriter(4, (bytes, value) => bytes.writeInt32BE(Math.floor(((value as number) - EPOCH_MS) / DAY_MS))),
 );
 
 export const SCALARS: readonly PostgresType[] = [

@@ -33,7 +33,7 @@ export async function shareSettingsOf(
   channel: Channel,
   groupId: string,
 ): Promise<readonly { readonly key: string; readonly value: string; readonly isSet: boolean }[]> {
-  const { config, settings } = (await described(channel, groupId).catch(() => undefined)) ?? {};
+  const { config, settings } = (await describeShareGroup(channel, groupId).catch(() => undefined)) ?? {};
   return [...KEYS].flatMap(([key, known]) => {
     const set = config && textOf(config, known);
     const value = set ?? (settings && textOf(settings, known));
@@ -55,7 +55,7 @@ export async function alterShareSettings(
   groupId: string,
   { ops, validateOnly }: { readonly ops: readonly v1.AlterConfigOp[]; readonly validateOnly: boolean },
 ): Promise<void> {
-  let config = (await described(channel, groupId))?.config ?? v1.ShareGroupSettings.create();
+  let config = (await describeShareGroup(channel, groupId))?.config ?? v1.ShareGroupSettings.create();
   for (const { key, type, value } of ops) {
     const match = KEYS.get(key);
     if (match === undefined) continue;
@@ -85,7 +85,7 @@ function valueOf(key: string, { isText, names }: ShareKey, value: string): strin
   throw new BarnabasError('INVALID_CONFIG', `${key} must be ${names?.join(' or ') ?? 'an integer'}, not ${value}`);
 }
 
-async function described(channel: Channel, groupId: string): Promise<v1.DescribedShareGroup | undefined> {
+async function describeShareGroup(channel: Channel, groupId: string): Promise<v1.DescribedShareGroup | undefined> {
   const { groups } = await channel.client(v1.ShareServiceDefinition).describeShareGroups({ groupIds: [groupId] });
   const { error } = groups[0] ?? {};
   if (error !== undefined && error.code !== v1.ErrorCode.GROUP_ID_NOT_FOUND) throw errorFromProto(error);

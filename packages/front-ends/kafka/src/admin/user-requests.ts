@@ -88,9 +88,9 @@ export const alterUserScramCredentials: RequestHandler<typeof KEYS.alterUserScra
 /** The stored form of a password (RFC 5802). The client salts the password, so it is never transmitted. */
 function credentialOf(mechanism: string, salt: Buffer, salted: Buffer, iterations: number): string {
   const hash = mechanism === 'SCRAM-SHA-256' ? 'sha256' : 'sha512';
-  const keyed = (text: string): Buffer => createHmac(hash, salted).update(text).digest();
-  const storedKey = createHash(hash).update(keyed('Client Key')).digest();
-  const parts = { salt, stored_key: storedKey, server_key: keyed('Server Key') };
+  const hmacOf = (text: string): Buffer => createHmac(hash, salted).update(text).digest();
+  const storedKey = createHash(hash).update(hmacOf('Client Key')).digest();
+  const parts = { salt, stored_key: storedKey, server_key: hmacOf('Server Key') };
   const texts = Object.entries(parts).map(([key, value]) => `${key}=${value.toString('base64')}`);
   return [...texts, `iterations=${iterations}`].join(',');
 }

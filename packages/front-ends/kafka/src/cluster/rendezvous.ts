@@ -11,7 +11,7 @@ export function rendezvousNode<Node extends { readonly id: number }>(
   const hash = hashOf(name);
   let [chosen, highest]: [Node | undefined, number] = [undefined, -1];
   for (const node of nodes) {
-    const weight = mixed(hash ^ mixed(node.id));
+    const weight = mixBits(hash ^ mixBits(node.id));
     if (weight > highest) [chosen, highest] = [node, weight];
   }
   return chosen;
@@ -21,11 +21,11 @@ export function rendezvousNode<Node extends { readonly id: number }>(
 export function hashOf(text: string): number {
   let hash = 0x811c9dc5;
   for (let index = 0; index < text.length; index++) hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193);
-  return mixed(hash);
+  return mixBits(hash);
 }
 
 /** The last step of MurmurHash3: each bit of the result depends on all of `value`. */
-function mixed(value: number): number {
+function mixBits(value: number): number {
   const once = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
   const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
   return (twice ^ (twice >>> 16)) >>> 0;

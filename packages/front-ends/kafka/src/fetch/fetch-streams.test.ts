@@ -14,7 +14,7 @@ const WINDOW_BYTES = 64 * KiB;
 const SWEEP_MS = 7_500;
 const { ErrorCode } = v1;
 
-const settled = (): Promise<void> => new Promise(setImmediate);
+const flushEvents = (): Promise<void> => new Promise(setImmediate);
 
 /** Sends one batch per message, round-robin. Messages arrive in a later microtask, as on a local stream. */
 class ServerStream {
@@ -110,8 +110,8 @@ class Server {
 
   /** The partitions of each open stream. */
   get layout(): number[][] {
-    const open = this.streams.filter(({ isOpen }) => isOpen);
-    return open.map(({ subscriptions }) => [...subscriptions.values()].map(({ partition }) => partition).sort());
+    const openStreams = this.streams.filter(({ isOpen }) => isOpen);
+    return openStreams.map(({ subscriptions }) => [...subscriptions.values()].map(({ partition }) => partition).sort());
   }
 
   logOf(partition: number): Buffer[] {
@@ -161,9 +161,9 @@ function connect() {
     const limits = { maxWaitMs: 0, minBytes: 1, maxBytes: 4096 * KiB, isolationLevel, rackId: '' };
     const topics = [{ topic: 't', topicId: '', partitions }];
     const request = { sessionId: 0, sessionEpoch: -1, topics, forgottenTopicsData: [], ...limits };
-    await settled();
+    await flushEvents();
     const response = fetching.fetch(request as unknown as Parameters<Fetching['fetch']>[0]);
-    await settled();
+    await flushEvents();
     time.advance(0);
     const results: Record<number, number[] | { errorCode: number }> = {};
     for (const { partitionIndex = -1, errorCode = 0, records } of (await response).responses?.[0]?.partitions ?? []) {
@@ -175,7 +175,7 @@ function connect() {
       if (errorCode !== 0) results[partitionIndex] = { errorCode };
       else if (offsets.length > 0) results[partitionIndex] = offsets;
     }
-    await settled();
+    await flushEvents();
     return results;
   }
   return { server, time, open, fetching, positions, poll };
@@ -250,7 +250,7 @@ test('keeps the isolation level and sends the last fetched epoch when a partitio
   const { server, poll } = connect();
   await poll([0, 1], { isolationLevel: 1 });
   server.append(1, 1, 40 * KiB);
-  await settled();
+  await flushEvents();
   expect(server.layout).toEqual([[0], [1]]);
   expect(server.requests.at(-1)).toMatchObject({
     partition: 1,

@@ -35,7 +35,7 @@ function ports(received: ReceivedCall[], version = 11): AdminPorts {
   return { channel: channel('any'), ownChannel: channel('own'), version, cluster, ...client };
 }
 
-const requested = (timestamp: number, timeoutMs = 0) => ({
+const listOffsetsRequest = (timestamp: number, timeoutMs = 0) => ({
   replicaId: -1,
   isolationLevel: 0,
   timeoutMs,
@@ -50,7 +50,7 @@ test.each([
 ])('ListOffsets maps timestamp %i to the %s lookup', async (timestamp, spec, timeoutMs) => {
   const received: ReceivedCall[] = [];
   const partitions = [{ partitionIndex: 1, errorCode: 0, timestamp: 5, offset: 17, leaderEpoch: 3 }];
-  expect(await listOffsets(ports(received), requested(timestamp, timeoutMs))).toEqual({
+  expect(await listOffsets(ports(received), listOffsetsRequest(timestamp, timeoutMs))).toEqual({
     topics: [{ name: 't', partitions }],
   });
   const call = timeoutMs > 0 ? { timeoutMs } : {};

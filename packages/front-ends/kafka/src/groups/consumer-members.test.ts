@@ -6,7 +6,7 @@ import type { Channel } from '@barnabas/rpc';
 import { ConsumerMembers } from './consumer-members.js';
 
 const topicId = Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64url');
-const owned = (...all: number[]) => all.map((partition) => ({ topic: 'clicks', topicId, partition }));
+const ownedPartitions = (...all: number[]) => all.map((partition) => ({ topic: 'clicks', topicId, partition }));
 let received: v1.ConsumerGroupHeartbeatRequest[];
 let next: { epoch: number; version: number; partitions: number[] } | ErrorName;
 
@@ -18,7 +18,7 @@ const groups = {
       return Promise.resolve(v1.ConsumerGroupHeartbeatResponse.create({ error }));
     }
     const { epoch: memberEpoch, version, partitions } = next;
-    const assignment = { version, partitions: owned(...partitions) };
+    const assignment = { version, partitions: ownedPartitions(...partitions) };
     return Promise.resolve(
       v1.ConsumerGroupHeartbeatResponse.create({ memberEpoch, assignment, heartbeatIntervalMs: 5 }),
     );

@@ -29,7 +29,7 @@ const services = {
 const channel = { client: () => services } as unknown as Channel;
 
 const tasks = (...partitions: number[]) => [{ subtopologyId: '0', partitions }];
-const assigned = (...partitions: number[]) =>
+const tasksOf = (...partitions: number[]) =>
   v1.StreamsTasks.create({ active: [{ subtopologyId: '0', partitions, assignmentEpochs: [] }] });
 
 function heartbeat(members: StreamsMembers, fields: MessageInput<Requests[typeof KEYS.streamsGroupHeartbeat]> = {}) {
@@ -40,7 +40,7 @@ function heartbeat(members: StreamsMembers, fields: MessageInput<Requests[typeof
 
 beforeEach(() => {
   [received, creations, creation] = [[], [], undefined];
-  next = { memberEpoch: 3, assignment: assigned(0, 1), assignmentVersion: 1 };
+  next = { memberEpoch: 3, assignment: tasksOf(0, 1), assignmentVersion: 1 };
 });
 
 test('sends the task assignment only when it has changed or differs from what the client reports', async () => {
@@ -52,7 +52,7 @@ test('sends the task assignment only when it has changed or differs from what th
   expect(await receivedTasks({ ...emptyAssignment, activeTasks: tasks(1, 0) })).toBeNull();
   expect(await receivedTasks()).toBeNull();
   expect(await receivedTasks(emptyAssignment)).toEqual(tasks(0, 1));
-  next = { memberEpoch: 3, assignment: assigned(1), assignmentVersion: 2 };
+  next = { memberEpoch: 3, assignment: tasksOf(1), assignmentVersion: 2 };
   expect(await receivedTasks()).toEqual(tasks(1));
   expect((await heartbeat(new StreamsMembers())).activeTasks).toEqual(tasks(1));
   expect(received.map(({ owned, appliedVersion }) => [owned !== undefined, appliedVersion])).toEqual([

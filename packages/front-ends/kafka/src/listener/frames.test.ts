@@ -2,7 +2,7 @@ import { SeededRandom } from '@barnabas/common';
 import { Frames } from './frames.js';
 
 /** Prefixes a frame with its length. */
-function framed(frame: Buffer): Buffer {
+function withLengthPrefix(frame: Buffer): Buffer {
   const length = Buffer.alloc(4);
   length.writeInt32BE(frame.length);
   return Buffer.concat([length, frame]);
@@ -12,7 +12,7 @@ test('reassembles requests however the network splits them', () => {
   const random = new SeededRandom(7);
   for (let round = 0; round < 200; round++) {
     const sent = Array.from({ length: 1 + random.below(6) }, (_, index) => Buffer.alloc(random.below(40), index + 1));
-    const bytes = Buffer.concat(sent.map(framed));
+    const bytes = Buffer.concat(sent.map(withLengthPrefix));
     const frames = new Frames();
     const received: Buffer[] = [];
     for (let position = 0; position < bytes.length; ) {

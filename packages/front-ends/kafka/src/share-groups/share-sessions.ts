@@ -259,7 +259,7 @@ export class ShareSessions {
         if (topic === undefined)
           return { topicId, partition, ...codeAndMessageOf(isDeleted ? unknownTopicIdError(topicId) : notHeld()) };
         const outcomes = await Promise.all(
-          Array.from(offsets, ([type, of]) => this.#acknowledged(session, { topic, partition, offsets: of, type })),
+          Array.from(offsets, ([type, of]) => this.#acknowledge(session, { topic, partition, offsets: of, type })),
         );
         return { topicId, partition, ...(outcomes.find(({ code }) => code !== 0) ?? NO_FAILURE) };
       }),
@@ -267,7 +267,7 @@ export class ShareSessions {
   }
 
   /** A coordinator that has moved accepts completed records, and has released all others to other consumers. */
-  async #acknowledged(session: Session, request: Parameters<ShareStream['acknowledge']>[0]): Promise<Failure> {
+  async #acknowledge(session: Session, request: Parameters<ShareStream['acknowledge']>[0]): Promise<Failure> {
     const { clock } = this.ports;
     const endMs = clock.monotonic() + SETTLE_MS;
     for (;;) {

@@ -55,7 +55,7 @@ export const writeShareState: RequestHandler<typeof KEYS.writeShareGroupState> =
         'The share group has no state for this partition yet. Specify a start offset.',
       );
     }
-    return write({ ...state, startOffset, pages: withBatches(state.pages, checked(request.stateBatches)) });
+    return write({ ...state, startOffset, pages: withBatches(state.pages, checkBatches(request.stateBatches)) });
   });
 
 /** Handles the partitions sequentially. An error that `handler` throws becomes that partition's error. */
@@ -117,7 +117,7 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
   return { results };
 }
 
-function checked(batches: readonly ShareBatch[]): readonly ShareBatch[] {
+function checkBatches(batches: readonly ShareBatch[]): readonly ShareBatch[] {
   const isValid = ({ firstOffset, lastOffset }: ShareBatch): boolean => firstOffset >= 0 && firstOffset <= lastOffset;
   if (batches.every(isValid) && offsetsIn(batches) <= MAX_OFFSETS) return batches;
   throw new BarnabasError(

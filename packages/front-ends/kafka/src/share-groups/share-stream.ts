@@ -58,7 +58,7 @@ const KEY_OVERHEAD_BYTES = 32;
 export class ShareStream {
   readonly #stream: Stream;
   readonly #heldRecords: HeldRecord[] = [];
-  readonly #open = new Map<number, (outcome: v1.ShareAcknowledged | BarnabasError) => void>();
+  readonly #pendingAcknowledgements = new Map<number, (outcome: v1.ShareAcknowledged | BarnabasError) => void>();
   #correlation = 0;
   /** The partitions to send with the next demand. */
   #wanted: v1.TopicPartitions[] = [];
@@ -76,8 +76,8 @@ export class ShareStream {
   ) {
     this.#stream = ports.shares.shareConsume();
     this.#stream.handle({
-      onMessage: ({ response }) => this.#received(response),
-      onClose: (error) => this.#closed(toBarnabasError(error ?? streamClosed())),
+      onMessage: ({ response }) => this.#onReceived(response),
+      onClose: (error) => this.#onClosed(toBarnabasError(error ?? streamClosed())),
     });
     const start = v1.ShareStart.create({ groupId, topics: [...topics], maxRecords, onDemand: true });
     this.#stream.write({ request: { $case: 'start', start } });
@@ -137,7 +137,7 @@ export class ShareStream {
     const correlationId = ++this.#correlation;
     const acknowledge = v1.ShareAcknowledge.create({ correlationId, topic, partition, offsets, type });
     const responded = new Promise<v1.ShareAcknowledged | BarnabasError>((resolve) => {
-      this.#open.set(correlationId, resolve);
+      this.#pendingAcknowledgements.set(correlationId, resolve);
     });
     this.#stream.write({ request: { $case: 'acknowledge', acknowledge } });
     const outcome = await responded;
@@ -171,7 +171,7 @@ export class ShareStream {
     this.#wanted = [];
   }
 
-  #received(response: v1.ShareConsumeResponse['response']): void {
+  #onReceived(response: v1.ShareConsumeResponse['response']): void {
     switch (response?.$case) {
       case 'started':
         this.#isStarted = true;
@@ -185,19 +185,19 @@ export class ShareStream {
         break;
       }
       case 'acknowledged':
-        this.#open.get(response.acknowledged.correlationId)?.(response.acknowledged);
-        this.#open.delete(response.acknowledged.correlationId);
+        this.#pendingAcknowledgements.get(response.acknowledged.correlationId)?.(response.acknowledged);
+        this.#pendingAcknowledgements.delete(response.acknowledged.correlationId);
         break;
       default:
     }
     this.#notifyWaiters();
   }
 
-  #closed(error: BarnabasError): void {
+  #onClosed(error: BarnabasError): void {
     this.#failure = error;
     this.#heldRecords.length = 0;
-    for (const resolve of this.#open.values()) resolve(error);
-    this.#open.clear();
+    for (const resolve of this.#pendingAcknowledgements.values()) resolve(error);
+    this.#pendingAcknowledgements.clear();
     this.#notifyWaiters();
   }
 

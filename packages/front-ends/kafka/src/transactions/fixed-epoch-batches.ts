@@ -83,9 +83,9 @@ export class FixedEpochBatches {
         if (!isStale(code) && errorName !== 'INVALID_PRODUCER_ID_MAPPING') throw error;
       }
     }
-    const open = await kept.open(coordinator(), producer, arrivedAtMs);
-    if (!open.partitions.has(place)) throw notAdded(producer, `partition ${place}`);
-    return await this.#send(batch, open, send);
+    const transaction = await kept.open(coordinator(), producer, arrivedAtMs);
+    if (!transaction.partitions.has(place)) throw notAdded(producer, `partition ${place}`);
+    return await this.#send(batch, transaction, send);
   }
 
   async #send({ producer, records }: ArrivedBatch, transaction: OpenTransaction, send: SendBatch): Promise<Written> {
@@ -93,13 +93,17 @@ export class FixedEpochBatches {
     if (this.#isClosed || kept.hasReconnected(producer, connection)) {
       throw new BarnabasError('PRODUCER_FENCED', 'The producer has left this connection');
     }
-    const result = await send(stamped(records, producer, transaction));
+    const result = await send(stampRecords(records, producer, transaction));
     kept.wrote(producer, connection);
     return { transaction, result };
   }
 }
 
-function stamped(records: Buffer, producer: ClaimedProducer, { producerId, producerEpoch }: OpenTransaction): Buffer {
+function stampRecords(
+  records: Buffer,
+  producer: ClaimedProducer,
+  { producerId, producerEpoch }: OpenTransaction,
+): Buffer {
   const copy = Buffer.from(records);
   for (const { header, at } of splitBatches(records)) {
     // Check the batch first: the new checksum would hide damage.

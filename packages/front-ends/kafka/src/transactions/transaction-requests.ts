@@ -92,8 +92,9 @@ async function add(
     if (!(await fixedEpochProducers.hasFixedEpoch(coordinator, producer)))
       return transactions.check(coordinator, producer);
     if (!verifyOnly) return fixedEpochProducers.add(coordinator, producer, { partitions, groups });
-    const open = await fixedEpochProducers.open(coordinator, producer, arrivedAtMs);
-    if (partitions.every(({ topic, partition }) => open.partitions.has(partitionKeyOf(topic, partition)))) return;
+    const transaction = await fixedEpochProducers.open(coordinator, producer, arrivedAtMs);
+    if (partitions.every(({ topic, partition }) => transaction.partitions.has(partitionKeyOf(topic, partition))))
+      return;
     throw notAdded(producer, 'these partitions');
   });
   return fencedCodeFor(ports.version, minVersion, code);
@@ -208,9 +209,9 @@ export const commitInTransaction: RequestHandler<typeof KEYS.txnOffsetCommit, Tr
       ports.version < FIRST_VERSION_WITH_TRANSACTION_EPOCH &&
       (await fixedEpochProducers.hasFixedEpoch(serviceOf(ports), request))
     ) {
-      const open = await fixedEpochProducers.open(serviceOf(ports), request, arrivedAtMs);
-      if (!open.groups.includes(groupId)) throw notAdded(request, `group ${groupId}`);
-      await commit(open.producerId, open.producerEpoch);
+      const transaction = await fixedEpochProducers.open(serviceOf(ports), request, arrivedAtMs);
+      if (!transaction.groups.includes(groupId)) throw notAdded(request, `group ${groupId}`);
+      await commit(transaction.producerId, transaction.producerEpoch);
       return;
     }
     const { producerId, epoch } = transactions.get(transactionalId, request.producerId, request.producerEpoch);

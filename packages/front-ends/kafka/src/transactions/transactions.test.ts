@@ -55,7 +55,7 @@ describe('checking a producer with the coordinator', () => {
     return await errorCodeOf(() => new KafkaTransactions().check(coordinator, producer));
   };
   const ending = { producerId: 8, producerEpoch: 3, beganEpoch: 0 };
-  const failed = (name: ErrorName) => ({ error: errorToProto(new BarnabasError(name, 'so')) });
+  const errorResult = (name: ErrorName) => ({ error: errorToProto(new BarnabasError(name, 'so')) });
 
   test.each([
     ['a newly initialized producer', { producerId: 8, producerEpoch: 0, beganEpoch: 0 }, 0, 'NONE'],
@@ -69,16 +69,16 @@ describe('checking a producer with the coordinator', () => {
       0,
       'INVALID_PRODUCER_ID_MAPPING',
     ],
-    ['an uninitialized producer', failed('TRANSACTIONAL_ID_NOT_FOUND'), 0, 'INVALID_PRODUCER_ID_MAPPING'],
+    ['an uninitialized producer', errorResult('TRANSACTIONAL_ID_NOT_FOUND'), 0, 'INVALID_PRODUCER_ID_MAPPING'],
     [
       'an unauthorized producer',
-      failed('TRANSACTIONAL_ID_AUTHORIZATION_FAILED'),
+      errorResult('TRANSACTIONAL_ID_AUTHORIZATION_FAILED'),
       0,
       'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
     ],
     [
       'any producer while the coordinator is loading',
-      failed('COORDINATOR_LOAD_IN_PROGRESS'),
+      errorResult('COORDINATOR_LOAD_IN_PROGRESS'),
       0,
       'COORDINATOR_LOAD_IN_PROGRESS',
     ],

@@ -32,7 +32,7 @@ const now: ConnectionFunction = { type: TIMESTAMP, call: (_, { nowMs }) => nowMs
 const user = name((_, connection) => connection.user);
 const schemas = ['pg_catalog', 'public'];
 
-const quoted = (given: unknown): string =>
+const quoteIdentifier = (given: unknown): string =>
   /^[a-z_][a-z0-9_]*$/.test(String(given)) ? String(given) : `"${String(given).replaceAll('"', '""')}"`;
 
 const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
@@ -80,14 +80,14 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
     PG_GET_EXPR: nullFunction,
     PG_GET_CONSTRAINTDEF: text(([oid], { catalog }) => {
       const key = catalog.keyOf(Number(oid));
-      return key && `PRIMARY KEY (${key.columns.map(quoted).join(', ')})`;
+      return key && `PRIMARY KEY (${key.columns.map(quoteIdentifier).join(', ')})`;
     }),
     PG_GET_INDEXDEF: text(([oid, place], { catalog }) => {
       const key = catalog.keyOf(Number(oid));
       if (key === undefined) return null;
-      if (Number(place ?? 0) > 0) return quoted(key.columns[Number(place) - 1] ?? '');
-      const [name, table] = [key.name, key.table].map(quoted);
-      return `CREATE UNIQUE INDEX ${name} ON public.${table} USING btree (${key.columns.map(quoted).join(', ')})`;
+      if (Number(place ?? 0) > 0) return quoteIdentifier(key.columns[Number(place) - 1] ?? '');
+      const [name, table] = [key.name, key.table].map(quoteIdentifier);
+      return `CREATE UNIQUE INDEX ${name} ON public.${table} USING btree (${key.columns.map(quoteIdentifier).join(', ')})`;
     }),
     PG_GET_VIEWDEF: nullFunction,
     PG_GET_TRIGGERDEF: nullFunction,
@@ -108,14 +108,18 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
     PG_DATABASE_SIZE: int8(() => 0),
     PG_STAT_GET_NUMSCANS: int8(() => 0),
     PG_SIZE_PRETTY: text(([bytes]) => `${Number(bytes)} bytes`),
-    QUOTE_IDENT: text(([value]) => quoted(value)),
+    QUOTE_IDENT: text(([value]) => quoteIdentifier(value)),
     // %s inserts a value, %I an identifier and %L a literal.
     FORMAT: text(([pattern, ...values]) => {
       let next = 0;
       const displayed = String(pattern).replace(/%([sIL%])/g, (_, kind: string) => {
         if (kind === '%') return '%';
         const value = values[next++] ?? '';
-        return kind === 's' ? String(value) : kind === 'I' ? quoted(value) : `'${String(value).replaceAll("'", "''")}'`;
+        return kind === 's'
+          ? String(value)
+          : kind === 'I'
+            ? quoteIdentifier(value)
+            : `'${String(value).replaceAll("'", "''")}'`;
       });
       return displayed;
     }),

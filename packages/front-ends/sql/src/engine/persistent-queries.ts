@@ -27,7 +27,7 @@ export async function queried(statement: StatementOf<'create'>, parts: Statement
   const { name, of: kind, properties, as: select, at } = statement;
   if (select === undefined) throw new SqlError('expected AS', at);
   const withProperties = new WithProperties(properties);
-  const planned = checked(select, parts);
+  const planned = checkQuery(select, parts);
   const topic = withProperties.text('topic') ?? name;
   await assertNoCycle(planned, topic, parts, at);
   const maxPartitions = Math.max(...planned.sources.map(({ partitions }) => partitions));
@@ -67,7 +67,7 @@ export async function queried(statement: StatementOf<'create'>, parts: Statement
 }
 
 /** Validates a query, including its creator's permissions, before it is stored. */
-function checked(query: Query, parts: StatementParts): Planned {
+function checkQuery(query: Query, parts: StatementParts): Planned {
   const [first] = query.orderBy;
   if (first !== undefined) throw new SqlError('ORDER BY is not supported in streaming queries', first.by.at);
   if (query.limit !== undefined || query.offset > 0)
@@ -112,7 +112,7 @@ export async function insertSelect(statement: StatementOf<'insert-select'>, part
       at,
     );
   const withProperties = new WithProperties(properties, 'insert');
-  const planned = checked(select, parts);
+  const planned = checkQuery(select, parts);
   caller.require('WRITE', target.topic);
   rowsOf(planned, target, statement);
   await assertNoCycle(planned, target.topic, parts, at);

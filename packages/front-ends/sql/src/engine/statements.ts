@@ -45,7 +45,7 @@ export async function create(statement: StatementOf<'create'>, parts: StatementP
   };
   // Check before creating the topic, and again when writing the definition.
   await parts.change((state) => ({ records: [], answer: assertNameFree(state) }));
-  const definition = select === undefined ? await defined(statement, parts) : await queried(statement, parts);
+  const definition = select === undefined ? await toDefinition(statement, parts) : await queried(statement, parts);
   await parts.change((state) => {
     assertNameFree(state);
     assertUnchanged(definition.query?.reads ?? [], parts, state);
@@ -58,7 +58,7 @@ export async function create(statement: StatementOf<'create'>, parts: StatementP
 }
 
 /** Defines a stream or table over a topic that other clients write. */
-async function defined(statement: StatementOf<'create'>, parts: StatementParts): Promise<Definition> {
+async function toDefinition(statement: StatementOf<'create'>, parts: StatementParts): Promise<Definition> {
   const { name, of: kind, properties, at } = statement;
   const withProperties = new WithProperties(properties);
   const topic = withProperties.text('topic') ?? name;

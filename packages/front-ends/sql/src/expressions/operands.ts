@@ -126,13 +126,13 @@ export function keyOfValue(value: unknown): string {
 }
 
 const isNumber = (value: unknown): boolean => typeof value === 'number' || typeof value === 'bigint';
-const textOfObject = (value: object): string => cast(sorted(value), JSON_TYPE, VARCHAR) as string;
+const textOfObject = (value: object): string => cast(sortKeys(value), JSON_TYPE, VARCHAR) as string;
 
-function sorted(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(sorted);
+function sortKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sortKeys);
   if (!isObject(value)) return value;
   const names = Object.keys(value).sort();
-  return Object.fromEntries(names.map((name) => [name, sorted(value[name])]));
+  return Object.fromEntries(names.map((name) => [name, sortKeys(value[name])]));
 }
 
 /** Coerces all operands to their common type. */

@@ -79,10 +79,10 @@ export function findColumn({ columns }: Scope, expression: Extract<Expression, {
     const reason = isColumn ? `to access a field, write ${source}->${name}` : 'it does not appear in FROM or JOIN';
     throw new SqlError(`unknown table or alias ${source}; ${reason}`, at, 'relation');
   }
-  throw new SqlError(`column ${name} does not exist; available columns: ${listed(columns, source)}`, at, 'column');
+  throw new SqlError(`column ${name} does not exist; available columns: ${formatList(columns, source)}`, at, 'column');
 }
 
-function listed(columns: readonly Column[], source: string | undefined): string {
+function formatList(columns: readonly Column[], source: string | undefined): string {
   const names = columns
     .filter((column) => column.isHidden !== true && (source === undefined || equalsIgnoreCase(column.source, source)))
     .map(({ name }) => name);

@@ -32,7 +32,7 @@ const EXAMPLE = "write a condition such as city = 'Praha' AND total > 100";
 
 /** Throws INVALID_REQUEST, with the position, for a syntax error. */
 export function compileFilter(text: string, nowMs: number): RecordFilter {
-  const explained = <T>(work: () => T): T => {
+  const withCallerErrors = <T>(work: () => T): T => {
     try {
       return work();
     } catch (error) {
@@ -40,8 +40,8 @@ export function compileFilter(text: string, nowMs: number): RecordFilter {
     }
   };
   const compiler = new FilterCompiler(nowMs);
-  const { evaluate } = explained(() => compiler.filter(text));
-  return { paths: [...compiler.paths], matches: (fields) => explained(() => evaluate([fields]) === true) };
+  const { evaluate } = withCallerErrors(() => compiler.filter(text));
+  return { paths: [...compiler.paths], matches: (fields) => withCallerErrors(() => evaluate([fields]) === true) };
 }
 
 /** A row has one value: the record's Fields. */

@@ -73,11 +73,11 @@ function shorthandOf(text: string, at: number): Shorthand | undefined {
   if (start === undefined || NUMBER.test(field)) return undefined;
   const written = text.slice(at + start.length);
   const operator = ({ '==': '=', ':': '=', '!=': '<>' }[sign] ?? sign) as Shorthand['operator'];
-  const common = { at, end: text.length, path: field.startsWith('"') ? unquoted(field) : field, operator };
+  const common = { at, end: text.length, path: field.startsWith('"') ? unquote(field) : field, operator };
   if (QUOTED_VALUE.test(written)) {
     const quotes = written.startsWith("'") ? 'single' : 'double';
     // With an SQL string, ~ is SQL's regular expression match.
-    return quotes === 'single' && operator === '~' ? undefined : { ...common, value: unquoted(written), quotes };
+    return quotes === 'single' && operator === '~' ? undefined : { ...common, value: unquote(written), quotes };
   }
   if (written === '' || NOT_A_VALUE.test(written)) return undefined;
   const isOrder = !['=', '<>', '~'].includes(operator);
@@ -88,7 +88,7 @@ function shorthandOf(text: string, at: number): Shorthand | undefined {
   return { ...common, value: written, quotes: 'none' };
 }
 
-function unquoted(text: string): string {
+function unquote(text: string): string {
   const inner = text.slice(1, -1);
   return text.startsWith("'") ? inner.replaceAll("''", "'") : inner.replace(/\\(.)/gs, '$1');
 }

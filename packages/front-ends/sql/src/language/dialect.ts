@@ -23,7 +23,7 @@ import type { TokenReader } from './token-reader.js';
 
 type Read<T> = (reader: TokenReader) => T;
 
-const called = (name: string, at: number, ...given: readonly Expression[]): Call => ({
+const callOf = (name: string, at: number, ...given: readonly Expression[]): Call => ({
   kind: 'call',
   name,
   given,
@@ -84,7 +84,7 @@ function interval(text: string, at: number): Expression {
     end += whole.length;
   }
   const rest: Expression = { kind: 'literal', value: ms, type: INTERVAL, at, ...(days !== 0 && { days }) };
-  return months === 0 ? rest : called(MONTHS_CALL, at, literal(months, BIGINT, at), rest);
+  return months === 0 ? rest : callOf(MONTHS_CALL, at, literal(months, BIGINT, at), rest);
 }
 
 /** `time + INTERVAL '1 month'` becomes a call, because months vary in length. */
@@ -93,7 +93,7 @@ export function calculated(operator: BinaryOperator, left: Expression, right: Ex
   const [months, ms] = isMonths ? right.given : [];
   if (months === undefined || ms === undefined) return { kind: 'binary', operator, left, right, at };
   const signed: Expression = operator === '-' ? { kind: 'unary', operator: '-', of: months, at } : months;
-  return { kind: 'binary', operator, left: called('ADD_MONTHS', at, left, signed), right: ms, at };
+  return { kind: 'binary', operator, left: callOf('ADD_MONTHS', at, left, signed), right: ms, at };
 }
 
 /** Keywords for the statement's time or date. */
@@ -132,7 +132,7 @@ const isWordAt = (reader: TokenReader, word: string, lookahead: number): boolean
 
 const dayOf = (time: Expression, at: number): Expression => ({
   kind: 'cast',
-  of: called('DATE_TRUNC', at, literal('day', VARCHAR, at), time),
+  of: callOf('DATE_TRUNC', at, literal('day', VARCHAR, at), time),
   type: DATE,
   at,
 });
@@ -199,7 +199,7 @@ export function readOwnCall(
   readExpression: Read<Expression>,
   readOperand: Read<Expression>,
 ): Call | undefined {
-  if (NOW_CALLS.has(name) && reader.sign(')')) return called('NOW', at, literal(reader.now(at), TIMESTAMP, at));
+  if (NOW_CALLS.has(name) && reader.sign(')')) return callOf('NOW', at, literal(reader.now(at), TIMESTAMP, at));
   const end = <T>(found: T): T => {
     reader.expectSign(')');
     return found;
@@ -209,7 +209,7 @@ export function readOwnCall(
       const part = reader.skip().text.toLowerCase();
       reader.expectWords('FROM');
       const time = end(readExpression(reader));
-      return called(
+      return callOf(
         part === 'epoch' ? 'EPOCH' : 'DATE_PART',
         at,
         ...(part === 'epoch' ? [] : [literal(part, VARCHAR, at)]),
@@ -231,29 +231,29 @@ export function readOwnCall(
             : literal(null, INTERVAL, at);
       if (size.kind === 'call' && size.name === MONTHS_CALL)
         throw new SqlError('the stride of DATE_BIN cannot contain months or years; use DATE_TRUNC', stride.at);
-      return called(name, at, size, ...times);
+      return callOf(name, at, size, ...times);
     }
     case 'POSITION': {
       // position('b' IN name)
       const first = readOperand(reader);
-      if (reader.words('IN')) return end(called(name, at, readExpression(reader), first));
+      if (reader.words('IN')) return end(callOf(name, at, readExpression(reader), first));
       reader.expectSign(',');
-      return end(called(name, at, first, readExpression(reader)));
+      return end(callOf(name, at, first, readExpression(reader)));
     }
     case 'SUBSTRING': {
       // substring(name FROM 2 FOR 3)
       const expressions = [readExpression(reader)];
       if (reader.isWord('FOR')) expressions.push(literal(1, BIGINT, at));
       while (reader.words('FROM') || reader.words('FOR') || reader.sign(',')) expressions.push(readExpression(reader));
-      return end(called(name, at, ...expressions));
+      return end(callOf(name, at, ...expressions));
     }
     case 'TRIM': {
       const side = reader.oneOf('BOTH', 'LEADING', 'TRAILING');
       const trim = side === 'LEADING' ? 'LTRIM' : side === 'TRAILING' ? 'RTRIM' : name;
-      if (side !== undefined && reader.words('FROM')) return end(called(trim, at, readExpression(reader)));
+      if (side !== undefined && reader.words('FROM')) return end(callOf(trim, at, readExpression(reader)));
       const first = readExpression(reader);
-      if (reader.words('FROM')) return end(called(trim, at, readExpression(reader), first));
-      return end(called(trim, at, first, ...(reader.sign(',') ? [readExpression(reader)] : [])));
+      if (reader.words('FROM')) return end(callOf(trim, at, readExpression(reader), first));
+      return end(callOf(trim, at, first, ...(reader.sign(',') ? [readExpression(reader)] : [])));
     }
     default:
       return undefined;
@@ -270,16 +270,16 @@ export function otherOperator(sign: string, left: Expression, right: Expression,
   if (sign === '||') return { kind: 'binary', operator: '||', left, right, at };
   const match = /^(!?)(~~?)(\*?)$/.exec(sign);
   if (match === null) {
-    if (sign === '<@') return called('@>', at, right, left);
-    return isOther(sign) ? called(sign, at, left, right) : undefined;
+    if (sign === '<@') return callOf('@>', at, right, left);
+    return isOther(sign) ? callOf(sign, at, left, right) : undefined;
   }
   const [, not, kind, star] = match;
-  const of = star === '' || kind === '~' ? left : called('LOWER', at, left);
-  const pattern = star === '' || kind === '~' ? right : called('LOWER', at, right);
+  const of = star === '' || kind === '~' ? left : callOf('LOWER', at, left);
+  const pattern = star === '' || kind === '~' ? right : callOf('LOWER', at, right);
   const matches: Expression =
     kind === '~~'
       ? { kind: 'like', of, pattern, at }
-      : called('REGEXP_LIKE', at, of, pattern, literal(star === '' ? '' : 'i', VARCHAR, at));
+      : callOf('REGEXP_LIKE', at, of, pattern, literal(star === '' ? '' : 'i', VARCHAR, at));
   return not === '' ? matches : { kind: 'unary', operator: 'NOT', of: matches, at };
 }
 

@@ -95,17 +95,17 @@ function readComparison(reader: TokenReader): Expression {
     const listed = readListed(reader, left, operator, readExpression, readInnerQuery);
     return listed ?? { kind: 'binary', operator, left, right: operand(), at };
   }
-  const negated = (is: boolean, of: Expression): Expression => (is ? { kind: 'unary', operator: 'NOT', of, at } : of);
+  const negateIf = (is: boolean, of: Expression): Expression => (is ? { kind: 'unary', operator: 'NOT', of, at } : of);
   if (reader.words('IS')) {
     const isNot = reader.words('NOT');
     if (reader.words('DISTINCT', 'FROM'))
-      return negated(isNot, { ...PLAIN_CALL, name: 'IS_DISTINCT', given: [left, operand()], at });
+      return negateIf(isNot, { ...PLAIN_CALL, name: 'IS_DISTINCT', given: [left, operand()], at });
     const booleanKeyword = reader.oneOf('TRUE', 'FALSE');
     if (booleanKeyword === undefined && !reader.words('UNKNOWN')) reader.expectWords('NULL');
     const isNull: Expression = { kind: 'is-null', of: left, at };
-    if (booleanKeyword === undefined) return negated(isNot, isNull);
-    const is = negated(booleanKeyword === 'FALSE', left);
-    return negated(isNot, { kind: 'binary', operator: 'AND', left: negated(true, isNull), right: is, at });
+    if (booleanKeyword === undefined) return negateIf(isNot, isNull);
+    const is = negateIf(booleanKeyword === 'FALSE', left);
+    return negateIf(isNot, { kind: 'binary', operator: 'AND', left: negateIf(true, isNull), right: is, at });
   }
   const isNot = reader.isWord('NOT') && reader.words('NOT');
   if (reader.words('BETWEEN')) {
@@ -114,7 +114,7 @@ function readComparison(reader: TokenReader): Expression {
     const high = operand();
     const from: Expression = { kind: 'binary', operator: '>=', left, right: low, at };
     const to: Expression = { kind: 'binary', operator: '<=', left, right: high, at };
-    return negated(isNot, { kind: 'binary', operator: 'AND', left: from, right: to, at });
+    return negateIf(isNot, { kind: 'binary', operator: 'AND', left: from, right: to, at });
   }
   if (reader.words('IN')) {
     reader.expectSign('(');
@@ -124,10 +124,10 @@ function readComparison(reader: TokenReader): Expression {
     if (!('length' in among)) {
       return { kind: 'quantified', operator: isNot ? '<>' : '=', of: left, isAll: isNot, among, at };
     }
-    return negated(isNot, { kind: 'in', of: left, among, at });
+    return negateIf(isNot, { kind: 'in', of: left, among, at });
   }
   if (reader.words('SIMILAR', 'TO')) {
-    return negated(isNot, { ...PLAIN_CALL, name: 'SIMILAR_TO', given: [left, operand()], at });
+    return negateIf(isNot, { ...PLAIN_CALL, name: 'SIMILAR_TO', given: [left, operand()], at });
   }
   const like = reader.oneOf('LIKE', 'ILIKE');
   if (like !== undefined) {
@@ -136,7 +136,7 @@ function readComparison(reader: TokenReader): Expression {
     const pattern = cased(operand());
     const escape = reader.words('ESCAPE') ? reader.skip().text : '\\';
     if ([...escape].length > 1) reader.fail('the ESCAPE string must be empty or one character');
-    return negated(isNot, { kind: 'like', of: cased(left), pattern, at, ...(escape !== '\\' && { escape }) });
+    return negateIf(isNot, { kind: 'like', of: cased(left), pattern, at, ...(escape !== '\\' && { escape }) });
   }
   if (isNot) reader.fail('expected BETWEEN, IN, LIKE or ILIKE after NOT');
   return left;

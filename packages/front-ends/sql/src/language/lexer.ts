@@ -36,7 +36,7 @@ export function tokensOf(sql: string): readonly Token[] {
     const quote = sql[at] as string;
     const quoted = QUOTES[quote];
     if (quoted !== undefined) {
-      const { text, end } = enclosed(sql, at, quote);
+      const { text, end } = readQuoted(sql, at, quote);
       tokens.push({ kind: quoted, text, at });
       at = end;
       continue;
@@ -65,7 +65,7 @@ export function tokensOf(sql: string): readonly Token[] {
   return tokens;
 }
 
-function enclosed(sql: string, start: number, quote: string): { readonly text: string; readonly end: number } {
+function readQuoted(sql: string, start: number, quote: string): { readonly text: string; readonly end: number } {
   let text = '';
   for (let index = start + 1; ; ) {
     const end = sql.indexOf(quote, index);

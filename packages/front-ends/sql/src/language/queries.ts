@@ -20,7 +20,7 @@ export function readQuery(reader: TokenReader): Query {
       const columnNames = readColumnNames(reader);
       reader.expectWords('AS');
       if (!reader.words('NOT', 'MATERIALIZED')) reader.words('MATERIALIZED');
-      const read = (): Query => enclosed(reader, () => readQuery(reader));
+      const read = (): Query => readParenthesized(reader, () => readQuery(reader));
       reader.define(name, () => ({
         ...(isRecursive ? readRecursion(reader, name, at, read) : { select: read() }),
         columnNames,
@@ -47,7 +47,7 @@ function readRecursion(reader: TokenReader, name: string, id: number, read: () =
   return { recursion: { id, base, step, isDistinct: isUnion(query) && query.distinctParts > 0 } };
 }
 
-const enclosed = <T>(reader: TokenReader, read: () => T): T => {
+const readParenthesized = <T>(reader: TokenReader, read: () => T): T => {
   reader.expectSign('(');
   const found = reader.nested(read);
   reader.expectSign(')');
@@ -55,7 +55,7 @@ const enclosed = <T>(reader: TokenReader, read: () => T): T => {
 };
 
 const readColumnNames = (reader: TokenReader): readonly string[] =>
-  reader.isSign('(') ? enclosed(reader, () => reader.list(() => reader.anyName('a column name'))) : [];
+  reader.isSign('(') ? readParenthesized(reader, () => reader.list(() => reader.anyName('a column name'))) : [];
 
 function readParts(reader: TokenReader): Query {
   const { at } = reader;
@@ -69,7 +69,7 @@ function readParts(reader: TokenReader): Query {
     if (word === 'EXCEPT') {
       const [first] = parts as [Query];
       const before = parts.length === 1 ? first : { ...NO_TRAILING_CLAUSES, emit: undefined, parts, distinctParts, at };
-      [parts, distinctParts] = [[compared('EXCEPT', before, next, isAll)], 0];
+      [parts, distinctParts] = [[comparisonOf('EXCEPT', before, next, isAll)], 0];
     } else {
       parts.push(next);
       if (!isAll) distinctParts = parts.length;
@@ -106,12 +106,12 @@ function readIntersected(reader: TokenReader): Query {
   while (reader.words('INTERSECT')) {
     const isAll = reader.words('ALL');
     if (!isAll) reader.words('DISTINCT');
-    left = compared('INTERSECT', left, readPart(reader), isAll);
+    left = comparisonOf('INTERSECT', left, readPart(reader), isAll);
   }
   return left;
 }
 
-const compared = (comparison: 'INTERSECT' | 'EXCEPT', left: Query, right: Query, isAll: boolean): Union => ({
+const comparisonOf = (comparison: 'INTERSECT' | 'EXCEPT', left: Query, right: Query, isAll: boolean): Union => ({
   ...NO_TRAILING_CLAUSES,
   emit: undefined,
   comparison,
@@ -122,7 +122,7 @@ const compared = (comparison: 'INTERSECT' | 'EXCEPT', left: Query, right: Query,
 
 /** Parses one operand of a UNION, without the clauses that follow the last operand. */
 function readPart(reader: TokenReader): Query {
-  if (reader.isSign('(')) return enclosed(reader, () => readQuery(reader));
+  if (reader.isSign('(')) return readParenthesized(reader, () => readQuery(reader));
   return reader.isWord('VALUES') ? readValues(reader) : readSelect(reader);
 }
 
@@ -130,7 +130,7 @@ function readValues(reader: TokenReader): Select {
   const { at } = reader;
   reader.countSelect();
   reader.expectWords('VALUES');
-  const rows = reader.list(() => enclosed(reader, () => reader.list(() => readExpression(reader))));
+  const rows = reader.list(() => readParenthesized(reader, () => reader.list(() => readExpression(reader))));
   const unequal = rows.find(({ length }) => length !== rows[0]?.length);
   if (unequal !== undefined)
     throw new SqlError('all rows of VALUES must have the same number of values', unequal[0]?.at ?? at);
@@ -232,7 +232,7 @@ function readSource(reader: TokenReader): Source {
   reader.words('LATERAL');
   const { at } = reader;
   if (reader.isSign('(')) {
-    const select = enclosed(reader, () => readQuery(reader));
+    const select = readParenthesized(reader, () => readQuery(reader));
     return withAlias(reader, { name: 'subquery', select, at });
   }
   const { schema, name } = readQualifiedName(reader);
@@ -296,20 +296,20 @@ function readWindow(reader: TokenReader): WindowClause {
     reader.oneOf('TUMBLING', 'HOPPING', 'SESSION') ??
     reader.fail('expected a window type: TUMBLING, HOPPING or SESSION');
   reader.expectSign('(');
-  const graced = (): number | undefined => {
+  const readGracePeriod = (): number | undefined => {
     const graceMs = reader.sign(',') ? (reader.expectWords('GRACE', 'PERIOD'), reader.duration()) : undefined;
     reader.expectSign(')');
     return graceMs;
   };
   if (kind === 'SESSION') {
     const gapMs = reader.duration();
-    return { kind, gapMs, graceMs: graced(), at };
+    return { kind, gapMs, graceMs: readGracePeriod(), at };
   }
   reader.expectWords('SIZE');
   const sizeMs = reader.duration();
-  if (kind === 'TUMBLING') return { kind, sizeMs, advanceMs: sizeMs, graceMs: graced(), at };
+  if (kind === 'TUMBLING') return { kind, sizeMs, advanceMs: sizeMs, graceMs: readGracePeriod(), at };
   reader.expectSign(',');
   reader.expectWords('ADVANCE', 'BY');
   const advanceMs = reader.duration();
-  return { kind, sizeMs, advanceMs, graceMs: graced(), at };
+  return { kind, sizeMs, advanceMs, graceMs: readGracePeriod(), at };
 }

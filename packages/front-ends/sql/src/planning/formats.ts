@@ -13,7 +13,7 @@ import type { KeyFormat, Relation, RelationColumn } from './relation.js';
 export type KeyValues = readonly unknown[];
 
 /** Errors omit record contents, because a user who can see a query's status may not be allowed to read its records. */
-function converted(value: unknown, column: Omit<RelationColumn, 'isKey'>): unknown {
+function convertValue(value: unknown, column: Omit<RelationColumn, 'isKey'>): unknown {
   const { name, type, isInferred = false, isUnread = false } = column;
   if (isUnread && isInferred) return null;
   const found = convert(value, type);
@@ -66,7 +66,7 @@ export function keySerde(columns: readonly NamedType[], format: KeyFormat): Serd
       deserialize(bytes) {
         const value = parsed(bytes.toString());
         if (!isObject(value)) throw new Error('the key is not a JSON object');
-        return columns.map((column) => converted(memberOf(value, column.name), column));
+        return columns.map((column) => convertValue(memberOf(value, column.name), column));
       },
     };
   }
@@ -76,19 +76,19 @@ export function keySerde(columns: readonly NamedType[], format: KeyFormat): Serd
     const isLong = type.kind === 'BIGINT';
     return {
       serialize: ([value]) => binary.serialize(isLong ? BigInt(value as number) : value),
-      deserialize: (bytes) => [converted(binary.deserialize(bytes), only)],
+      deserialize: (bytes) => [convertValue(binary.deserialize(bytes), only)],
     };
   }
   if (format === 'json') {
     return {
       serialize: ([value]) => Buffer.from(stringifyJson(toJson(value, type))),
-      deserialize: (bytes) => [converted(parsed(bytes.toString()) ?? bytes.toString(), only)],
+      deserialize: (bytes) => [convertValue(parsed(bytes.toString()) ?? bytes.toString(), only)],
     };
   }
   return {
     serialize: ([value]) =>
       type.kind === 'BYTES' ? (value as Uint8Array) : Buffer.from(String(cast(value, type, VARCHAR))),
-    deserialize: (bytes) => [type.kind === 'BYTES' ? bytes : converted(bytes.toString(), only)],
+    deserialize: (bytes) => [type.kind === 'BYTES' ? bytes : convertValue(bytes.toString(), only)],
   };
 }
 
@@ -120,7 +120,7 @@ export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaD
     if (!isObject(value) || !isObject(dated)) throw new Error('the value is not a JSON object');
     return columns.map((column) => {
       if (column.isKey) return undefined;
-      return converted(memberOf(hasTime(column.type) ? dated : value, column.name), column);
+      return convertValue(memberOf(hasTime(column.type) ? dated : value, column.name), column);
     });
   };
   switch (valueFormat) {
@@ -128,7 +128,7 @@ export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaD
       return { read: (bytes) => rowFromObject(parsed(bytes.toString())) };
     case 'text':
       return {
-        read: (bytes) => columns.map((column) => (column.isKey ? undefined : converted(bytes.toString(), column))),
+        read: (bytes) => columns.map((column) => (column.isKey ? undefined : convertValue(bytes.toString(), column))),
       };
     case 'schema': {
       if (schemas === undefined) throw new Error('the schema registry is not available here');

@@ -17,7 +17,7 @@ import type { KeyValues } from './formats.js';
  */
 type EqualityJoin = Join & { readonly kind: 'INNER' | 'LEFT' | 'FULL'; readonly on: Expression };
 
-function checked(clause: Join): EqualityJoin {
+function checkJoin(clause: Join): EqualityJoin {
   const { kind, on, at } = clause;
   if (kind === 'RIGHT')
     throw new SqlError('RIGHT JOIN is not supported in streaming queries; swap the two sides and use LEFT JOIN', at);
@@ -27,7 +27,7 @@ function checked(clause: Join): EqualityJoin {
 }
 
 export function join(left: Flow, right: Flow, given: Join): Flow {
-  const clause = checked(given);
+  const clause = checkJoin(given);
   const { at, within } = clause;
   if (left.kind === 'TABLE' && right.kind === 'STREAM') {
     throw new SqlError('in a join of a stream and a table, the stream must be on the left', at);
@@ -103,7 +103,7 @@ function both(
 }
 
 /** Rekeys a stream. NULL equals nothing, so a NULL key never matches. */
-const keyed = ({ stream }: StreamFlow, { evaluate }: Compiled) =>
+const rekeyStream = ({ stream }: StreamFlow, { evaluate }: Compiled) =>
   stream.selectKey((_key, row) => {
     const value = evaluate(row);
     return (value === null ? null : [value]) as KeyValues;
@@ -124,7 +124,7 @@ function streams(left: StreamFlow, right: StreamFlow, { kind, within, on, at }: 
     .before(within.beforeMs)
     .after(within.afterMs);
   const serdes = { key: key.serde, value: rowSerde(left.columns), otherValue: rowSerde(right.columns) };
-  const [one, other] = [keyed(left, as(a, type, on.at)), keyed(right, as(b, type, on.at))];
+  const [one, other] = [rekeyStream(left, as(a, type, on.at)), rekeyStream(right, as(b, type, on.at))];
   const stream =
     kind === 'INNER'
       ? one.join(other, joined, windows, serdes)
@@ -141,7 +141,7 @@ function withTable(left: StreamFlow, right: TableFlow, { kind, on, at }: Equalit
   const key = { columns: right.key.columns, serde: right.key.serde, at: leftAt === undefined ? undefined : [leftAt] };
   const { columns, joined } = both(left, right);
   const serdes = { key: key.serde, value: rowSerde(left.columns) };
-  const from = keyed(left, as(a, type, on.at));
+  const from = rekeyStream(left, as(a, type, on.at));
   const stream = kind === 'LEFT' ? from.leftJoin(right.table, joined, serdes) : from.join(right.table, joined, serdes);
   return { kind: 'STREAM', stream, columns, key };
 }

@@ -55,7 +55,7 @@ export function planSelect(
 ): Planned {
   let flow = sources.flow(select.from);
   for (const clause of select.joins) flow = join(flow, sources.flow(clause.source), clause);
-  if (select.where !== undefined) flow = filtered(flow, select.where);
+  if (select.where !== undefined) flow = applyFilter(flow, select.where);
 
   const written = select.items.flatMap((item) => expressionsOf(item, flow));
   const order = select.orderBy.map(({ by }) => resolved(by, written));
@@ -79,11 +79,12 @@ export function planSelect(
     if (select.emit === 'FINAL') throw new SqlError('EMIT FINAL requires a WINDOW', select.at);
   }
   const common = { sources: sources.relations };
-  if (isGrouped) return { ...grouped(flow, select, { written, order, computed, isPersistent, isBatched }), ...common };
-  return { ...projected(flow, select, { written, order }), ...common };
+  if (isGrouped)
+    return { ...planGroupBy(flow, select, { written, order, computed, isPersistent, isBatched }), ...common };
+  return { ...planProjection(flow, select, { written, order }), ...common };
 }
 
-function filtered(flow: Flow, where: Expression): Flow {
+function applyFilter(flow: Flow, where: Expression): Flow {
   const [aggregate] = aggregatesIn(where);
   if (aggregate !== undefined)
     throw new SqlError('aggregate functions are not allowed in WHERE; use HAVING', aggregate.at);
@@ -101,7 +102,7 @@ interface Selected {
 
 type Result = Omit<Planned, 'sources' | 'orderBy'>;
 
-function grouped(
+function planGroupBy(
   flow: Flow,
   select: Select,
   {
@@ -179,7 +180,7 @@ function grouped(
 const columnNamed = (name: string): Expression => ({ kind: 'column', source: undefined, name, at: 0 });
 
 /** Projects each row to the selected columns as it arrives. */
-function projected(flow: Flow, select: Select, { written, order }: Selected): Result {
+function planProjection(flow: Flow, select: Select, { written, order }: Selected): Result {
   const exploded = written.find(({ expression }) => isExplosion(expression));
   const items = named(written, (expression) => {
     if (!isExplosion(expression)) return compile(expression, flow);

@@ -23,10 +23,10 @@ export function plan(query: Query, parts: PlanParts): Planned {
 }
 
 const planWith = (query: Query, parts: PlanParts, sources: Sources): Planned =>
-  isUnion(query) ? merged(query, parts, sources) : planSelect(query, parts, sources);
+  isUnion(query) ? planUnion(query, parts, sources) : planSelect(query, parts, sources);
 
 /** Merges streaming queries. Each row is forwarded as it arrives, from any of them. */
-function merged(union: Union, parts: PlanParts, sources: Sources): Planned {
+function planUnion(union: Union, parts: PlanParts, sources: Sources): Planned {
   if (union.comparison !== undefined)
     throw new SqlError(`${union.comparison} is not supported in streaming queries`, union.at);
   if (union.distinctParts > 0)

@@ -6,14 +6,14 @@ const INNER = '  ';
 
 export function explained(query: Query): readonly string[] {
   if (!isUnion(query)) return select(query);
-  const parts = query.parts.flatMap((part, index) => [`query ${index + 1}`, ...indented(explained(part))]);
+  const parts = query.parts.flatMap((part, index) => [`query ${index + 1}`, ...indentLines(explained(part))]);
   const doubles = query.distinctParts > 0 ? [`remove duplicates from the first ${query.distinctParts} queries`] : [];
   const compared =
     query.comparison === undefined ? [] : [`${query.comparison}: compare the first query with the second`];
   return [...parts, ...compared, ...doubles, ...end(query)];
 }
 
-const indented = (lines: readonly string[]): readonly string[] => lines.map((line) => INNER + line);
+const indentLines = (lines: readonly string[]): readonly string[] => lines.map((line) => INNER + line);
 
 function select(query: Select): readonly string[] {
   const { from, joins, window, where, groupBy, having, isDistinct } = query;
@@ -35,10 +35,10 @@ function source({ name, alias, select: inner, rows, call, recursion }: Source, o
   if (rows !== undefined) return [`${operation} ${rows.length} rows of VALUES`];
   if (call !== undefined) return [`${operation} the result of ${call.name}`];
   if (recursion !== undefined) {
-    const steps = [...explained(recursion.base), 'repeat', ...indented(explained(recursion.step))];
-    return [`${operation} recursive query ${alias}`, ...indented(steps)];
+    const steps = [...explained(recursion.base), 'repeat', ...indentLines(explained(recursion.step))];
+    return [`${operation} recursive query ${alias}`, ...indentLines(steps)];
   }
-  if (inner !== undefined) return [`${operation} subquery ${alias}`, ...indented(explained(inner))];
+  if (inner !== undefined) return [`${operation} subquery ${alias}`, ...indentLines(explained(inner))];
   return [`${operation} a snapshot of ${name}`];
 }
 

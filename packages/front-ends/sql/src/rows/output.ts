@@ -188,7 +188,7 @@ export class OutputRun {
     if (this.#sorted === undefined) return;
     const width = this.output.items.length;
     for (const row of this.#sorted.all()) {
-      const given = this.#counted(row.slice(0, width));
+      const given = this.#applyOffsetAndLimit(row.slice(0, width));
       if (given !== undefined) yield given;
       if (this.isFinished) return;
     }
@@ -221,20 +221,20 @@ export class OutputRun {
     const { items, keys } = this.output;
     const values = items.map(({ evaluate }) => evaluate(row));
     const given: Row[] = [];
-    for (const item of expanded(values, items)) {
+    for (const item of expandRow(values, items)) {
       if (this.#doubles !== undefined && !this.#doubles.isNew(item)) continue;
       if (this.#sorted !== undefined) {
         this.#sorted.add([...item, ...keys.map((key) => (key.isSet === true ? item[key.item] : key.evaluate(row)))]);
         continue;
       }
-      const counted = this.#counted(item);
+      const counted = this.#applyOffsetAndLimit(item);
       if (counted !== undefined) given.push(counted);
       if (this.isFinished) break;
     }
     return given;
   }
 
-  #counted(row: Row): Row | undefined {
+  #applyOffsetAndLimit(row: Row): Row | undefined {
     if (this.#offset > 0) {
       this.#offset -= 1;
       return undefined;
@@ -245,7 +245,7 @@ export class OutputRun {
 }
 
 /** Expands set-returning items, such as UNNEST or EXPLODE, to one row per element. */
-function expanded(row: Row, items: readonly Item[]): readonly Row[] {
+function expandRow(row: Row, items: readonly Item[]): readonly Row[] {
   if (!items.some(({ isSet }) => isSet === true)) return [row];
   const sets = row.map((value, index) =>
     items[index]?.isSet === true ? (Array.isArray(value) ? value : []) : undefined,

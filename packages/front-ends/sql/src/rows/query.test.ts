@@ -68,7 +68,7 @@ class Log {
   }
 }
 
-function opened(sql: string, log: Log, maxBytes = 1_000_000): FiniteQuery {
+function openQuery(sql: string, log: Log, maxBytes = 1_000_000): FiniteQuery {
   const [parsed] = parseStatements(sql);
   if (parsed?.statement.kind !== 'select') throw new Error('no query');
   const caller: Caller = {
@@ -89,13 +89,13 @@ function opened(sql: string, log: Log, maxBytes = 1_000_000): FiniteQuery {
 
 async function rowsOf(sql: string, log = new Log(300)): Promise<unknown[]> {
   const rows: unknown[] = [];
-  for await (const row of opened(sql, log).rows()) rows.push(row.length === 1 ? row[0] : row);
+  for await (const row of openQuery(sql, log).rows()) rows.push(row.length === 1 ? row[0] : row);
   return rows;
 }
 
 test('streams rows while reading the log, and pauses for a slow reader', async () => {
   const log = new Log(Number.POSITIVE_INFINITY);
-  const query = opened('SELECT n * 2 AS n FROM numbers WHERE n >= 1000', log, 100_000);
+  const query = openQuery('SELECT n * 2 AS n FROM numbers WHERE n >= 1000', log, 100_000);
   const rows = query.rows();
   expect((await rows.next()).value).toEqual([2_000]);
   let before = -1;
@@ -113,9 +113,9 @@ test('streams rows while reading the log, and pauses for a slow reader', async (
 });
 
 test('enforces the memory limit when sorting', async () => {
-  const rows = opened('SELECT n FROM numbers ORDER BY n', new Log(10_000), 100_000).rows();
+  const rows = openQuery('SELECT n FROM numbers ORDER BY n', new Log(10_000), 100_000).rows();
   await expect(rows.next()).rejects.toThrow('sql.query.max.bytes');
-  const distinct = opened('SELECT n FROM numbers UNION SELECT n FROM numbers', new Log(10_000), 100_000);
+  const distinct = openQuery('SELECT n FROM numbers UNION SELECT n FROM numbers', new Log(10_000), 100_000);
   const read = async () => {
     for await (const _row of distinct.rows());
   };

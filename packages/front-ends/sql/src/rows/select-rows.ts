@@ -110,7 +110,7 @@ export class SelectRows implements Rows {
     if (output.isFinished) return;
     const isSingleStep = this.#steps.length === 1;
     for await (const row of this.#first?.stream() ?? []) {
-      for (const outputRow of isSingleStep ? this.#filtered(row, output) : this.#through(row, 1, runs, output))
+      for (const outputRow of isSingleStep ? this.#filterRow(row, output) : this.#through(row, 1, runs, output))
         yield outputRow;
       if (output.isFinished) return;
       const pause = yielder.pause();
@@ -128,7 +128,7 @@ export class SelectRows implements Rows {
   *#through(row: Row, from: number, runs: readonly JoinRun[], output: OutputRun): Generator<Row, void> {
     const run = runs[from];
     if (run === undefined) {
-      yield* this.#filtered(row, output);
+      yield* this.#filterRow(row, output);
       return;
     }
     const isLateral = this.#steps[from]?.parts.isLateral === true;
@@ -139,7 +139,7 @@ export class SelectRows implements Rows {
     }
   }
 
-  #filtered(row: Row, output: OutputRun): readonly Row[] {
+  #filterRow(row: Row, output: OutputRun): readonly Row[] {
     for (const { evaluate } of this.#conditions) if (evaluate(row) !== true) return NOTHING;
     return output.take(row);
   }

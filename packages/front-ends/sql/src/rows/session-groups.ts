@@ -41,13 +41,13 @@ export class SessionGroups {
     for (const session of sessions.slice(first, end)) {
       const { start, end: last } = session.window;
       window = { start: Math.min(window.start, start), end: Math.max(window.end, last) };
-      states = this.#merged(states, session.states);
+      states = this.#mergeRows(states, session.states);
     }
     sessions.splice(first, end - first, { key, window, states: add(key, inputs, states) });
     this.bytes += (1 - (end - first)) * (SESSION_BYTES + 2 * name.length);
   }
 
-  #merged(a: Row, b: Row): Row {
+  #mergeRows(a: Row, b: Row): Row {
     const { calls } = this.grouping;
     const states = calls.map(({ aggregate }, index) => aggregate.merge(a[index] as never, b[index] as never));
     return [...states, Number(a[calls.length]) + Number(b[calls.length])];

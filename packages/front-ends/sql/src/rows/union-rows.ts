@@ -110,7 +110,7 @@ class UnionRun {
   *take(row: Row, part: number): Generator<Row, void> {
     if (this.union.comparison !== undefined && !this.#isWanted(row, part)) return;
     if (part < this.union.distinctParts && !this.#doubles.isNew(row)) return;
-    if (this.#sorted === undefined) yield* this.#counted(row);
+    if (this.#sorted === undefined) yield* this.#applyOffsetAndLimit(row);
     else this.#sorted.add([...row, ...this.keys.map(({ evaluate }) => evaluate(row))]);
   }
 
@@ -130,12 +130,12 @@ class UnionRun {
 
   *end(): Generator<Row, void> {
     for (const row of this.#sorted?.all() ?? []) {
-      yield* this.#counted(row.slice(0, this.width));
+      yield* this.#applyOffsetAndLimit(row.slice(0, this.width));
       if (this.isFinished) return;
     }
   }
 
-  *#counted(row: Row): Generator<Row, void> {
+  *#applyOffsetAndLimit(row: Row): Generator<Row, void> {
     if (this.#offset > 0) this.#offset -= 1;
     else {
       this.#remaining -= 1;

@@ -182,7 +182,7 @@ class RunningQuery {
       (encoder) => {
         if (!this.#isClosed) this.#run(encoder);
       },
-      (error: unknown) => this.#failed(error),
+      (error: unknown) => this.#onFailed(error),
     );
   }
 
@@ -191,7 +191,7 @@ class RunningQuery {
     try {
       streams = this.#make(encoder);
     } catch (error) {
-      this.#failed(error);
+      this.#onFailed(error);
       return;
     }
     this.#streams = streams;
@@ -200,7 +200,7 @@ class RunningQuery {
       this.#hasFailed = false;
       this.#pauseMs = FIRST_PAUSE_MS;
     });
-    streams.failed.catch((error: unknown) => this.#failed(error));
+    streams.failed.catch((error: unknown) => this.#onFailed(error));
     streams.start().catch(() => undefined);
   }
 
@@ -254,7 +254,7 @@ class RunningQuery {
     return 'continue' as const;
   }
 
-  #failed(error: unknown): void {
+  #onFailed(error: unknown): void {
     if (this.#isClosed) return;
     this.#hasFailed = true;
     this.#problem = error instanceof Error ? error.message : String(error);

@@ -87,11 +87,11 @@ function fromWireQuorumReplica({ host, port, ...replica }: v1.QuorumReplica): Qu
 }
 
 export function toWireVoter({ id, directoryId = '', address }: NewVoter, timeoutMs: number): v1.AddVoterRequest {
-  const hostPort = address === undefined ? { host: '', port: 0 } : parsed(address);
+  const hostPort = address === undefined ? { host: '', port: 0 } : parseHostPort(address);
   return { id, directoryId, ...hostPort, timeoutMs };
 }
 
-function parsed(address: string): { readonly host: string; readonly port: number } {
+function parseHostPort(address: string): { readonly host: string; readonly port: number } {
   const index = address.lastIndexOf(':');
   const host = address.slice(0, Math.max(0, index)).replace(/^\[(.*)\]$/, '$1');
   const port = Number(address.slice(index + 1));

@@ -47,14 +47,14 @@ export class GroupAdmin {
   async list(
     options: AdminCallOptions & { readonly states?: readonly GroupState[] },
   ): Promise<readonly GroupListing[]> {
-    const leftMs = this.#countdown(options);
-    const count = await offsetsPartitions(this.#router, leftMs());
+    const remainingMs = this.#countdown(options);
+    const count = await offsetsPartitions(this.#router, remainingMs());
     const partitions = Array.from({ length: count }, (_, partition) => ({ topic: CONSUMER_OFFSETS_TOPIC, partition }));
     const request = { states: toWireStates(options.states ?? []) };
     // Use a coordinator's list only for the partitions it was queried for. Other coordinators list the rest.
     const outcomes = await callLeaders<TopicPartition, PartitionGroups>(this.#router, {
       entries: partitions,
-      timeoutMs: leftMs(),
+      timeoutMs: remainingMs(),
       send: async (channel, entries, call) => {
         const { groups, errors } = await channel.client(v1.GroupServiceDefinition).listGroups(request, call);
         const groupPartitions = groups.map((group) => ({
@@ -138,7 +138,7 @@ export class GroupAdmin {
     named: readonly GroupMemberName[] | undefined,
     options: AdminCallOptions,
   ): Promise<readonly string[]> {
-    const leftMs = this.#countdown(options);
+    const remainingMs = this.#countdown(options);
     const [group] = await this.describe([groupId], options);
     const members = group?.members ?? [];
     const leavingMembers = named?.map(
@@ -148,7 +148,7 @@ export class GroupAdmin {
       if (leavingMember instanceof BarnabasError) return leavingMember;
       const { memberId, instanceId } = leavingMember;
       try {
-        await this.#call(groupId, { timeoutMs: leftMs() }, (client, call) => {
+        await this.#call(groupId, { timeoutMs: remainingMs() }, (client, call) => {
           switch (group?.protocolType) {
             case '':
               return client.consumerGroupHeartbeat(leaveRequestFor(groupId, memberId), call);
@@ -173,7 +173,7 @@ export class GroupAdmin {
 
   /** Describes the groups, with their committed offsets and the log end offsets. */
   async lag(groupIds: readonly string[], options: AdminCallOptions): Promise<readonly GroupLag[]> {
-    const leftMs = this.#countdown(options);
+    const remainingMs = this.#countdown(options);
     const [described, offsets] = await Promise.all([
       this.describe(groupIds, options),
       Promise.all(groupIds.map((groupId) => this.offsets(groupId, options))),
@@ -181,7 +181,7 @@ export class GroupAdmin {
     return lagOf(
       this.#router,
       described.map((group, index) => ({ group, offsets: offsets[index] ?? [] })),
-      leftMs(),
+      remainingMs(),
     );
   }
 

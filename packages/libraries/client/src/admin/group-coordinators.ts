@@ -42,8 +42,8 @@ export async function callCoordinators<Result extends GroupResult>(
   /** Must return results in the order of the groups. */
   send: (client: GroupClient, groupIds: string[], options: CallOptions) => Promise<readonly Result[]>,
 ): Promise<(Result | BarnabasError)[]> {
-  const leftMs = countdown(router.environment.clock, timeoutMs);
-  const count = await offsetsPartitions(router, leftMs());
+  const remainingMs = countdown(router.environment.clock, timeoutMs);
+  const count = await offsetsPartitions(router, remainingMs());
   if (count === 0) return groupIds.map(noSuchGroup);
   const entries = groupIds.map((groupId) => ({
     topic: CONSUMER_OFFSETS_TOPIC,
@@ -56,7 +56,7 @@ export async function callCoordinators<Result extends GroupResult>(
   const outcomes = chunks.map((chunk) =>
     callLeaders<(typeof entries)[number], Result>(router, {
       entries: chunk,
-      timeoutMs: leftMs(),
+      timeoutMs: remainingMs(),
       send: (channel, requested, options) =>
         send(
           channel.client(v1.GroupServiceDefinition),

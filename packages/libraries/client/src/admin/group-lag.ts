@@ -77,9 +77,9 @@ async function queryOffsets(
   timeoutMs: number,
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {
   const responses: (FoundOffset | BarnabasError)[] = [];
-  const leftMs = countdown(router.environment.clock, timeoutMs);
+  const remainingMs = countdown(router.environment.clock, timeoutMs);
   for (let index = 0; index < queries.length; index += MAX_OFFSET_QUERIES) {
-    const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs: leftMs() };
+    const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs: remainingMs() };
     responses.push(...(await listEachOffset(router, queries.slice(index, index + MAX_OFFSET_QUERIES), options)));
   }
   return responses;

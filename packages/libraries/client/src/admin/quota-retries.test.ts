@@ -8,7 +8,7 @@ interface Result {
   readonly error?: v1.Error;
 }
 
-const throttled = (name: string): Result => ({
+const throttledResult = (name: string): Result => ({
   name,
   error: errorToProto(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'later')),
 });
@@ -20,7 +20,7 @@ function server(environment: ReturnType<typeof testEnvironment>) {
   const send = async (names: string[]) => {
     requests.push(names);
     const results = names.map((name): Result => {
-      if (environment.clock.monotonic() < freeAtMs) return throttled(name);
+      if (environment.clock.monotonic() < freeAtMs) return throttledResult(name);
       freeAtMs = environment.clock.monotonic() + 1_000;
       return { name };
     });

@@ -28,18 +28,18 @@ export async function withQuotaRetries<W, R extends { readonly error?: v1.Error 
   send: (wanted: W[], timeoutMs: number) => Promise<CallResult<R>>,
   { environment, timeoutMs, retryOnQuotaViolation = true }: QuotaRetryOptions,
 ): Promise<readonly R[]> {
-  const leftMs = countdown(environment.clock, timeoutMs);
+  const remainingMs = countdown(environment.clock, timeoutMs);
   const results: R[] = [];
   let open = wanted.map((nullable, index) => ({ one: nullable, index }));
   for (;;) {
     const response = await send(
       open.map(({ one }) => one),
-      leftMs(),
+      remainingMs(),
     );
     for (const [index, result] of response.results.entries()) results[open[index]?.index ?? index] = result;
     open = open.filter(({ index }) => results[index]?.error?.code === ERRORS.THROTTLING_QUOTA_EXCEEDED.code);
     const waitMs = Math.max(MIN_WAIT_MS, response.throttleTimeMs ?? 0);
-    if (!retryOnQuotaViolation || open.length === 0 || waitMs >= leftMs()) return results;
+    if (!retryOnQuotaViolation || open.length === 0 || waitMs >= remainingMs()) return results;
     await sleep(environment.timers, waitMs);
   }
 }

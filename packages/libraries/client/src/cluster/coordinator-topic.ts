@@ -11,15 +11,15 @@ import { waitForMetadataUpdate } from './metadata-updates.js';
 export async function coordinatorTopic(router: ClusterRouter, name: string, timeoutMs: number): Promise<TopicMetadata> {
   const { view, environment, options } = router;
   const deadlineMs = environment.clock.monotonic() + timeoutMs;
-  const leftMs = (): number => deadlineMs - environment.clock.monotonic();
+  const remainingMs = (): number => deadlineMs - environment.clock.monotonic();
   do {
     try {
-      return await view.ensureTopic(name, { timeoutMs: Math.max(1, leftMs()), allowAutoTopicCreation: false });
+      return await view.ensureTopic(name, { timeoutMs: Math.max(1, remainingMs()), allowAutoTopicCreation: false });
     } catch (error) {
       if (toBarnabasError(error).errorName !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error;
     }
-    await waitForMetadataUpdate(router, Math.max(0, Math.min(leftMs(), options.retryBackoffMaxMs)));
-  } while (leftMs() > 0 && !router.isClosed);
+    await waitForMetadataUpdate(router, Math.max(0, Math.min(remainingMs(), options.retryBackoffMaxMs)));
+  } while (remainingMs() > 0 && !router.isClosed);
   throw new BarnabasError(
     'COORDINATOR_NOT_AVAILABLE',
     `The coordinator is not available: the internal topic ${name} is still being created. Retry the call.`,

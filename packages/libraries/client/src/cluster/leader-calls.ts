@@ -88,10 +88,10 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
     for (let rounds = 1; this.#open.size > 0; rounds++) {
       await this.#round();
       if (rounds > 1) this.#failUnknownPartitions();
-      const leftMs = this.#deadlineMs - this.#now();
-      if (this.#open.size === 0 || leftMs <= 0 || this.#router.isClosed) return;
+      const remainingMs = this.#deadlineMs - this.#now();
+      if (this.#open.size === 0 || remainingMs <= 0 || this.#router.isClosed) return;
       this.#reportWaiting();
-      await waitForMetadataUpdate(this.#router, Math.min(leftMs, backoffMs(policy, rounds, environment.random)));
+      await waitForMetadataUpdate(this.#router, Math.min(remainingMs, backoffMs(policy, rounds, environment.random)));
       // Another attempt could only time out, which would hide the real error.
       if (this.#now() >= this.#deadlineMs) return;
     }

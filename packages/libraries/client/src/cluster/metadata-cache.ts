@@ -119,8 +119,12 @@ export class MetadataCache implements ClusterView {
     for (let failures = 1; ; failures++) {
       const existingTopic = this.#topics.get(name);
       if (existingTopic !== undefined) return existingTopic;
-      const leftMs = deadline - this.#now();
-      const error = await this.#fetch({ topics: [name], allowAutoTopicCreation, brokersOnly: false }, leftMs, name);
+      const remainingMs = deadline - this.#now();
+      const error = await this.#fetch(
+        { topics: [name], allowAutoTopicCreation, brokersOnly: false },
+        remainingMs,
+        name,
+      );
       if (this.#topics.has(name)) continue;
       if (error !== undefined && !error.retriable) throw error;
       // The pool reports an unreachable cluster.
@@ -356,9 +360,9 @@ export class MetadataCache implements ClusterView {
   #armAgeTimer(delayMs: number): void {
     const { metadataMaxAgeMs } = this.#parts.options;
     this.#ageTimer = this.#parts.environment.timers.after(delayMs, () => {
-      const leftMs = this.#lastResponseMs + metadataMaxAgeMs - this.#now();
-      if (leftMs <= 0) this.requestRefresh();
-      this.#armAgeTimer(leftMs <= 0 ? metadataMaxAgeMs : leftMs);
+      const remainingMs = this.#lastResponseMs + metadataMaxAgeMs - this.#now();
+      if (remainingMs <= 0) this.requestRefresh();
+      this.#armAgeTimer(remainingMs <= 0 ? metadataMaxAgeMs : remainingMs);
     });
   }
 

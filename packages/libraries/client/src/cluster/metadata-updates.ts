@@ -35,10 +35,10 @@ export async function whenPartitionKnown(
   await view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: false });
   const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
   for (let rounds = 1; !isKnown(); rounds++) {
-    const leftMs = deadlineMs - environment.clock.monotonic();
-    if (leftMs <= 0 || !isWanted()) return false;
+    const remainingMs = deadlineMs - environment.clock.monotonic();
+    if (remainingMs <= 0 || !isWanted()) return false;
     view.requestRefresh();
-    await waitForMetadataUpdate(router, Math.min(leftMs, backoffMs(policy, rounds, environment.random)));
+    await waitForMetadataUpdate(router, Math.min(remainingMs, backoffMs(policy, rounds, environment.random)));
   }
   return true;
 }

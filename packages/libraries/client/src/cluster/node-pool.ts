@@ -110,8 +110,8 @@ export class NodePool {
     const wait = waitsOf(this).begin(() => this.#noticeOf(last));
     try {
       for (let failures = 1, withoutQuorum = 0; ; failures++) {
-        const leftMs = deadline - environment.clock.monotonic();
-        const result = await this.#callOnce(run, Math.max(1, Math.min(leftMs, options.requestTimeoutMs)));
+        const remainingMs = deadline - environment.clock.monotonic();
+        const result = await this.#callOnce(run, Math.max(1, Math.min(remainingMs, options.requestTimeoutMs)));
         if (!(result instanceof BarnabasError)) return result;
         // The first node may only be cut off from the controllers, so a second one is asked.
         if (result.facts?.['noQuorum'] === true && ++withoutQuorum > 1) throw result;

@@ -154,9 +154,9 @@ export class ApplicationLoop {
       }
       this.#resumePolling();
       const records = reading.delivery.takeRecords(maxRecords);
-      const leftMs = deadlineMs - environment.clock.monotonic();
-      if (records.length > 0 || (leftMs <= 0 && hasWaited)) return records;
-      await this.#waitForRecords(leftMs);
+      const remainingMs = deadlineMs - environment.clock.monotonic();
+      if (records.length > 0 || (remainingMs <= 0 && hasWaited)) return records;
+      await this.#waitForRecords(remainingMs);
       hasWaited = true;
     }
   }

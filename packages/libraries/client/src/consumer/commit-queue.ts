@@ -78,13 +78,13 @@ export class CommitQueue {
     const planned = this.#member.next(this.#now());
     if (planned === undefined) return;
     const timeoutMs = Math.max(1, planned.deadlineMs - this.#now());
-    const settled = (outcomes: readonly (BarnabasError | undefined)[] | BarnabasError): void => {
+    const onSettled = (outcomes: readonly (BarnabasError | undefined)[] | BarnabasError): void => {
       this.#member.settled(planned.commitId, outcomes, this.#now());
       this.#pump();
     };
     this.#committer.commit(planned.items.map(toOffsetOfMember), { timeoutMs }).then(
-      (outcomes) => settled(outcomes.map(({ error }) => error)),
-      (thrown: unknown) => settled(toBarnabasError(thrown)),
+      (outcomes) => onSettled(outcomes.map(({ error }) => error)),
+      (thrown: unknown) => onSettled(toBarnabasError(thrown)),
     );
   }
 

@@ -453,13 +453,13 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   async #close(timeoutMs: number): Promise<void> {
     const { clock, timers } = this.#router.environment;
     const deadlineMs = clock.monotonic() + timeoutMs;
-    const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonic());
+    const remainingMs = (): number => Math.max(1, deadlineMs - clock.monotonic());
     await this.#loop.close(forApplication(timeoutMs));
     this.#commits.stop();
     if (this.#options.groupId !== '') {
-      if (!this.#group.isSubscribed) await this.#commits.commitDone(this.#reading.partitions, leftMs());
-      await Promise.race([this.#commits.settled(), sleep(timers, leftMs())]);
-      await this.#group.leave(leftMs());
+      if (!this.#group.isSubscribed) await this.#commits.commitDone(this.#reading.partitions, remainingMs());
+      await Promise.race([this.#commits.settled(), sleep(timers, remainingMs())]);
+      await this.#group.leave(remainingMs());
     }
     this.#hasLeft = true;
     this.#loop.abandon();

@@ -200,12 +200,18 @@ export class RecordDelivery {
     const item = this.#nextBatch();
     if (item === undefined) return undefined;
     const { assigned, batch } = item;
-    this.#current = { assigned, generation: assigned.generation, batch, records: decoded(assigned, batch), index: 0 };
+    this.#current = {
+      assigned,
+      generation: assigned.generation,
+      batch,
+      records: decodeBatch(assigned, batch),
+      index: 0,
+    };
     return this.#current;
   }
 }
 
-function decoded(assigned: AssignedPartition, batch: ConsumerBatch): readonly BatchRecord[] {
+function decodeBatch(assigned: AssignedPartition, batch: ConsumerBatch): readonly BatchRecord[] {
   try {
     return batch.records;
   } catch (error) {

@@ -68,9 +68,9 @@ async function lookUp(
   lookupTimeoutMs: number,
 ): Promise<readonly (number | BarnabasError)[]> {
   const { router, options } = parts;
-  const leftMs = countdown(router.environment.clock, options.defaultApiTimeoutMs);
-  await Promise.all(assignments.map((assignment) => ensurePartition(parts, assignment, leftMs())));
-  const requestTimeoutMs = countdown(router.environment.clock, Math.min(leftMs(), lookupTimeoutMs));
+  const remainingMs = countdown(router.environment.clock, options.defaultApiTimeoutMs);
+  await Promise.all(assignments.map((assignment) => ensurePartition(parts, assignment, remainingMs())));
+  const requestTimeoutMs = countdown(router.environment.clock, Math.min(remainingMs(), lookupTimeoutMs));
   const found: (number | BarnabasError)[] = positions.map((position) => (isOffset(position) ? position.offset : -1));
   await fill(parts, assignments, found, requestTimeoutMs(), (index) => specOf(positions[index]));
   // If no record is at or after the requested time, start at the end.
@@ -86,14 +86,14 @@ async function fill(
   timeoutMs: number,
   specFor: (index: number) => OffsetSpec,
 ): Promise<void> {
-  const open = [...offsets.keys()].filter((index) => offsets[index] === -1);
-  if (open.length === 0) return;
-  const queries = open.map((index): OffsetQuery => {
+  const unresolvedIndexes = [...offsets.keys()].filter((index) => offsets[index] === -1);
+  if (unresolvedIndexes.length === 0) return;
+  const queries = unresolvedIndexes.map((index): OffsetQuery => {
     const { topic, topicId, partition } = assignments[index] as AssignmentToFind;
     return { topic, topicId, partition, spec: specFor(index) };
   });
   const found = await listEachOffset(router, queries, { isolationLevel, timeoutMs });
-  for (const [at, index] of open.entries()) {
+  for (const [at, index] of unresolvedIndexes.entries()) {
     const response = found[at];
     offsets[index] = response instanceof BarnabasError ? response : (response?.offset ?? -1);
   }

@@ -45,8 +45,8 @@ export const NO_SUBSCRIPTION: Subscription = Object.freeze({ topics: [], pattern
 
 export function toSubscription(selection: SubscribedTopics, listener: RebalanceListener): Subscription {
   if (typeof selection === 'string') return subscriptionTo([selection], listener);
-  if (selection instanceof RegExp) return matching(selection, listener);
-  if ('pattern' in selection) return matching(selection.pattern, listener);
+  if (selection instanceof RegExp) return patternSubscription(selection, listener);
+  if ('pattern' in selection) return patternSubscription(selection.pattern, listener);
   return subscriptionTo(selection, listener);
 }
 
@@ -59,7 +59,7 @@ function subscriptionTo(topics: readonly string[], listener: RebalanceListener):
   );
 }
 
-function matching(pattern: string | RegExp, listener: RebalanceListener): Subscription {
+function patternSubscription(pattern: string | RegExp, listener: RebalanceListener): Subscription {
   if (pattern instanceof RegExp && pattern.flags !== '') {
     throw new BarnabasError(
       'INVALID_REGULAR_EXPRESSION',

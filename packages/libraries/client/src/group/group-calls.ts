@@ -75,9 +75,9 @@ export class GroupCalls {
         return result;
       }
       if (result.retriable && !isAborted(signal)) waits.failed(this.#name, () => this.#noticeOf(result));
-      const leftMs = deadlineMs - this.#now();
-      if (!result.retriable || leftMs <= 0 || isAborted(signal)) throw result;
-      await this.#pause(Math.min(leftMs, backoffMs(policy, failures, environment.random)), signal);
+      const remainingMs = deadlineMs - this.#now();
+      if (!result.retriable || remainingMs <= 0 || isAborted(signal)) throw result;
+      await this.#pause(Math.min(remainingMs, backoffMs(policy, failures, environment.random)), signal);
       // Another attempt could only time out, which would hide the real error.
       if (this.#now() >= deadlineMs) throw result;
     }
@@ -140,7 +140,7 @@ export class GroupCalls {
       const client = this.#router.channel(endpoint.address).client(v1.GroupServiceDefinition);
       return await send(client, { timeoutMs, signal: abort.signal, onBehalfOf });
     } catch (thrown) {
-      if (isAborted(abort.signal) && !isAborted(signal)) throw succeeded(this.groupId);
+      if (isAborted(abort.signal) && !isAborted(signal)) throw coordinatorMovedError(this.groupId);
       throw thrown;
     } finally {
       stop();
@@ -151,9 +151,9 @@ export class GroupCalls {
   /** Returns the group's partition of __consumer_offsets, creating the topic if necessary. */
   async #coordinatorPartition(deadlineMs: number): Promise<TopicPartition> {
     const { view } = this.#router;
-    const leftMs = (): number => Math.max(1, deadlineMs - this.#now());
-    if (view.topic(CONSUMER_OFFSETS_TOPIC) === undefined) await this.#find(leftMs());
-    const topic = await coordinatorTopic(this.#router, CONSUMER_OFFSETS_TOPIC, leftMs());
+    const remainingMs = (): number => Math.max(1, deadlineMs - this.#now());
+    if (view.topic(CONSUMER_OFFSETS_TOPIC) === undefined) await this.#find(remainingMs());
+    const topic = await coordinatorTopic(this.#router, CONSUMER_OFFSETS_TOPIC, remainingMs());
     return { topic: CONSUMER_OFFSETS_TOPIC, partition: coordinatorPartition(this.groupId, topic.partitions.length) };
   }
 
@@ -202,7 +202,7 @@ function noCoordinatorError(groupId: string, { topic, partition }: TopicPartitio
   );
 }
 
-function succeeded(groupId: string): BarnabasError {
+function coordinatorMovedError(groupId: string): BarnabasError {
   return new BarnabasError('NOT_COORDINATOR', `The coordinator of group ${groupId} has changed`, { groupId });
 }
 

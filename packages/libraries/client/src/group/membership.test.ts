@@ -120,8 +120,8 @@ test('rebalances within 200 ms when a member joins or leaves, with few heartbeat
   await until(() => false, 20_000).catch(() => undefined);
   const heartbeats = requests('ConsumerGroupHeartbeat');
   const secondApplication = new Application();
-  const tookMs = await until(() => secondApplication.owned.size === 2 && firstApplication.owned.size === 2);
-  expect(tookMs).toBeLessThan(200);
+  const elapsedMs = await until(() => secondApplication.owned.size === 2 && firstApplication.owned.size === 2);
+  expect(elapsedMs).toBeLessThan(200);
   const heartbeatCount = heartbeats.length;
   expect(heartbeatCount).toBeLessThan(12);
   await until(() => false, 20_000).catch(() => undefined);

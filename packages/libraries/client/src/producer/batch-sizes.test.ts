@@ -17,7 +17,7 @@ function start(options: ProducerOptions = {}, cluster: HarnessOptions = {}): Pro
 
 const countTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index);
 
-const stored = () => harness.cluster.partition('t', 0).batches.map((batch) => readBatchHeader(batch));
+const storedHeaders = () => harness.cluster.partition('t', 0).batches.map((batch) => readBatchHeader(batch));
 
 describe('batches queued after other batches of their partition', () => {
   const VALUE = 'v'.repeat(150);
@@ -36,7 +36,7 @@ describe('batches queued after other batches of their partition', () => {
   test('queued batches stay within batch.size if the producer is not idempotent', async () => {
     const producer = start({ batchSize: 500, enableIdempotence: false });
     await send(producer, 100);
-    expect(new Set(stored().map(({ recordCount }) => recordCount))).toEqual(new Set([2]));
+    expect(new Set(storedHeaders().map(({ recordCount }) => recordCount))).toEqual(new Set([2]));
   });
 
   test('queued batches stay within batch.size after a leader rejects one as too large', async () => {
@@ -44,9 +44,9 @@ describe('batches queued after other batches of their partition', () => {
     await send(producer, 1);
     harness.cluster.intercept(refuseEntries(1, 'MESSAGE_TOO_LARGE'));
     await send(producer, 100);
-    const before = stored().length;
+    const before = storedHeaders().length;
     await send(producer, 100);
-    const later = stored().slice(before);
+    const later = storedHeaders().slice(before);
     expect(new Set(later.map(({ recordCount }) => recordCount))).toEqual(new Set([2]));
   });
 });
@@ -85,7 +85,7 @@ describe('size limits of topics and nodes', () => {
     expect(results.map(({ timestamp }) => timestamp)).toEqual(countTo(100).map((index) => 1_000 + index));
     const records = harness.cluster.records('t');
     expect(records.map(({ key }) => Number(Buffer.from(key ?? '')))).toEqual(countTo(100));
-    expect(stored().every(({ sizeInBytes }) => sizeInBytes <= 1_000)).toBe(true);
+    expect(storedHeaders().every(({ sizeInBytes }) => sizeInBytes <= 1_000)).toBe(true);
     await harness.run(producer.flush());
   });
 

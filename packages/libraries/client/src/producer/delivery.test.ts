@@ -44,7 +44,7 @@ function failureOf(promise: Promise<unknown>): Promise<BarnabasError> {
   );
 }
 
-function stored(): BatchHeader[] {
+function storedHeaders(): BatchHeader[] {
   return harness.cluster.partition('t', 0).batches.map((batch) => readBatchHeader(batch));
 }
 
@@ -78,8 +78,8 @@ describe('retries', () => {
     gate.resolve();
     await harness.run(sent);
     expect(values()).toEqual(numbers(5));
-    expect(stored().map(({ baseSequence }) => baseSequence)).toEqual([0, 1, 2, 3, 4]);
-    expect(new Set(stored().map(({ producerEpoch }) => producerEpoch))).toEqual(new Set([0]));
+    expect(storedHeaders().map(({ baseSequence }) => baseSequence)).toEqual([0, 1, 2, 3, 4]);
+    expect(new Set(storedHeaders().map(({ producerEpoch }) => producerEpoch))).toEqual(new Set([0]));
   });
 
   test('a lost produce response does not cause a duplicate', async () => {
@@ -317,7 +317,7 @@ describe('sequence numbers', () => {
     await harness.run(sendBatches(producer, 3, 5));
     expect(values()).toEqual(['0', '1', '5', '6', '7']);
     expect(
-      stored()
+      storedHeaders()
         .slice(0, 3)
         .map(({ producerEpoch, baseSequence }) => [producerEpoch, baseSequence]),
     ).toEqual([
@@ -388,11 +388,11 @@ describe('sequence numbers', () => {
   test('gets a new producer id when another producer has bumped its epoch', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 2));
-    const [{ producerId } = { producerId: -1 }] = stored();
+    const [{ producerId } = { producerId: -1 }] = storedHeaders();
     harness.cluster.partition('t', 0).bumpProducerEpoch(producerId);
     await harness.run(sendBatches(producer, 3, 2));
     expect(values()).toEqual(numbers(5));
-    expect(new Set(stored().map((header) => header.producerId)).size).toBe(2);
+    expect(new Set(storedHeaders().map((header) => header.producerId)).size).toBe(2);
   });
 
   test('treats DUPLICATE_SEQUENCE_NUMBER as success with an unknown offset', async () => {
@@ -423,7 +423,7 @@ describe('sequence numbers', () => {
     await harness.run(Promise.all([send(0, '1'), send(1, '1')]));
     expect(values(0)).toEqual(['0', '1']);
     expect(values(1)).toEqual(['0', '1']);
-    expect(stored().map(({ producerEpoch }) => producerEpoch)).toEqual([0, 1]);
+    expect(storedHeaders().map(({ producerEpoch }) => producerEpoch)).toEqual([0, 1]);
     const other = harness.cluster.partition('t', 1).batches.map((batch) => readBatchHeader(batch).producerEpoch);
     expect(other).toEqual([0, 0]);
   });

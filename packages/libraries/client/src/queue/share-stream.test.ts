@@ -55,17 +55,17 @@ test('batches acknowledgements, and sends them immediately once no records are o
   }));
   respond({ $case: 'records', records: { records } });
   const accept = (offset: number) => void consumer.acknowledge({ topic: 'jobs', partition: 0, offset }).catch(() => {});
-  const acknowledged = () =>
+  const acknowledgedOffsets = () =>
     requests.flatMap((request) => (request?.$case === 'acknowledge' ? [request.acknowledge.offsets] : []));
   accept(0);
   accept(2);
-  expect(acknowledged()).toEqual([]);
+  expect(acknowledgedOffsets()).toEqual([]);
   accept(1);
-  expect(acknowledged()).toEqual([[0, 2, 1]]);
+  expect(acknowledgedOffsets()).toEqual([[0, 2, 1]]);
   respond({ $case: 'records', records: { records: records.slice(0, 2) } });
   accept(1);
-  await harness.until(() => acknowledged().length === 2);
-  expect(acknowledged()[1]).toEqual([1]);
+  await harness.until(() => acknowledgedOffsets().length === 2);
+  expect(acknowledgedOffsets()[1]).toEqual([1]);
 });
 
 test('when two deliveries of one record are acknowledged together, only one acknowledgement succeeds', async () => {
@@ -82,12 +82,12 @@ test('when two deliveries of one record are acknowledged together, only one ackn
     respond({ $case: 'records', records: { records: [shared] } });
   }
   const accepts = [1, 2].map(() => consumer.acknowledge({ topic: 'jobs', partition: 0, offset: 7 }));
-  const acknowledged = () =>
+  const acknowledgements = () =>
     requests.flatMap((request) => (request?.$case === 'acknowledge' ? [request.acknowledge] : []));
-  await harness.until(() => acknowledged().length === 2);
-  expect(acknowledged().map(({ offsets }) => offsets)).toEqual([[7], [7]]);
+  await harness.until(() => acknowledgements().length === 2);
+  expect(acknowledgements().map(({ offsets }) => offsets)).toEqual([[7], [7]]);
   const error = errorToProto(new BarnabasError('INVALID_RECORD_STATE', 'it is done with'));
-  const [first, second] = acknowledged().map(({ correlationId }) => correlationId);
+  const [first, second] = acknowledgements().map(({ correlationId }) => correlationId);
   respond({ $case: 'acknowledged', acknowledged: { correlationId: first ?? 0, refusedOffsets: [], error: undefined } });
   respond({ $case: 'acknowledged', acknowledged: { correlationId: second ?? 0, refusedOffsets: [7], error } });
   await expect(accepts[0]).resolves.toBeUndefined();

@@ -97,7 +97,7 @@ export class FakeCluster {
       brokers: () => this.#brokers().map(({ nodeId }) => nodeId),
       isRunning: (brokerId) => this.#nodes.has(brokerId) && !this.#stopped.has(brokerId),
       changed: (leadersToo) => {
-        this.#changed();
+        this.#notifyChanged();
         if (leadersToo) this.#leadershipChanged.call();
       },
     });
@@ -143,7 +143,7 @@ export class FakeCluster {
       topic.partitions.push(
         this.#createPartition({ topic: name, topicId: topic.id, partition: index }, [this.#brokerAt(index)]),
       );
-    this.#changed();
+    this.#notifyChanged();
   }
 
   /** Replaces the log of a partition, and returns the previous log. */
@@ -173,7 +173,7 @@ export class FakeCluster {
     const moved = this.partition(topic, partition);
     moved.leader = brokerId;
     moved.leaderEpoch++;
-    this.#changed();
+    this.#notifyChanged();
     this.#leadershipChanged.call();
   }
 
@@ -181,13 +181,13 @@ export class FakeCluster {
   stopBroker(brokerId: number): void {
     this.#setReachable(brokerId, false);
     this.#stopped.add(brokerId);
-    this.#changed();
+    this.#notifyChanged();
   }
 
   startBroker(brokerId: number): void {
     this.#stopped.delete(brokerId);
     this.#setReachable(brokerId, true);
-    this.#changed();
+    this.#notifyChanged();
   }
 
   /**
@@ -215,13 +215,13 @@ export class FakeCluster {
   /** Revokes access to a topic: its consumers are cut off, and it disappears from metadata. */
   hideTopic(name: string): void {
     this.#hidden.add(name);
-    this.#changed();
+    this.#notifyChanged();
     for (const node of this.#nodes.values()) node.disconnect();
   }
 
   showTopic(name: string): void {
     this.#hidden.delete(name);
-    this.#changed();
+    this.#notifyChanged();
   }
 
   /**
@@ -269,7 +269,7 @@ export class FakeCluster {
         quorum: this.quorum,
         unregister: (brokerId) => {
           this.#unregistered.add(brokerId);
-          this.#changed();
+          this.#notifyChanged();
         },
       }),
     ];
@@ -338,7 +338,7 @@ export class FakeCluster {
       this.#createPartition({ topic: name, topicId: id, partition: index }, replicas),
     );
     this.#topics.set(name, { id, partitions, configs: new Map() });
-    this.#changed();
+    this.#notifyChanged();
     return id;
   }
 
@@ -359,7 +359,7 @@ export class FakeCluster {
     const { id } = this.#topic(name);
     this.#topics.delete(name);
     this.groups.forgetTopic(id);
-    this.#changed();
+    this.#notifyChanged();
     this.#leadershipChanged.call();
     return id;
   }
@@ -408,7 +408,7 @@ export class FakeCluster {
 
   // ---- metadata
 
-  #changed(): void {
+  #notifyChanged(): void {
     assert(this.#metadataOffset < Number.MAX_SAFE_INTEGER, 'there are offsets left');
     this.#metadataOffset++;
     this.groups.nudge();

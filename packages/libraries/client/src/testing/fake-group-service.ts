@@ -118,7 +118,7 @@ export class FakeGroups {
   #describe(node: FakeNode, { groupIds }: v1.DescribeGroupsRequest): v1.DescribeGroupsResponse {
     const describe = (groupId: string): v1.DescribedGroup => {
       try {
-        const group = this.#existing(node, groupId);
+        const group = this.#requireGroup(node, groupId);
         const { state, epoch } = group;
         const coordinatorId = this.#coordinatorOf(groupId);
         const description = {
@@ -141,7 +141,7 @@ export class FakeGroups {
   #delete(node: FakeNode, { groupIds }: v1.DeleteGroupsRequest): v1.DeleteGroupsResponse {
     const remove = (groupId: string): v1.DeletedGroup => {
       try {
-        const group = this.#existing(node, groupId);
+        const group = this.#requireGroup(node, groupId);
         if (group.members.size > 0) throw new BarnabasError('NON_EMPTY_GROUP', `group ${groupId} has members`);
         this.#groups.delete(groupId);
         return { groupId, error: undefined };
@@ -154,7 +154,7 @@ export class FakeGroups {
 
   #deleteOffsets(node: FakeNode, request: v1.DeleteOffsetsRequest): v1.DeleteOffsetsResponse {
     try {
-      const errors = this.#existing(node, request.groupId).deleteOffsets(request.partitions);
+      const errors = this.#requireGroup(node, request.groupId).deleteOffsets(request.partitions);
       const results = request.partitions.map((partition, index) => {
         const error = errors[index];
         return { partition, error: error && errorToProto(error) };
@@ -165,7 +165,7 @@ export class FakeGroups {
     }
   }
 
-  #existing(node: FakeNode, groupId: string): FakeGroup {
+  #requireGroup(node: FakeNode, groupId: string): FakeGroup {
     const group = this.#groupAt(node, groupId);
     if (!group.exists) throw new BarnabasError('GROUP_ID_NOT_FOUND', `there is no group ${groupId}`);
     return group;

@@ -82,7 +82,7 @@ export class FakeReplicaSets {
   }
 
   ongoing(topics: readonly v1.TopicPartitions[]): v1.OngoingReassignment[] {
-    const busy = this.#selected(topics).filter((partition) => this.of(partition).target !== undefined);
+    const busy = this.#selectPartitions(topics).filter((partition) => this.of(partition).target !== undefined);
     return busy.map((partition) => ({
       topic: partition.topic,
       partition: partition.partition,
@@ -93,7 +93,7 @@ export class FakeReplicaSets {
   }
 
   elect({ type, topics }: v1.ElectLeadersRequest): v1.ElectLeadersResult[] {
-    const results = this.#selected(topics).map((partition) => {
+    const results = this.#selectPartitions(topics).map((partition) => {
       const error = failure(() => this.#elect(partition, type));
       return { topic: partition.topic, partition: partition.partition, leader: partition.leader, error };
     });
@@ -103,7 +103,7 @@ export class FakeReplicaSets {
   }
 
   describe(topics: readonly v1.TopicPartitions[]): v1.DescribeReplicasResult[] {
-    return this.#selected(topics).map((partition) => this.#describe(partition));
+    return this.#selectPartitions(topics).map((partition) => this.#describe(partition));
   }
 
   /** Returns one log directory for each running broker, without disk usage. */
@@ -198,7 +198,7 @@ export class FakeReplicaSets {
     return { topic, partition: partition.partition, leader, leaderEpoch, ...ends, replicas: states, error };
   }
 
-  #selected(topics: readonly v1.TopicPartitions[]): readonly FakePartition[] {
+  #selectPartitions(topics: readonly v1.TopicPartitions[]): readonly FakePartition[] {
     const all = this.ports.partitions();
     if (topics.length === 0) return all;
     return topics.flatMap(({ topic, partitions }) =>

@@ -45,12 +45,12 @@ export async function callCoordinator<T extends CallResult>(
     const error = errorFromProto(response.error);
     if (!error.retriable) throw error;
   }
-  const leftMs = Math.max(1, deadlineMs - environment.clock.monotonic());
-  const topic = await coordinatorTopic(router, name, leftMs);
+  const remainingMs = Math.max(1, deadlineMs - environment.clock.monotonic());
+  const topic = await coordinatorTopic(router, name, remainingMs);
   const partition = coordinatorPartition(id, topic.partitions.length);
   const [outcome] = await callLeaders<{ topic: string; partition: number }, T>(router, {
     entries: [{ topic: name, partition }],
-    timeoutMs: leftMs,
+    timeoutMs: remainingMs,
     send: async (channel, _entries, options) => [await send(channel, options)],
   });
   if (outcome === undefined || outcome instanceof BarnabasError) throw outcome ?? noResponseError(id);

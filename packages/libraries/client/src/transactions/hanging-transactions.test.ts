@@ -15,8 +15,14 @@ test.each<[string, number, TransactionState, number, boolean]>([
 ])('%s', async (_, openEpoch, state, producerEpoch, isHanging) => {
   const router = { environment: { clock: { now: () => NOW } } } as unknown as ClusterRouter;
   const admin = new TransactionAdmin(router, 1_000);
-  const open = { ...place, producerId: 7, producerEpoch: openEpoch, lastSequence: 0, transactionStartOffset: 3 };
-  jest.spyOn(admin, 'producers').mockResolvedValue([{ ...open, lastTimestampMs: NOW - 100 }]);
+  const openProducer = {
+    ...place,
+    producerId: 7,
+    producerEpoch: openEpoch,
+    lastSequence: 0,
+    transactionStartOffset: 3,
+  };
+  jest.spyOn(admin, 'producers').mockResolvedValue([{ ...openProducer, lastTimestampMs: NOW - 100 }]);
   const listed = { transactionalId: 'x', producerId: 7, state, coordinatorId: 1 };
   jest.spyOn(admin, 'list').mockResolvedValue([listed]);
   const described = { ...listed, producerEpoch, partitions: [place], groups: [], timeoutMs: 50, isPrepared: false };

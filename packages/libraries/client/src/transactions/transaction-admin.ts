@@ -131,12 +131,12 @@ export class TransactionAdmin {
   /** Finds transactions open for longer than `maxOpenMs` that no coordinator knows. Only an operator can end these. */
   async findHanging(partitions: readonly TopicPartition[], maxOpenMs: number): Promise<readonly HangingTransaction[]> {
     const now = this.#router.environment.clock.now();
-    const open = (await this.producers(partitions)).filter(
+    const openProducers = (await this.producers(partitions)).filter(
       (description): description is HangingTransaction =>
         description.transactionStartOffset !== undefined && now - description.lastTimestampMs >= maxOpenMs,
     );
-    if (open.length === 0) return [];
-    const listed = await this.list({ producerIds: [...new Set(open.map(({ producerId }) => producerId))] });
+    if (openProducers.length === 0) return [];
+    const listed = await this.list({ producerIds: [...new Set(openProducers.map(({ producerId }) => producerId))] });
     /** The lowest epoch whose transaction the coordinator will still complete. */
     const cache = new Map<string, number>();
     for (const { transactionalId } of listed) {
@@ -146,7 +146,7 @@ export class TransactionAdmin {
         cache.set(`${producerId}/${partitionName(topic, partition)}`, isEnding ? producerEpoch - 1 : producerEpoch);
       }
     }
-    return open.filter(({ topic, partition, producerId, producerEpoch }) => {
+    return openProducers.filter(({ topic, partition, producerId, producerEpoch }) => {
       return producerEpoch < (cache.get(`${producerId}/${partitionName(topic, partition)}`) ?? Infinity);
     });
   }

@@ -347,7 +347,7 @@ export class Transactions {
       this.#state = 'new';
       // Rejects if another producer has taken over the transactional id.
       await this.#identify();
-      throw aborted(this.#parts.transactionalId, this.#failure);
+      throw abortedError(this.#parts.transactionalId, this.#failure);
     }
     this.#state = 'open';
     throw notCommitted(this.#failure);
@@ -464,7 +464,7 @@ function wasCommitted(transactionalId: string): BarnabasError {
   );
 }
 
-function aborted(transactionalId: string, cause: BarnabasError): BarnabasError {
+function abortedError(transactionalId: string, cause: BarnabasError): BarnabasError {
   return new BarnabasError(
     'INVALID_TXN_STATE',
     `The transaction of ${transactionalId} was aborted, either because it timed out or by an operator`,

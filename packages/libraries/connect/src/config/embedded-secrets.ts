@@ -40,18 +40,18 @@ export const isSecretName = (name: string): boolean => SECRET_KEY.test(name);
 
 /** Returns the value of the key `name` with each embedded secret replaced. */
 export function maskEmbedded(name: string, text: string, mask: Mask): string {
-  const replaced = (given: string, pattern: RegExp, isSecret: (part: string, value: string) => boolean): string =>
+  const replaceSecrets = (given: string, pattern: RegExp, isSecret: (part: string, value: string) => boolean): string =>
     given.replace(pattern, (all, before: string, part: string, value: string) =>
       isSecret(part, value) ? before + mask(value) : all,
     );
-  let displayed = /header/i.test(name) ? replaced(text, HEADER, isSecretHeader) : text;
+  let displayed = /header/i.test(name) ? replaceSecrets(text, HEADER, isSecretHeader) : text;
   for (const pattern of [USER_PASSWORD, USER_TOKEN, ORACLE_PASSWORD, WEBHOOK_PATH]) {
     displayed = displayed.replace(pattern, (_, before: string, secret: string) => before + mask(secret));
   }
   // In a query, `token = 'x'` is a comparison.
   const patterns = /query|sql|statement/i.test(name) ? PARAMETERS.slice(0, 1) : PARAMETERS;
   return patterns.reduce(
-    (given, pattern) => replaced(given, pattern, (part) => SECRET_PARAMETER.test(part)),
+    (given, pattern) => replaceSecrets(given, pattern, (part) => SECRET_PARAMETER.test(part)),
     displayed,
   );
 }

@@ -105,20 +105,20 @@ function isPassword(keys: readonly ConfigKey[], name: string): boolean {
 }
 
 /** Replaces embedded secrets, except for references. These are set aside first, because they contain separators. */
-function masked(name: string, text: string, mask: Mask): string {
+function maskSecrets(name: string, text: string, mask: Mask): string {
   const references: string[] = [];
   const maskedText = text.replace(REFERENCE, (reference) => `\uE000${references.push(reference) - 1}\uE001`);
-  const restored = (part: string): string =>
+  const restoreReferences = (part: string): string =>
     part.replace(/\uE000(\d+)\uE001/g, (all, at: string) => references[Number(at)] ?? all);
   const isOnlyReference = (secret: string): boolean =>
     /^(?:Bearer |Basic )?["']?(?:\uE000\d+\uE001)+["']?;?$/.test(secret);
-  return restored(
-    maskEmbedded(name, maskedText, (secret) => (isOnlyReference(secret) ? secret : mask(restored(secret)))),
+  return restoreReferences(
+    maskEmbedded(name, maskedText, (secret) => (isOnlyReference(secret) ? secret : mask(restoreReferences(secret)))),
   );
 }
 
 /** Masks the secrets inside the value of a key that is not a password, such as a URL. */
-export const withoutEmbedded = (name: string, text: string): string => masked(name, text, () => HIDDEN);
+export const withoutEmbedded = (name: string, text: string): string => maskSecrets(name, text, () => HIDDEN);
 
 /**
  * Restores the previous passwords in a configuration that was submitted with masked values. Throws if a value with a
@@ -147,7 +147,7 @@ export function redactor(
   const found = [...references.values()];
   for (const [name, text] of Object.entries(resolved)) {
     if (isPassword(keys, name)) found.push(text);
-    masked(name, text, (secret) => {
+    maskSecrets(name, text, (secret) => {
       found.push(secret, unescape(secret), secret.replace(/^(?:Bearer|Basic) +|^["'{]|["'}]$/g, ''));
       return HIDDEN;
     });

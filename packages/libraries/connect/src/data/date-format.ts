@@ -31,7 +31,9 @@ export class DateFormat {
 
   /** Throws an Error if the text does not match the pattern. */
   parse(text: string): Date {
-    const pattern = this.#parts.map((part) => (part.letter === '' ? escaped(part.text) : parsePattern(part))).join('');
+    const pattern = this.#parts
+      .map((part) => (part.letter === '' ? escapeRegExp(part.text) : parsePattern(part)))
+      .join('');
     const match = new RegExp(`^${pattern}$`, 'i').exec(text.trim());
     if (match === null) throw new Error(`Unparseable date: "${text}"`);
     const fields = new Map<string, string>();
@@ -42,35 +44,35 @@ export class DateFormat {
   }
 }
 
-const escaped = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
+const escapeRegExp = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 
 function formatPart({ letter, text }: Part, date: Date): string {
-  const padded = (value: number) => String(value).padStart(text.length, '0');
+  const padNumber = (value: number) => String(value).padStart(text.length, '0');
   const named = (name = '') => (text.length >= 4 ? name : name.slice(0, 3));
   const hours = date.getUTCHours();
   switch (letter) {
     case 'y':
-      return text.length === 2 ? String(date.getUTCFullYear()).slice(-2) : padded(date.getUTCFullYear());
+      return text.length === 2 ? String(date.getUTCFullYear()).slice(-2) : padNumber(date.getUTCFullYear());
     case 'M':
-      return text.length >= 3 ? named(MONTHS[date.getUTCMonth()]) : padded(date.getUTCMonth() + 1);
+      return text.length >= 3 ? named(MONTHS[date.getUTCMonth()]) : padNumber(date.getUTCMonth() + 1);
     case 'd':
-      return padded(date.getUTCDate());
+      return padNumber(date.getUTCDate());
     case 'D':
-      return padded(Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0, 1)) / DAY_MS) + 1);
+      return padNumber(Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0, 1)) / DAY_MS) + 1);
     case 'E':
       return named(DAYS[date.getUTCDay()]);
     case 'H':
-      return padded(hours);
+      return padNumber(hours);
     case 'h':
-      return padded(hours % 12 === 0 ? 12 : hours % 12);
+      return padNumber(hours % 12 === 0 ? 12 : hours % 12);
     case 'a':
       return hours < 12 ? 'AM' : 'PM';
     case 'm':
-      return padded(date.getUTCMinutes());
+      return padNumber(date.getUTCMinutes());
     case 's':
-      return padded(date.getUTCSeconds());
+      return padNumber(date.getUTCSeconds());
     case 'S':
-      return padded(date.getUTCMilliseconds());
+      return padNumber(date.getUTCMilliseconds());
     case 'Z':
       return '+0000';
     default:

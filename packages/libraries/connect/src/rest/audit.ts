@@ -104,7 +104,7 @@ export class AuditReports {
       (header) => request.headers[header],
     );
     const isForwarded = route !== undefined && typeof principal === 'string' && typeof address === 'string';
-    const sent = objectOf(parsed(body));
+    const sent = objectOf(tryParseJson(body));
     const isCreation = route === 'POST connectors';
     const config = isCreation ? objectOf(sent['config']) : route?.endsWith('/config') ? sent : {};
     const { 'connector.class': className } = config;
@@ -122,7 +122,7 @@ export class AuditReports {
   }
 }
 
-function parsed(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -73,7 +73,7 @@ test('rejects or warns of an insecure REST configuration', async () => {
     return warnings.splice(0).length;
   };
   for (const local of ['http://127.0.0.1:1', 'http://localhost:1', '[::1]:1']) expect(warned(local, false)).toBe(0);
-  for (const open of ['http://:1', 'https://0.0.0.0:1', 'http://connect.example.org:1'])
-    expect(warned(open, false)).toBe(1);
+  for (const listener of ['http://:1', 'https://0.0.0.0:1', 'http://connect.example.org:1'])
+    expect(warned(listener, false)).toBe(1);
   expect([warned('http://0.0.0.0:1', true), warned('https://0.0.0.0:1', true)]).toEqual([1, 0]);
 });

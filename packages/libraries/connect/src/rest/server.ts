@@ -122,7 +122,7 @@ async function respond(
   const segments = url.pathname
     .split('/')
     .filter((segment) => segment !== '')
-    .map(decoded);
+    .map(percentDecode);
   const method = request.method === 'HEAD' ? 'GET' : (request.method ?? 'GET');
   const atPath = routes.filter(([, path]) => matches(path, segments));
   if (atPath.length === 0) throw new ConnectError(404, 'HTTP 404 Not Found');
@@ -155,7 +155,7 @@ function matches(path: string, segments: readonly string[]): boolean {
   return parts.length === segments.length && parts.every((part, index) => part === '*' || part === segments[index]);
 }
 
-function decoded(segment: string): string {
+function percentDecode(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {

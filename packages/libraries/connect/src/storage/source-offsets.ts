@@ -16,14 +16,14 @@ export interface SourceOffset {
 
 /** Returns the string that identifies a source partition. */
 export function partitionId(partition: SourcePosition): string {
-  return stringifyJson(ordered(partition));
+  return stringifyJson(sortKeys(partition));
 }
 
-function ordered(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(ordered);
+function sortKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sortKeys);
   if (!isObject(value)) return value;
   const names = Object.keys(value).sort();
-  return Object.fromEntries(names.map((name) => [name, ordered(value[name])]));
+  return Object.fromEntries(names.map((name) => [name, sortKeys(value[name])]));
 }
 
 /** Builds an offset record. A null `offset` deletes the offset. */

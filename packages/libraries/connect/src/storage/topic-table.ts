@@ -86,7 +86,7 @@ export class TopicTable implements Table {
   }
 
   async put(changes: Changes): Promise<void> {
-    await Promise.all(this.#records(changes).map((record) => this.#writer.send(record)));
+    await Promise.all(this.#toRecords(changes).map((record) => this.#writer.send(record)));
   }
 
   refresh(): Promise<void> {
@@ -111,7 +111,7 @@ export class TopicTable implements Table {
       try {
         await producer.initTransactions();
         await this.refresh();
-        const records = this.#records(decide());
+        const records = this.#toRecords(decide());
         if (records.length > 0) {
           producer.beginTransaction();
           for (const record of records) void producer.send(record).catch(() => undefined);
@@ -135,7 +135,7 @@ export class TopicTable implements Table {
     return client.producer({ transactionalId, transactionTimeoutMs: TRANSACTION_MS, lingerMs: 0 });
   }
 
-  #records(changes: Changes): readonly ProducerRecord[] {
+  #toRecords(changes: Changes): readonly ProducerRecord[] {
     return Object.entries(changes).map(([key, value]) => ({
       topic: this.#options.topic.name,
       key,

@@ -64,12 +64,12 @@ export class ErrorPolicy {
     const backoff = newBackoff(FIRST_RETRY_MS, this.#maxMs);
     for (;;) {
       const cause = error instanceof StageError ? error.error : error;
-      const leftMs = endMs - Date.now();
+      const remainingMs = endMs - Date.now();
       // An unavailable registry is not a record error, so the task fails and restarts.
       if (cause instanceof SchemaPending) await cause.arrived;
-      else if (!isRetriable(cause) || leftMs <= 0 || signal.aborted) throw error;
+      else if (!isRetriable(cause) || remainingMs <= 0 || signal.aborted) throw error;
       else {
-        await sleep(Math.min(leftMs, backoff.next()), signal);
+        await sleep(Math.min(remainingMs, backoff.next()), signal);
         count('retries');
       }
       try {

@@ -31,11 +31,11 @@ export class RecordSizes {
     // Most records are far below any topic's limit.
     if (bytes < 10_000) return undefined;
     const max = await this.#limitOf(topic);
-    if (bytes <= max || this.#compressed(parts) <= max) return undefined;
+    if (bytes <= max || this.#compressedSize(parts) <= max) return undefined;
     return `The record has ${bytes} bytes, but topic ${topic} accepts at most ${max}. Increase the topic’s ${KEY}, or remove a field.`;
   }
 
-  #compressed(parts: readonly ProducerRecord['value'][]): number {
+  #compressedSize(parts: readonly ProducerRecord['value'][]): number {
     const bytes = parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : Buffer.from(part ?? [])));
     return BATCH_BYTES + compress(this.compression, Buffer.concat(bytes)).length;
   }

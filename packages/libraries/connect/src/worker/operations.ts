@@ -91,19 +91,19 @@ export class Operations {
 
   /** Returns a connector's configuration, tasks and type. Passwords are hidden. */
   info(name: string): ConnectorInfo {
-    const { properties } = this.#stored(name);
+    const { properties } = this.#requireConnector(name);
     const tasks = this.#tasks(name).map((_, task) => ({ connector: name, task }));
-    return { name, config: this.#redacted(properties), tasks, type: this.#type(properties) };
+    return { name, config: this.#redactConfig(properties), tasks, type: this.#type(properties) };
   }
 
   /** Returns a connector's configuration. Passwords are hidden. */
   config(name: string): ConnectorConfig {
-    return this.#redacted(this.#stored(name).properties);
+    return this.#redactConfig(this.#requireConnector(name).properties);
   }
 
   /** Returns the id and configuration of each of a connector's tasks. */
   tasks(name: string): readonly { readonly id: object; readonly config: ConnectorConfig }[] {
-    this.#stored(name);
+    this.#requireConnector(name);
     return this.#tasks(name).map((config, task) => ({
       id: { connector: name, task },
       config: this.#redactedTask(name, config),
@@ -114,7 +114,7 @@ export class Operations {
 
   /** Returns the state of a connector and its tasks. */
   status(name: string): StatusInfo {
-    const { properties } = this.#stored(name, `No status found for connector ${name}`);
+    const { properties } = this.#requireConnector(name, `No status found for connector ${name}`);
     const tasks = this.#tasks(name).map((_, id) => ({ id, ...this.#taskState(name, id) }));
     return { name, connector: this.#connectorState(name, tasks), tasks, type: this.#type(properties) };
   }
@@ -205,9 +205,9 @@ export class Operations {
 
   /** Updates individual configuration keys. A null value removes the key. */
   async patch(name: string, changes: Readonly<Record<string, string | null>>): Promise<ConnectorInfo> {
-    this.#stored(name);
+    this.#requireConnector(name);
     await this.#write(name, () => {
-      const entries = Object.entries({ ...this.#stored(name).properties, ...changes });
+      const entries = Object.entries({ ...this.#requireConnector(name).properties, ...changes });
       return Object.fromEntries(entries.filter((entry): entry is [string, string] => entry[1] !== null));
     });
     return this.info(name);
@@ -239,7 +239,7 @@ export class Operations {
     const { connectors, status } = this.worker;
     const keys = [KEYS.connector(name), KEYS.targetState(name), KEYS.tasks(name), KEYS.restart(name), KEYS.held(name)];
     await connectors.table.update(() => {
-      this.#stored(name);
+      this.#requireConnector(name);
       return forget(keys.filter((key) => connectors.table.get(key) !== undefined));
     });
     // Tasks that are still running remove their own status when they stop.
@@ -251,7 +251,7 @@ export class Operations {
   /** Resumes, pauses or stops a connector. */
   async setState(name: string, state: TargetState): Promise<void> {
     await this.worker.connectors.table.update(() => {
-      this.#stored(name, `Unknown connector ${name}`);
+      this.#requireConnector(name, `Unknown connector ${name}`);
       return { [KEYS.targetState(name)]: { state } };
     });
   }
@@ -261,7 +261,7 @@ export class Operations {
     name: string,
     selection: { readonly tasks?: readonly number[]; readonly onlyFailed?: boolean },
   ): Promise<StatusInfo> {
-    this.#stored(name, `Unknown connector: ${name}`);
+    this.#requireConnector(name, `Unknown connector: ${name}`);
     const all = this.#tasks(name).map((_, task) => task);
     const chosen = (selection.tasks ?? all).filter(
       (task) => selection.onlyFailed !== true || this.#taskState(name, task).state === 'FAILED',
@@ -273,7 +273,7 @@ export class Operations {
       if (selection.tasks !== undefined && selection.tasks.length > 0) return { [KEYS.restart(name)]: marks };
       if (selection.onlyFailed === true && chosen.length === 0) return {};
       // Restarting the connector itself regenerates its task configurations, which picks up changes in its source.
-      const { properties } = this.#stored(name);
+      const { properties } = this.#requireConnector(name);
       return { [KEYS.restart(name)]: marks, [KEYS.connector(name)]: { properties, version: randomUUID() } };
     });
     const before = this.status(name);
@@ -304,7 +304,7 @@ export class Operations {
 
   /** Returns a connector's committed offsets. */
   offsets(name: string): Promise<readonly OffsetInfo[]> {
-    const { properties } = this.#stored(name);
+    const { properties } = this.#requireConnector(name);
     return offsetsOf(this.worker, name, this.#type(properties));
   }
 
@@ -316,7 +316,7 @@ export class Operations {
     name: string,
     changes: readonly { readonly partition: SourcePosition; readonly offset: SourcePosition | null }[] | undefined,
   ): Promise<void> {
-    const { properties } = this.#stored(name);
+    const { properties } = this.#requireConnector(name);
     await this.#withoutTasks(name, () => alterOffsets(this.worker, name, this.#type(properties), changes));
   }
 
@@ -350,7 +350,7 @@ export class Operations {
 
   // --- helpers ---
 
-  #stored(name: string, message = `Connector ${name} not found`) {
+  #requireConnector(name: string, message = `Connector ${name} not found`) {
     const stored = this.worker.connectors.connector(name);
     if (stored === undefined) throw notFound(message);
     return stored;
@@ -370,13 +370,13 @@ export class Operations {
     return this.#plugin(properties)?.connector.type ?? 'unknown';
   }
 
-  #redacted(properties: ConnectorConfig): ConnectorConfig {
+  #redactConfig(properties: ConnectorConfig): ConnectorConfig {
     const plugin = this.#plugin(properties);
     return withoutPasswords(plugin === undefined ? [] : allKeys(plugin.connector, properties), properties);
   }
 
   #redactedTask(name: string, config: ConnectorConfig): ConnectorConfig {
-    const { properties } = this.#stored(name);
+    const { properties } = this.#requireConnector(name);
     const plugin = this.#plugin(properties);
     return withoutPasswords(plugin === undefined ? [] : allKeys(plugin.connector, properties), config);
   }

@@ -8,7 +8,7 @@ import { validate } from './validation.js';
 const plugin = { connector: { type: 'sink', config: [] } } as unknown as Plugin;
 const INSERT = 'org.apache.kafka.connect.transforms.InsertField$Value';
 
-async function validated(config: ConnectorConfig, worker: ConnectorConfig = {}) {
+async function validateConfig(config: ConnectorConfig, worker: ConnectorConfig = {}) {
   const reports = await validate(
     plugin,
     { name: 's', topics: 't', ...config },
@@ -23,7 +23,7 @@ async function validated(config: ConnectorConfig, worker: ConnectorConfig = {}) 
 }
 
 test('lists the keys of each transform and predicate in a separate group', async () => {
-  const { groups, of, names } = await validated({
+  const { groups, of, names } = await validateConfig({
     transforms: 'add',
     'transforms.add.type': INSERT,
     'transforms.add.topic.field': 'from',
@@ -39,7 +39,7 @@ test('lists the keys of each transform and predicate in a separate group', async
 });
 
 test('reports a transform error once, on the offending key', async () => {
-  const { of, names } = await validated({ transforms: 'a,b', 'transforms.a.type': 'Nothing' });
+  const { of, names } = await validateConfig({ transforms: 'a,b', 'transforms.a.type': 'Nothing' });
   expect(of('transforms.a.type')?.value.errors).toEqual([
     'Invalid value Nothing for configuration transforms.a.type: Class Nothing could not be found.',
   ]);

@@ -51,11 +51,11 @@ class AmqpSinkTask implements SinkTask {
     this.#settings = new Settings(keys, config);
     this.#context = context;
     this.#sender = new RecordSender(context);
-    await this.#connected();
+    await this.#ensureConnected();
   }
 
   async put(records: readonly SinkRecord[]): Promise<void> {
-    const publisher = await this.#connected();
+    const publisher = await this.#ensureConnected();
     await this.#sender?.send(records, {
       maxInFlight: MAX_IN_FLIGHT,
       prepare: (record) => {
@@ -72,7 +72,7 @@ class AmqpSinkTask implements SinkTask {
     this.#publisher = undefined;
   }
 
-  async #connected(): Promise<AmqpPublisher> {
+  async #ensureConnected(): Promise<AmqpPublisher> {
     if (this.#publisher !== undefined && this.#publisher.failure === undefined) return this.#publisher;
     await this.stop();
     const publisher = await AmqpPublisher.open(this.#settings, (reason) => {

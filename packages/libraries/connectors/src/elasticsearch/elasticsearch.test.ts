@@ -21,7 +21,7 @@ interface Document {
 }
 type Outcome = { readonly status: number; readonly error?: { readonly type: string; readonly reason: string } };
 
-const rejected = (status: number, type: string): Outcome => ({ status, error: { type, reason: 'told to' } });
+const rejectionOf = (status: number, type: string): Outcome => ({ status, error: { type, reason: 'told to' } });
 
 class SearchServer {
   readonly documents = new Map<string, Document>();
@@ -91,14 +91,14 @@ class SearchServer {
     source: Readonly<Record<string, unknown>>,
   ): Outcome {
     const name = `${_index}/${_id}`;
-    if (this.busy.delete(_id)) return rejected(429, 'rejected_execution_exception');
-    if (version !== undefined && version_type !== 'external_gte') return rejected(400, 'illegal_argument_exception');
-    if (source.n === 'text') return rejected(400, 'mapper_parsing_exception');
-    if (_index === 'closed') return rejected(403, 'cluster_block_exception');
+    if (this.busy.delete(_id)) return rejectionOf(429, 'rejected_execution_exception');
+    if (version !== undefined && version_type !== 'external_gte') return rejectionOf(400, 'illegal_argument_exception');
+    if (source.n === 'text') return rejectionOf(400, 'mapper_parsing_exception');
+    if (_index === 'closed') return rejectionOf(403, 'cluster_block_exception');
     const entry = this.documents.get(name);
-    if (kind === 'create' && entry?.source !== undefined) return rejected(409, 'version_conflict_engine_exception');
+    if (kind === 'create' && entry?.source !== undefined) return rejectionOf(409, 'version_conflict_engine_exception');
     if (version !== undefined && version < (entry?.version ?? 0)) {
-      return rejected(409, 'version_conflict_engine_exception');
+      return rejectionOf(409, 'version_conflict_engine_exception');
     }
     const changed = kind === 'update' ? { ...entry?.source, ...(source.doc as object) } : source;
     const next = version ?? (entry?.version ?? 0) + 1;

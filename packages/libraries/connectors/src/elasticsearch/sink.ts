@@ -71,7 +71,7 @@ class ElasticsearchSinkTask implements SinkTask {
     const rejected: Rejection[] = [];
     let remaining = actions;
     let rejection: HttpResponse | undefined;
-    await this.#retried(signal, async () => {
+    await this.#withRetries(signal, async () => {
       const body = remaining.map(({ lines }) => lines).join('');
       const response = await this.#request({ method: 'POST', path: BULK, type: 'application/x-ndjson', body }, signal);
       if (isDocumentError(response.status)) {
@@ -113,7 +113,7 @@ class ElasticsearchSinkTask implements SinkTask {
     const isIgnored = settings.boolean('schema.ignore') || settings.list('topic.schema.ignore').includes(topic);
     if (isIgnored || isStream(settings)) return;
     const path = `/${encodeURIComponent(index)}`;
-    await this.#retried(signal, async () => {
+    await this.#withRetries(signal, async () => {
       const found = await this.#request({ method: 'GET', path: `${path}/_mapping` }, signal);
       const mapping = mappingOf(valueSchema);
       if (found.status === 404) {
@@ -141,7 +141,7 @@ class ElasticsearchSinkTask implements SinkTask {
     return this.#client.request(request, signal);
   }
 
-  async #retried(signal: AbortSignal, action: () => Promise<void>): Promise<void> {
+  async #withRetries(signal: AbortSignal, action: () => Promise<void>): Promise<void> {
     const settings = this.#settings;
     const [retries, backoffMs] = [settings.number('max.retries'), settings.number('retry.backoff.ms')];
     let reason: Error | undefined;

@@ -46,18 +46,18 @@ export class DataRecords implements FileReader {
       chunk,
     ]);
     this.readTo += chunk.length;
-    return this.#records(this.#reader.push(chunk));
+    return this.#toRecords(this.#reader.push(chunk));
   }
 
   flush(): TextRecord[] {
-    return this.#records(this.#reader.flush(true));
+    return this.#toRecords(this.#reader.flush(true));
   }
 
   end(): TextRecord[] {
-    return this.#records(this.#reader.end());
+    return this.#toRecords(this.#reader.end());
   }
 
-  #records(items: readonly DataItem[]): TextRecord[] {
+  #toRecords(items: readonly DataItem[]): TextRecord[] {
     const records: TextRecord[] = [];
     const start = this.readTo - this.#remainder.length;
     let from = 0;

@@ -37,9 +37,9 @@ export class FileText {
       return { text: text.startsWith('\uFEFF') ? text.slice(1) : text, isMalformed };
     }
     try {
-      return { text: decoded(this.#strict, bytes), isMalformed: false };
+      return { text: decodeAll(this.#strict, bytes), isMalformed: false };
     } catch {
-      return { text: decoded(decoderFor(this.encoding, false), bytes), isMalformed: true };
+      return { text: decodeAll(decoderFor(this.encoding, false), bytes), isMalformed: true };
     }
   }
 }
@@ -49,7 +49,7 @@ function mixedText(bytes: Buffer): string {
   const western = decoderFor('windows-1252', false);
   return bytes.toString('latin1').replace(BYTES, (characters) => {
     const some = Buffer.from(characters, 'latin1');
-    return some.length > 1 && isUtf8(some) ? some.toString('utf8') : decoded(western, some);
+    return some.length > 1 && isUtf8(some) ? some.toString('utf8') : decodeAll(western, some);
   });
 }
 
@@ -64,5 +64,5 @@ function decoderFor(label: string, fatal: boolean): TextDecoder {
 }
 
 /** Decodes in streaming mode, because Node 20 otherwise treats windows-1252 as ISO 8859-1 and loses the euro sign. */
-const decoded = (decoder: TextDecoder, bytes: Buffer): string =>
+const decodeAll = (decoder: TextDecoder, bytes: Buffer): string =>
   decoder.decode(bytes, { stream: true }) + decoder.decode();

@@ -43,10 +43,10 @@ test('reads each line exactly once across random rotations and restarts', async 
           offset = record.offset;
         }
       };
-      const rotated = (number: number): string => `${log}.${number}`;
+      const rotatedName = (number: number): string => `${log}.${number}`;
       const shift = (): void => {
         for (let number = 30; number > 0; number--) {
-          if (fs.existsSync(rotated(number))) fs.renameSync(rotated(number), rotated(number + 1));
+          if (fs.existsSync(rotatedName(number))) fs.renameSync(rotatedName(number), rotatedName(number + 1));
         }
       };
       try {
@@ -63,8 +63,8 @@ test('reads each line exactly once across random rotations and restarts', async 
             follower = follow(offset);
           } else {
             shift();
-            if (step === 'rename') fs.renameSync(log, rotated(1));
-            else fs.copyFileSync(log, rotated(1));
+            if (step === 'rename') fs.renameSync(log, rotatedName(1));
+            else fs.copyFileSync(log, rotatedName(1));
             fs.writeFileSync(log, '');
           }
         }

@@ -209,7 +209,7 @@ export class LogFollower {
     const { bytesRead } = await open.handle.read(buffer, 0, buffer.length, open.reader.readTo - open.last.length);
     const stat = await open.handle.stat({ bigint: true });
     if (!buffer.subarray(0, open.last.length).equals(open.last) || bytesRead < open.last.length) {
-      return this.#truncated(open);
+      return this.#onTruncated(open);
     }
     if (await this.#isOutdated(open)) {
       await this.close();
@@ -221,11 +221,11 @@ export class LogFollower {
     if (quietMs >= this.options.rotationQuietMs && (await this.#hasSuccessor(open, observation))) {
       // Lines may have been appended between the read and the successor check. Leave the file only if it is fully read.
       if (Number((await open.handle.stat()).size) > open.reader.readTo) return [];
-      const rest = this.#records(open, open.reader.end(), stat);
+      const rest = this.#toRecords(open, open.reader.end(), stat);
       await this.#leave();
       return rest;
     }
-    const records = quietMs >= this.options.recordQuietMs ? this.#records(open, open.reader.flush(), stat) : [];
+    const records = quietMs >= this.options.recordQuietMs ? this.#toRecords(open, open.reader.flush(), stat) : [];
     return records.length > 0 ? records : undefined;
   }
 
@@ -240,10 +240,10 @@ export class LogFollower {
       this.#growth = { file: open.file, size, atMs: this.options.monotonic() };
     }
     open.lastGrowthMs = this.#growth.atMs;
-    return this.#records(open, open.reader.push(chunk), stat);
+    return this.#toRecords(open, open.reader.push(chunk), stat);
   }
 
-  #records(open: OpenFile, records: readonly TextRecord[], stat: BigIntStats): FollowedRecord[] {
+  #toRecords(open: OpenFile, records: readonly TextRecord[], stat: BigIntStats): FollowedRecord[] {
     const malformed = this.#isMalformed ? undefined : records.find((record) => record.isMalformed);
     if (malformed !== undefined) {
       this.#isMalformed = true;
@@ -265,13 +265,13 @@ export class LogFollower {
   }
 
   /** Lines between the last position and the truncation are in the rotated copy, if there is one. */
-  async #truncated(open: OpenFile): Promise<FollowedRecord[]> {
+  async #onTruncated(open: OpenFile): Promise<FollowedRecord[]> {
     const stat = await open.handle.stat({ bigint: true });
     await this.#leave();
     this.#growth = undefined;
     this.#planned = await this.#plan();
     const copy = this.#planned.steps.find((step) => step.generation.isMatch);
-    return copy === undefined ? this.#records(open, open.reader.end(), stat) : [];
+    return copy === undefined ? this.#toRecords(open, open.reader.end(), stat) : [];
   }
 
   /** Whether the log is unchanged since its last record was read, and that record ends the file. */

@@ -27,7 +27,7 @@ export class LogScheduler {
   readonly #reported = new Map<LogFollower, string>();
   readonly #problems = new Map<LogFollower, string>();
   /** Least recently read first. */
-  readonly #open = new Set<LogFollower>();
+  readonly #openFollowers = new Set<LogFollower>();
   /** Idle logs not yet checked in this round. */
   #unseen: LogFollower[] = [];
   #nextRoundMs = 0;
@@ -129,11 +129,11 @@ export class LogScheduler {
   }
 
   async #limitOpen(log: LogFollower): Promise<void> {
-    this.#open.delete(log);
-    if (log.isOpen) this.#open.add(log);
-    const [oldest] = this.#open;
-    if (this.#open.size <= MAX_OPEN || oldest === undefined) return;
-    this.#open.delete(oldest);
+    this.#openFollowers.delete(log);
+    if (log.isOpen) this.#openFollowers.add(log);
+    const [oldest] = this.#openFollowers;
+    if (this.#openFollowers.size <= MAX_OPEN || oldest === undefined) return;
+    this.#openFollowers.delete(oldest);
     await oldest.close();
   }
 }

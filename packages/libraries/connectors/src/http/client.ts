@@ -106,7 +106,7 @@ const MAX_REDIRECTS = 5;
  * Returns the redirect target, but only on the same host. Credentials must not leak to another host, or from TLS to
  * plaintext.
  */
-function redirected(url: string, { status, headers }: Response): string | undefined {
+function redirectUrl(url: string, { status, headers }: Response): string | undefined {
   const location = headers.get('location');
   if (![301, 302, 307, 308].includes(status) || location === null) return undefined;
   const [from, to] = [new URL(url), new URL(location, url)];
@@ -124,7 +124,7 @@ const isOwnError = (status: number): boolean => status >= 500 && status !== 503;
 /** Error codes from fetch after a connection is established, including those for a response that is not valid HTTP. */
 const CONNECTION_LOST_CODES = /^(?:UND_ERR_SOCKET|ECONNRESET|EPIPE|UND_ERR_(?:HEADERS|BODY)_TIMEOUT|HPE_.*)$/;
 
-function failed(what: string, error: Error): Error {
+function failureOf(what: string, error: Error): Error {
   const cause = error.cause as (Error & { readonly code?: string }) | undefined;
   const message = `${what}: ${cause?.message ?? error.message}`;
   return error.name === 'TimeoutError' || CONNECTION_LOST_CODES.test(cause?.code ?? '')
@@ -162,7 +162,7 @@ export function send(
       ...(body === undefined ? {} : { body }),
     };
     const fail = (error: Error): never => {
-      throw failed(`${method} ${url}`, error);
+      throw failureOf(`${method} ${url}`, error);
     };
     const response = await fetch(url, init).catch(fail);
     const bytes = new Uint8Array(await response.arrayBuffer().catch(fail));
@@ -171,7 +171,7 @@ export function send(
     if (response.ok || status === 304 || (status === 303 && method !== 'GET')) {
       return { url, status, headers: response.headers, body: bodyOf(bytes, response.headers) };
     }
-    const next = redirects < MAX_REDIRECTS ? redirected(url, response) : undefined;
+    const next = redirects < MAX_REDIRECTS ? redirectUrl(url, response) : undefined;
     if (next !== undefined) return sendRequest(next, redirects + 1);
     const message = `${method} ${url} failed with status ${status} ${bodyOf(bytes, response.headers).slice(0, 200)}`;
     if (!isRetriable(status)) throw new RejectedError(status, message);

@@ -118,7 +118,7 @@ export function readAvro(file: Buffer): AvroFile {
   while (input.offset < file.length) {
     const block = next(typeOf(BLOCK), input) as { count: bigint; data: Buffer; sync: Buffer };
     if (!block.sync.equals(sync)) throw new Error('is a corrupt Avro file');
-    const records = { bytes: unpacked(String(meta['avro.codec'] ?? 'null'), block.data), offset: 0 };
+    const records = { bytes: decompressBlock(String(meta['avro.codec'] ?? 'null'), block.data), offset: 0 };
     for (let remaining = block.count; remaining > 0n; remaining--) rows.push(next(type, records) as Row);
   }
   const metadata = Object.entries(meta).filter(([name]) => !name.startsWith('avro.'));
@@ -133,7 +133,7 @@ function next(type: Avsc.Type, input: { readonly bytes: Buffer; offset: number }
   return value;
 }
 
-function unpacked(codec: string, block: Buffer): Buffer {
+function decompressBlock(codec: string, block: Buffer): Buffer {
   switch (codec) {
     case 'null':
       return block;

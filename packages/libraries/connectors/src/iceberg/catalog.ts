@@ -86,7 +86,7 @@ export class RestCatalog {
 
   async load(table: TableName): Promise<LoadedTable | undefined> {
     try {
-      return this.#loaded(await this.#read(this.#path(table)));
+      return this.#parseLoadedTable(await this.#read(this.#path(table)));
     } catch (error) {
       if (error instanceof RejectedError && error.status === 404) return undefined;
       throw error;
@@ -132,7 +132,7 @@ export class RestCatalog {
     return `/namespaces/${encodeURIComponent(space.join(UNIT))}/tables/${encodeURIComponent(name)}`;
   }
 
-  #loaded(response: unknown): LoadedTable {
+  #parseLoadedTable(response: unknown): LoadedTable {
     const { metadata, config, 'storage-credentials': vended = [] } = response as LoadTableResponse;
     if (metadata === undefined) throw new FinalError('The catalog’s response contains no table metadata');
     // The longest matching prefix wins.

@@ -122,7 +122,7 @@ class FakeLakehouse implements Files {
       if (held[String(type)] !== value) return [409, { error: { message: `${String(type)} of ${String(ref)}` } }];
     }
     let after = before;
-    for (const update of updates) after = { ...after, ...changed(after, update) };
+    for (const update of updates) after = { ...after, ...applyUpdate(after, update) };
     table.metadata = after;
     return [200, { metadata: after }];
   }
@@ -149,7 +149,7 @@ const lastId = (column: Column): number =>
     ? Math.max(column.id, ...column.type.fields.map(lastId))
     : column.id;
 
-function changed(metadata: TableMetadata, update: Readonly<Record<string, unknown>>): Partial<TableMetadata> {
+function applyUpdate(metadata: TableMetadata, update: Readonly<Record<string, unknown>>): Partial<TableMetadata> {
   switch (update.action) {
     case 'add-schema':
       return {

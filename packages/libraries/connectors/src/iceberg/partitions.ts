@@ -53,7 +53,7 @@ export function partitionOf(spec: PartitionSpec, schema: StructType, row: Row): 
     }
     const type = resultType(transform, source.type);
     const value = row[source.name] ?? null;
-    return { type, value: value === null ? null : transformed(transform, source.type, value) };
+    return { type, value: value === null ? null : applyTransform(transform, source.type, value) };
   });
 }
 
@@ -62,13 +62,13 @@ function resultType(transform: string, source: string): string {
   return transform === 'identity' || transform.startsWith('truncate') ? source : 'int';
 }
 
-function transformed(transform: string, type: string, value: unknown): unknown {
+function applyTransform(transform: string, type: string, value: unknown): unknown {
   if (transform === 'identity') return value;
   if (transform === 'void') return null;
   if (PERIODS.includes(transform)) return period(transform, type, value);
   const [, name, width] = /^(\w+)\[(\d+)\]$/.exec(transform) ?? [];
-  if (name === 'truncate') return truncated(value, Number(width));
-  if (name === 'bucket') return (murmur3(hashed(type, value)) & 0x7fffffff) % Number(width);
+  if (name === 'truncate') return truncateValue(value, Number(width));
+  if (name === 'bucket') return (murmur3(hashInput(type, value)) & 0x7fffffff) % Number(width);
   throw new Error(`Partition transform ${transform} is not supported`);
 }
 
@@ -83,7 +83,7 @@ function period(transform: string, type: string, value: unknown): number {
   return transform === 'year' ? years : years * 12 + date.getUTCMonth();
 }
 
-function truncated(value: unknown, width: number): unknown {
+function truncateValue(value: unknown, width: number): unknown {
   if (typeof value === 'string') return [...value].slice(0, width).join('');
   if (value instanceof Uint8Array) return value.subarray(0, width);
   // Wraps around at the smallest int, as in Iceberg's Java library.
@@ -94,7 +94,7 @@ function truncated(value: unknown, width: number): unknown {
 }
 
 /** The input to the bucket hash. Integers and times are hashed as 64-bit values. */
-function hashed(type: string, value: unknown): Buffer {
+function hashInput(type: string, value: unknown): Buffer {
   if (type.startsWith('decimal')) return bigEndian(value as bigint);
   if (type === 'uuid') return Buffer.from(String(value).replaceAll('-', ''), 'hex');
   if (typeof value === 'string') return Buffer.from(value);
@@ -106,16 +106,16 @@ function hashed(type: string, value: unknown): Buffer {
 
 /** Murmur3 with 32 bits and the seed 0. */
 export function murmur3(bytes: Buffer): number {
-  const rotated = (value: number, by: number): number => (value << by) | (value >>> (32 - by));
-  const mixed = (word: number): number => Math.imul(rotated(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593);
+  const rotateLeft = (value: number, by: number): number => (value << by) | (value >>> (32 - by));
+  const mixBits = (word: number): number => Math.imul(rotateLeft(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593);
   const alignedLength = bytes.length - (bytes.length % 4);
   let hash = 0;
   for (let index = 0; index < alignedLength; index += 4) {
-    hash = (Math.imul(rotated(hash ^ mixed(bytes.readInt32LE(index)), 13), 5) + 0xe6546b64) | 0;
+    hash = (Math.imul(rotateLeft(hash ^ mixBits(bytes.readInt32LE(index)), 13), 5) + 0xe6546b64) | 0;
   }
   let tail = 0;
   for (let index = bytes.length - 1; index >= alignedLength; index--) tail = (tail << 8) | (bytes[index] ?? 0);
-  if (alignedLength < bytes.length) hash ^= mixed(tail);
+  if (alignedLength < bytes.length) hash ^= mixBits(tail);
   hash ^= bytes.length;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);

@@ -114,12 +114,12 @@ export function merged(one: Shape | undefined, other: Shape | undefined): Shape 
   if (one.kind !== 'primitive' || other.kind !== 'primitive') return primitive('string', true);
   const isGuess = one.isGuess && other.isGuess;
   if (one.type === other.type) return primitive(one.type, isGuess);
-  const wider = widened(one.type, other.type) ?? widened(other.type, one.type);
+  const wider = widenedType(one.type, other.type) ?? widenedType(other.type, one.type);
   return primitive(wider ?? 'string', isGuess);
 }
 
 /** Returns `to` if Iceberg allows promoting a column from `from` to that type. */
-function widened(from: string, to: string): string | undefined {
+function widenedType(from: string, to: string): string | undefined {
   if ((from === 'int' && to === 'long') || (from === 'float' && to === 'double')) return to;
   const [less, more] = [decimalOf(from), decimalOf(to)];
   return less && more && less.scale === more.scale && less.precision < more.precision ? to : undefined;
@@ -159,7 +159,7 @@ export function evolved(struct: StructType, shape: Shape, nextId: () => number):
 
 function evolvedType(type: ColumnType, shape: Shape, nextId: () => number): ColumnType {
   if (typeof type === 'string') {
-    return shape.kind === 'primitive' && !shape.isGuess ? (widened(type, shape.type) ?? type) : type;
+    return shape.kind === 'primitive' && !shape.isGuess ? (widenedType(type, shape.type) ?? type) : type;
   }
   if (type.type === 'struct') return evolved(type, shape, nextId);
   if (type.type === 'list' && shape.kind === 'list') {

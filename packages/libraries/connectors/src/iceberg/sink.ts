@@ -69,7 +69,7 @@ export class IcebergSinkTask implements SinkTask {
   }
 
   async put(records: readonly SinkRecord[]): Promise<void> {
-    const { nowMs } = this.#started();
+    const { nowMs } = this.#requireOptions();
     if (this.#isAdding) throw new Error('An earlier batch of records failed, so the task must restart');
     this.#isAdding = true;
     await this.#add(records);
@@ -79,7 +79,7 @@ export class IcebergSinkTask implements SinkTask {
   }
 
   async #add(records: readonly SinkRecord[]): Promise<void> {
-    const { route, isDynamic = false } = this.#started();
+    const { route, isDynamic = false } = this.#requireOptions();
     const byTable = new Map<string, SinkRecord[]>();
     for (const record of records) {
       // A tombstone has no fields for a row.
@@ -113,7 +113,7 @@ export class IcebergSinkTask implements SinkTask {
 
   async #freeMemory(): Promise<void> {
     const tables = [...this.#tables.values()];
-    while (tables.reduce((sum, table) => sum + table.bytes, 0) >= this.#started().maxBytes) {
+    while (tables.reduce((sum, table) => sum + table.bytes, 0) >= this.#requireOptions().maxBytes) {
       const [largest] = tables.sort((one, other) => other.bytes - one.bytes);
       await largest?.writeLargest();
     }
@@ -133,7 +133,7 @@ export class IcebergSinkTask implements SinkTask {
   }
 
   async #commitDue(): Promise<void> {
-    const { commitIntervalMs, nowMs } = this.#started();
+    const { commitIntervalMs, nowMs } = this.#requireOptions();
     if (this.#sinceMs !== undefined && !this.#isAdding && nowMs() - this.#sinceMs >= commitIntervalMs) {
       await this.#commit();
     }
@@ -151,14 +151,14 @@ export class IcebergSinkTask implements SinkTask {
   readonly #topicIdOf = (place: string): string | undefined => this.#partitions.get(place)?.topicId;
 
   #table(name: string): TableWriter {
-    const options = this.#started();
+    const options = this.#requireOptions();
     let table = this.#tables.get(name);
     if (table === undefined)
       this.#tables.set(name, (table = new TableWriter(parseTableName(name), options, this.#topicIdOf)));
     return table;
   }
 
-  #started(): IcebergOptions {
+  #requireOptions(): IcebergOptions {
     if (this.#options === undefined) throw new Error('The task has not been started');
     return this.#options;
   }

@@ -96,7 +96,7 @@ export class TableWriter {
   async open(places: readonly string[]): Promise<void> {
     if (this.#table === undefined) return void (await this.#load());
     const table = await this.options.catalog.load(this.name);
-    const stored = table === undefined ? undefined : this.#stored(table.metadata);
+    const stored = table === undefined ? undefined : this.#storedOffsetsOf(table.metadata);
     // Keep the cached offsets of other partitions. A change in those means that another task owns them.
     for (const place of places) {
       const offset = stored?.get(place);
@@ -105,7 +105,7 @@ export class TableWriter {
     }
   }
 
-  #stored(metadata: TableMetadata): Offsets {
+  #storedOffsetsOf(metadata: TableMetadata): Offsets {
     return storedOffsets(metadata, this.options.offsetsProperty, this.topicIdOf);
   }
 
@@ -124,7 +124,7 @@ export class TableWriter {
     if (takenRecords.length === 0) return rejected;
     if (!exists) await this.#create(shapeOfAll(takenRecords));
     else if (this.options.evolvesSchemas) await this.#evolve(shapeOfAll(takenRecords));
-    const { metadata } = this.#loaded();
+    const { metadata } = this.#requireTable();
     const [schema, spec] = [currentSchema(metadata), currentSpec(metadata)];
     for (const record of takenRecords) {
       try {
@@ -177,7 +177,7 @@ export class TableWriter {
     next: Offsets,
   ): Promise<TableMetadata> {
     const { offsetsProperty, newId, nowMs, catalog } = this.options;
-    const stored = this.#stored(metadata);
+    const stored = this.#storedOffsetsOf(metadata);
     for (const place of next.keys()) {
       if (stored.get(place) === this.#offsets.get(place)) continue;
       throw new FinalError(`Another task has written records from ${place} to table ${this.title}`);
@@ -217,7 +217,7 @@ export class TableWriter {
 
   /** Merges small manifests, because readers open every manifest. */
   async #joined(entries: readonly ManifestEntry[], own: ManifestEntry): Promise<readonly ManifestEntry[]> {
-    const { metadata, config } = this.#loaded();
+    const { metadata, config } = this.#requireTable();
     const files = this.options.files(config);
     // Files of format version 1 have no sequence numbers to keep.
     const isSmall = (entry: ManifestEntry): boolean =>
@@ -269,7 +269,7 @@ export class TableWriter {
 
   /** Writes one manifest for each partition spec in use. */
   async #writeManifests(): Promise<ManifestEntry[]> {
-    const { metadata, config } = this.#loaded();
+    const { metadata, config } = this.#requireTable();
     const manifests: ManifestEntry[] = [];
     for (const spec of new Set(this.#pending.map((pending) => pending.spec['spec-id']))) {
       const some = this.#pending.filter((pending) => pending.spec['spec-id'] === spec);
@@ -314,11 +314,11 @@ export class TableWriter {
 
   async #write(key: string, { partition, rows, bytes }: Group): Promise<void> {
     await this.#renewCredentials();
-    const { metadata, config } = this.#loaded();
+    const { metadata, config } = this.#requireTable();
     const [schema, spec] = [currentSchema(metadata), currentSpec(metadata)];
     const body = await encodeRows(schema, rows);
-    const folder = metadata.properties?.['write.data.path'] ?? `${trimmed(metadata.location)}/data`;
-    const path = `${trimmed(folder)}/${this.options.newId()}.parquet`;
+    const folder = metadata.properties?.['write.data.path'] ?? `${trimTrailingSlashes(metadata.location)}/data`;
+    const path = `${trimTrailingSlashes(folder)}/${this.options.newId()}.parquet`;
     await this.options.files(config).write(path, body);
     const file = { path, records: rows.length, bytes: body.length, metrics: metricsOf(schema, rows), partition };
     this.#pending.push({ file, schema, spec });
@@ -330,7 +330,7 @@ export class TableWriter {
   async #renewCredentials(): Promise<void> {
     if (this.options.nowMs() - this.#loadedMs < CREDENTIALS_MS) return;
     const table = await this.options.catalog.load(this.name);
-    if (table !== undefined) this.#table = { ...this.#loaded(), config: table.config };
+    if (table !== undefined) this.#table = { ...this.#requireTable(), config: table.config };
     this.#loadedMs = this.options.nowMs();
   }
 
@@ -344,7 +344,7 @@ export class TableWriter {
   async #evolve(shape: Shape | undefined): Promise<void> {
     const { retries } = this.options.retry;
     for (let attempt = 1; shape !== undefined; attempt++) {
-      const { metadata } = this.#loaded();
+      const { metadata } = this.#requireTable();
       const schema = currentSchema(metadata);
       let last = metadata['last-column-id'];
       const wider = evolved(schema, shape, () => ++last);
@@ -389,10 +389,10 @@ export class TableWriter {
       throw new Error(`Table ${this.title} has format version ${version}, but only version 2 is supported`);
     this.#table = table;
     this.#loadedMs = this.options.nowMs();
-    this.#offsets = new Map(this.#stored(table.metadata));
+    this.#offsets = new Map(this.#storedOffsetsOf(table.metadata));
   }
 
-  #loaded(): LoadedTable {
+  #requireTable(): LoadedTable {
     if (this.#table === undefined) throw new Error(`Table ${this.title} has not been loaded`);
     return this.#table;
   }
@@ -410,10 +410,12 @@ function shapeOfAll(records: readonly SinkRecord[]): Shape | undefined {
   return shapes.reduce(merged, undefined);
 }
 
-const trimmed = (location: string): string => location.replace(/\/+$/, '');
+const trimTrailingSlashes = (location: string): string => location.replace(/\/+$/, '');
 
 function metadataFolder(metadata: TableMetadata): string {
-  return trimmed(metadata.properties?.['write.metadata.path'] ?? `${trimmed(metadata.location)}/metadata`);
+  return trimTrailingSlashes(
+    metadata.properties?.['write.metadata.path'] ?? `${trimTrailingSlashes(metadata.location)}/metadata`,
+  );
 }
 
 function nextSchemaId(metadata: TableMetadata): number {

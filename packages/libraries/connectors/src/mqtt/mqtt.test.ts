@@ -75,7 +75,7 @@ class Broker {
   /** Its response to a message. If undefined, it closes the connection. */
   confirm: (packet: IPublishPacket) => number | undefined = () => 0;
   #socket: net.Socket | undefined;
-  #changed = (): void => undefined;
+  #onChanged = (): void => undefined;
   readonly #server = net.createServer((socket) => {
     this.#socket = socket;
     const packets = parser({ protocolVersion: 5 });
@@ -90,7 +90,7 @@ class Broker {
         if (reasonCode === undefined) socket.destroy();
         else this.send({ cmd: 'puback', messageId: packet.messageId ?? 0, reasonCode });
       }
-      this.#changed();
+      this.#onChanged();
     });
     socket.on('data', (chunk) => packets.parse(chunk));
     socket.on('error', () => undefined);
@@ -115,7 +115,7 @@ class Broker {
   }
 
   async until(condition: () => boolean): Promise<void> {
-    while (!condition()) await new Promise<void>((resolve) => (this.#changed = resolve));
+    while (!condition()) await new Promise<void>((resolve) => (this.#onChanged = resolve));
   }
 
   acknowledged(): number[] {

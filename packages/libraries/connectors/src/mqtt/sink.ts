@@ -56,11 +56,11 @@ class MqttSinkTask implements SinkTask {
     this.#sender = new RecordSender(context);
     // Tasks with the same client id would disconnect each other.
     this.#task = `-${Math.random().toString(36).slice(2, 10)}`;
-    await this.#connected();
+    await this.#ensureConnected();
   }
 
   async put(records: readonly SinkRecord[]): Promise<void> {
-    const connection = await this.#connected();
+    const connection = await this.#ensureConnected();
     const { unacknowledged, qos, isRetaining } = connection.limits;
     await this.#sender?.send(records, {
       maxInFlight: Math.min(MAX_IN_FLIGHT, unacknowledged),
@@ -77,7 +77,7 @@ class MqttSinkTask implements SinkTask {
     this.#connection = undefined;
   }
 
-  async #connected(): Promise<MqttConnection> {
+  async #ensureConnected(): Promise<MqttConnection> {
     if (this.#connection === undefined || this.#connection.failure !== undefined) {
       const options = connectionOf(this.#settings);
       const own = { clientId: options.clientId + this.#task, sessionS: 0, receiveMaximum: 1 };

@@ -190,7 +190,7 @@ class CdcTask implements SourceTask {
     const records: SourceRecord[] = [];
     while (this.#ready.length > 0 && records.length < batchSize) {
       const [event] = this.#ready.splice(0, 1);
-      if (event !== undefined) records.push(...(await this.#records(event, transactions, connection, server)));
+      if (event !== undefined) records.push(...(await this.#recordsOf(event, transactions, connection, server)));
     }
     if (records.length > 0) this.#progress.postpone();
     else if (
@@ -413,7 +413,7 @@ class CdcTask implements SourceTask {
     }
   }
 
-  async #records(
+  async #recordsOf(
     { event, transaction, number }: BufferedEvent,
     transactions: Transactions,
     connection: Connection,

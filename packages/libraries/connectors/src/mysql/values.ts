@@ -200,7 +200,7 @@ export function loggedColumn(
     if (!Buffer.isBuffer(given)) return finished(type, given, () => onNumber?.(name));
     // The log omits trailing zeros from fixed-length binary values.
     const bytes =
-      logged.type === TYPE.string && logged.collation === BINARY_COLLATION ? padded(given, logged.size) : given;
+      logged.type === TYPE.string && logged.collation === BINARY_COLLATION ? padBytes(given, logged.size) : given;
     if (schema.type === 'bytes') return bytes;
     if (type === 'uuid') return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
     if (type === 'inet4') return [...bytes].join('.');
@@ -210,7 +210,7 @@ export function loggedColumn(
   return { name, isKey, schema, valueOf };
 }
 
-const padded = (bytes: Buffer, size: number): Buffer =>
+const padBytes = (bytes: Buffer, size: number): Buffer =>
   bytes.length >= size ? bytes : Buffer.concat([bytes, Buffer.alloc(size - bytes.length)]);
 
 /**

@@ -16,14 +16,14 @@ export class S3Store implements ObjectStore {
   }
 
   put(name: string, body: Buffer): Promise<void> {
-    return this.#retried(() => this.#bucket.put(name, body, this.options.signal));
+    return this.#withRetries(() => this.#bucket.put(name, body, this.options.signal));
   }
 
   get(name: string): Promise<Buffer | undefined> {
-    return this.#retried(() => this.#bucket.get(name, undefined, this.options.signal));
+    return this.#withRetries(() => this.#bucket.get(name, undefined, this.options.signal));
   }
 
-  #retried<T>(request: () => Promise<T>): Promise<T> {
+  #withRetries<T>(request: () => Promise<T>): Promise<T> {
     const fail = (error: Error): never => {
       if (!(error instanceof S3Error)) throw error;
       throw error.isRetriable ? new RetryLaterError(error.message, error.delayMs) : new FinalError(error.message);

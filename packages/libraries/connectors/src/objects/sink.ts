@@ -72,7 +72,7 @@ export class ObjectsSinkTask implements SinkTask {
   }
 
   async open(partitions: readonly GivenPartition[]): Promise<void> {
-    const { store, rules } = this.#started();
+    const { store, rules } = this.#requireOptions();
     const positions: TopicPartitionOffset[] = [];
     for (const currentPartition of partitions) {
       const { topic, partition } = currentPartition;
@@ -136,7 +136,7 @@ export class ObjectsSinkTask implements SinkTask {
 
   async #restart(partition: Partition, next: bigint): Promise<void> {
     for (const range of partition.rotation.flush()) await this.#write(partition, range);
-    partition.rotation = new PartitionRotation(this.#started().rules);
+    partition.rotation = new PartitionRotation(this.#requireOptions().rules);
     partition.next = next;
     partition.generation++;
     const { topic, partition: number, generation } = partition;
@@ -153,7 +153,7 @@ export class ObjectsSinkTask implements SinkTask {
   }
 
   async #write(partition: Partition, { next, records }: FileRange): Promise<void> {
-    const { store, prefix, format, content, folders, timeField } = this.#started();
+    const { store, prefix, format, content, folders, timeField } = this.#requireOptions();
     const { topic } = partition;
     await this.#note(partition, { next: String(partition.next ?? 0n), end: String(next) });
     const files = new Map<string, SinkRecord[]>();
@@ -184,7 +184,7 @@ export class ObjectsSinkTask implements SinkTask {
   async #encode(
     records: readonly SinkRecord[],
   ): Promise<{ readonly body: Buffer; readonly encoded: readonly SinkRecord[] }> {
-    const { format, content } = this.#started();
+    const { format, content } = this.#requireOptions();
     try {
       return { body: await format.encode(records, content), encoded: records };
     } catch (error) {
@@ -203,7 +203,7 @@ export class ObjectsSinkTask implements SinkTask {
   }
 
   async #note(partition: Partition, marker: Marker): Promise<void> {
-    const { store } = this.#started();
+    const { store } = this.#requireOptions();
     const name = this.#marker(partition.topic, partition.partition);
     if ((await store.get(name))?.toString('utf8') !== partition.marker) {
       throw new Error(`Another task has taken over writing the files of ${partition.topic}-${partition.partition}`);
@@ -216,7 +216,7 @@ export class ObjectsSinkTask implements SinkTask {
   }
 
   #marker(topic: string, partition: number): string {
-    return `${this.#started().prefix}_offsets/${topic}+${partition}.json`;
+    return `${this.#requireOptions().prefix}_offsets/${topic}+${partition}.json`;
   }
 
   /** A record whose field holds no time is filed under its timestamp. */
@@ -235,7 +235,7 @@ export class ObjectsSinkTask implements SinkTask {
     return time ?? record.timestampMs;
   }
 
-  #started(): ObjectsOptions {
+  #requireOptions(): ObjectsOptions {
     if (this.#options === undefined) throw new Error('The task has not been started');
     return this.#options;
   }

@@ -96,9 +96,9 @@ export function withRemedy(error: unknown, user: string): Error {
   const { message } = error as Error;
   const [pattern, remedy] = REMEDIES.find(([exp]) => exp.test(message)) ?? [];
   if (pattern === undefined || remedy === undefined) return error as Error;
-  const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
-  const named = remedy.replace('"$1"', () => quoted(pattern.exec(message)?.[1] ?? ''));
-  return new Error(`${message}. ${named.replace('"USER"', () => quoted(user))}`, { cause: error });
+  const quoteIdentifier = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+  const named = remedy.replace('"$1"', () => quoteIdentifier(pattern.exec(message)?.[1] ?? ''));
+  return new Error(`${message}. ${named.replace('"USER"', () => quoteIdentifier(user))}`, { cause: error });
 }
 
 /** Runs `action` in a transaction, rolling back if it throws. */

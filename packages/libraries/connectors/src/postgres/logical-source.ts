@@ -160,24 +160,24 @@ class LogicalTask implements SourceTask {
     const tables = isDone ? [] : await publication.arrange(found, false);
     if (tables.length === 0 && !isDone) throw new Error(`Publication ${publication.name} has no table to capture`);
     const user = client.user ?? 'USER';
-    const remedied = async <T>(action: () => Promise<T>): Promise<T> =>
+    const withRemedies = async <T>(action: () => Promise<T>): Promise<T> =>
       action().catch((error: unknown) => {
         throw withRemedy(error, user);
       });
-    const replication = await remedied(() => Replication.open(connectionConfig(settings)));
+    const replication = await withRemedies(() => Replication.open(connectionConfig(settings)));
     this.#replication = replication;
     if (slot === undefined && isDone) {
       throw new Error(
         `Replication slot ${this.#slot} no longer exists, so changes since ${String(offset.lsn)} are lost. Delete the connector's offsets to take a new snapshot.`,
       );
     }
-    const created = slot === undefined ? await remedied(() => replication.createSlot(this.#slot)) : undefined;
+    const created = slot === undefined ? await withRemedies(() => replication.createSlot(this.#slot)) : undefined;
     this.#slotStart = created?.start ?? slot ?? 0n;
     if (!isDone && settings.choice('snapshot.mode') === 'initial') {
       await beginSnapshot(client, created?.snapshot);
       const events = await this.#allEvents(connection, tables);
       this.#snapshot = this.#rowsOf(client, events, this.#slotStart, this.#failed);
-    } else await remedied(() => this.#stream(replication, context, publication));
+    } else await withRemedies(() => this.#stream(replication, context, publication));
   }
 
   /** Returns the slot's start position, or undefined if it does not exist. */

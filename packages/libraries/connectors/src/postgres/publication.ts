@@ -73,7 +73,7 @@ export class Publication {
       await this.client
         .query(`CREATE PUBLICATION ${quoteName(this.name)} WITH (${VIA_ROOT})`)
         .catch((error: unknown) => {
-          throw this.#explained(error, tables);
+          throw this.#explainError(error, tables);
         });
     }
     if (!this.#known.has(this.#inserts)) {
@@ -176,7 +176,7 @@ export class Publication {
     this.log(text, 'warn');
   }
 
-  #explained(error: unknown, tables: readonly Table[]): Error {
+  #explainError(error: unknown, tables: readonly Table[]): Error {
     if (!isDenied(error)) return error as Error;
     const create = (name: string, has: readonly Table[], more: string): string[] =>
       has.length === 0

@@ -14,7 +14,7 @@ const keys = [...connectionKeys, ...sinkKeys];
 
 async function open(settings: Settings): Promise<SinkDatabase> {
   const { client, failure } = await connect(connectionConfig(settings));
-  const remedied = async <T>(action: Promise<T>): Promise<T> =>
+  const withRemedies = async <T>(action: Promise<T>): Promise<T> =>
     action.catch((error: unknown) => {
       throw withRemedy(error, client.user ?? 'USER');
     });
@@ -22,9 +22,9 @@ async function open(settings: Settings): Promise<SinkDatabase> {
     dialect: postgres,
     failure,
     query: async (text, values = []) =>
-      (await remedied(client.query<(string | null)[]>({ text, values: [...values], rowMode: 'array' }))).rows,
-    change: async (text, values = []) => (await remedied(client.query(text, [...values]))).rowCount ?? 0,
-    define: (text) => remedied(define(client, text)),
+      (await withRemedies(client.query<(string | null)[]>({ text, values: [...values], rowMode: 'array' }))).rows,
+    change: async (text, values = []) => (await withRemedies(client.query(text, [...values]))).rowCount ?? 0,
+    define: (text) => withRemedies(define(client, text)),
     transaction: (action) => inTransaction(client, action),
     checkConstraintsImmediately: async () => void (await client.query('SET CONSTRAINTS ALL IMMEDIATE')),
     columnsOf: (table) => columnsOf(client, table),

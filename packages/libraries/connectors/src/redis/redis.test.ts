@@ -390,7 +390,7 @@ test('a Redis consumer group delivers each entry once, whatever a previous run l
   };
   const topic = new Topic();
   const add = () => server.add('a', 'n', '1');
-  const pending = () => [...(server.stream('a').groups.get('g')?.pending.keys() ?? [])];
+  const pendingIds = () => [...(server.stream('a').groups.get('g')?.pending.keys() ?? [])];
   const ids = [add(), add()];
   const first = await topic.run(config);
   await topic.take(first, { tells: false });
@@ -398,7 +398,7 @@ test('a Redis consumer group delivers each entry once, whatever a previous run l
   ids.push(add(), add());
   await first.poll();
   const second = await topic.run(config);
-  expect(pending()).toEqual(ids.slice(2));
+  expect(pendingIds()).toEqual(ids.slice(2));
   // The first run does not know that it was replaced, and the entries that it reads now are lost.
   ids.push(add());
   await first.poll();
@@ -412,7 +412,7 @@ test('a Redis consumer group delivers each entry once, whatever a previous run l
   await topic.take(third);
   expect([...topic.keys].sort()).toEqual(ids);
   await third.stop();
-  expect(pending()).toEqual([]);
+  expect(pendingIds()).toEqual([]);
 });
 
 test('parses Redis replies that arrive in arbitrary chunks', () => {

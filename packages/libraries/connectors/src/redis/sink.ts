@@ -79,7 +79,7 @@ class RedisSinkTask implements SinkTask {
   async put(records: readonly SinkRecord[]): Promise<void> {
     if (!this.#running.connection.isOpen) this.#connection = await RedisConnection.open(this.#settings);
     try {
-      for (const some of transactionsOf(this.#prepared(records.filter((record) => !this.#done.has(record)))))
+      for (const some of transactionsOf(this.#toWrites(records.filter((record) => !this.#done.has(record)))))
         await this.#write(some);
     } catch (error) {
       if (!isRetriable(error)) throw error;
@@ -125,7 +125,7 @@ class RedisSinkTask implements SinkTask {
     return new Map(names.flatMap((name, index) => (values[index] ? [[name, BigInt(values[index].toString())]] : [])));
   }
 
-  #prepared(records: readonly SinkRecord[]): Write[] {
+  #toWrites(records: readonly SinkRecord[]): Write[] {
     return records.map((record) => {
       try {
         return { record, commands: commandsOf(record, this.#settings) };

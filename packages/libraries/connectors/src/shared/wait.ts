@@ -44,9 +44,9 @@ export class Schedule {
 
   /** Waits for part of the remaining time. Returns true once the source is due. */
   async isDue(signal: AbortSignal): Promise<boolean> {
-    const leftMs = this.#dueMs - performance.now();
-    if (leftMs > 0) await wait(Math.min(leftMs, MAX_POLL_MS), signal);
-    return leftMs <= MAX_POLL_MS && !signal.aborted;
+    const remainingMs = this.#dueMs - performance.now();
+    if (remainingMs > 0) await wait(Math.min(remainingMs, MAX_POLL_MS), signal);
+    return remainingMs <= MAX_POLL_MS && !signal.aborted;
   }
 
   get isNow(): boolean {

@@ -189,7 +189,7 @@ export class TableSinkTask implements SinkTask {
   }
 
   async open(partitions: readonly GivenPartition[]): Promise<void> {
-    const database = this.#connected();
+    const database = this.#requireDatabase();
     const { dialect, query } = database;
     const name = dialect.quoteName;
     const rows = await query(
@@ -256,7 +256,7 @@ export class TableSinkTask implements SinkTask {
   }
 
   async #write(records: readonly SinkRecord[]): Promise<void> {
-    const database = this.#connected();
+    const database = this.#requireDatabase();
     const failure = database.failure();
     if (failure !== undefined) throw failure;
     try {
@@ -467,7 +467,7 @@ export class TableSinkTask implements SinkTask {
     );
   }
 
-  #connected(): SinkDatabase {
+  #requireDatabase(): SinkDatabase {
     if (this.#database === undefined) throw new Error('The task has not been started');
     return this.#database;
   }

@@ -31,7 +31,7 @@ class Comparison {
     if (writer.kind === 'union') return writer.branches.flatMap((branch) => this.compare(reader, branch, path));
     if (reader.kind === 'union') return this.#intoUnion(reader.branches, writer, path);
     const differ = () => [
-      `${place(path)} is ${described(reader)} in ${this.names.reader} and ${described(writer)} in ${this.names.writer}`,
+      `${place(path)} is ${describeType(reader)} in ${this.names.reader} and ${describeType(writer)} in ${this.names.writer}`,
     ];
     const [read, written] = [reader.logicalType, writer.logicalType];
     if (read !== undefined && written !== undefined && !keepsValues(read, written)) {
@@ -44,7 +44,7 @@ class Comparison {
     }
     if (reader.kind === 'map' && writer.kind === 'map') return this.compare(reader.values, writer.values, `${path}{}`);
     if (reader.kind === 'record' && writer.kind === 'record') {
-      return isSameName(reader, writer) ? this.#records(reader, writer, path) : differ();
+      return isSameName(reader, writer) ? this.#compareRecords(reader, writer, path) : differ();
     }
     if (reader.kind === 'enum' && writer.kind === 'enum') {
       return isSameName(reader, writer) ? this.#enums(reader, writer, path) : differ();
@@ -68,11 +68,11 @@ class Comparison {
     );
     if (matching !== -1) return comparisons[matching] ?? [];
     return [
-      `${place(path)} can be ${described(writer)} in ${this.names.writer}, which ${this.names.reader} does not allow`,
+      `${place(path)} can be ${describeType(writer)} in ${this.names.writer}, which ${this.names.reader} does not allow`,
     ];
   }
 
-  #records(reader: AvroRecord, writer: AvroRecord, path: string): readonly string[] {
+  #compareRecords(reader: AvroRecord, writer: AvroRecord, path: string): readonly string[] {
     const compared = this.#seen.get(reader) ?? new Map<AvroRecord, readonly string[]>();
     this.#seen.set(reader, compared);
     const existing = compared.get(writer);
@@ -123,7 +123,7 @@ function isSameName(
 const lastPart = (name: string): string => name.slice(name.lastIndexOf('.') + 1);
 const place = (path: string): string => (path === '' ? 'the schema' : `field ${path}`);
 
-function described(type: AvroType): string {
+function describeType(type: AvroType): string {
   if ('name' in type) return `${type.kind} ${type.name}`;
   return type.kind === 'union' ? 'a union' : type.kind;
 }

@@ -153,7 +153,7 @@ class Reader {
       const key = type === 'array' ? 'items' : 'values';
       if (json[key] === undefined) throw new Error(`${type === 'array' ? 'an array' : 'a map'} requires "${key}"`);
       const inner = this.read(json[key], namespace);
-      const canonical = sorted({ ...json, [key]: inner.canonical });
+      const canonical = sortKeys({ ...json, [key]: inner.canonical });
       return {
         type: type === 'array' ? { kind: type, items: inner.type } : { kind: type, values: inner.type },
         canonical,
@@ -163,7 +163,7 @@ class Reader {
     if (Object.keys(json).length === 1) return known;
     return {
       type: { ...known.type, ...logical(json), ...logicalTypeOf(json) },
-      canonical: sorted({ ...json, type: known.canonical }),
+      canonical: sortKeys({ ...json, type: known.canonical }),
     };
   }
 
@@ -196,7 +196,7 @@ class Reader {
     const name = fullNameOf(json, outer);
     const namespace = name.slice(0, Math.max(0, name.lastIndexOf('.')));
     if (this.#namedTypes.has(name)) throw new Error(`${name} is defined twice`);
-    const aliases = namesOf(json['aliases'], `the aliases of ${name}`).map((alias) => qualified(alias, namespace));
+    const aliases = namesOf(json['aliases'], `the aliases of ${name}`).map((alias) => qualifiedName(alias, namespace));
     const typeMismatch = aliases.find((alias) => !alias.split('.').every((part) => NAME.test(part)));
     if (this.isNew && typeMismatch !== undefined)
       throw new Error(`alias ${JSON.stringify(typeMismatch)} of ${name} is not a valid name`);
@@ -207,7 +207,7 @@ class Reader {
       if (typeof size !== 'number' || !Number.isInteger(size) || size < 0) {
         throw new Error(`${name} requires a non-negative integer "size"`);
       }
-      return this.#remember({ kind, name, aliases, size, ...logicalTypeOf(json) }, sorted(written));
+      return this.#remember({ kind, name, aliases, size, ...logicalTypeOf(json) }, sortKeys(written));
     }
     if (kind === 'enum') {
       const symbols = namesOf(json['symbols'], `the symbols of ${name}`, true);
@@ -218,7 +218,7 @@ class Reader {
       if (fallback !== undefined && !symbols.some((symbol) => symbol === fallback)) {
         throw new Error(`the default of ${name} is not one of its symbols`);
       }
-      return this.#remember({ kind, name, aliases, symbols, hasDefault: fallback !== undefined }, sorted(written));
+      return this.#remember({ kind, name, aliases, symbols, hasDefault: fallback !== undefined }, sortKeys(written));
     }
     const record: AvroRecord = { kind: 'record', name, aliases, fields: [] };
     this.#namedTypes.set(name, record);
@@ -226,7 +226,7 @@ class Reader {
     if (!Array.isArray(fields)) throw new Error(`record ${name} requires a "fields" array`);
     const names = new Set<string>();
     const canonical = fields.map((field: unknown) => this.#field(record, names, field, namespace));
-    return { type: record, canonical: sorted({ ...written, fields: canonical }) };
+    return { type: record, canonical: sortKeys({ ...written, fields: canonical }) };
   }
 
   #remember(type: AvroType & Named, canonical: unknown): Read {
@@ -259,7 +259,7 @@ class Reader {
     const aliases = namesOf(json['aliases'], `the aliases of ${place}`);
     record.fields.push({ name, aliases, type, hasDefault: fallback !== undefined });
     const others = Object.fromEntries(Object.entries(json).filter(([key]) => !FIELD_ATTRIBUTES.has(key)));
-    return sorted({
+    return sortKeys({
       ...others,
       name,
       type: canonical,
@@ -343,14 +343,14 @@ function isInteger(value: unknown, bits: number): boolean {
 const isPrimitive = (name: string): name is Primitive => PRIMITIVES.some((item) => item === name);
 const isObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
-const qualified = (name: string, namespace: string): string =>
+const qualifiedName = (name: string, namespace: string): string =>
   name.includes('.') || namespace === '' ? name : `${namespace}.${name}`;
 
 function fullNameOf({ name, namespace, type }: JsonObject, outer: string): string {
   if (typeof name !== 'string') throw new Error(`${type === 'enum' ? 'an' : 'a'} ${String(type)} has no name`);
   if (namespace !== undefined && typeof namespace !== 'string')
     throw new Error(`the namespace of ${name} must be a string`);
-  const full = qualified(name, namespace ?? outer).replace(/^\./, '');
+  const full = qualifiedName(name, namespace ?? outer).replace(/^\./, '');
   if (!full.split('.').every((part) => NAME.test(part))) throw new Error(`${JSON.stringify(full)} is not a valid name`);
   if (isPrimitive(full)) throw new Error(`${full} is reserved for a primitive Avro type`);
   return full;
@@ -363,7 +363,7 @@ function namesOf(value: unknown, what: string, isNeeded = false): readonly strin
 }
 
 /** Sorts an object's members by name. */
-function sorted(value: JsonObject): JsonObject {
+function sortKeys(value: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(value).toSorted(([one], [other]) => (one < other ? -1 : 1)));
 }
 

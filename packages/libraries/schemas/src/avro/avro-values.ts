@@ -112,7 +112,7 @@ function toAvro(type: AvroType, value: unknown, path: string): unknown {
       return value.map((item, index) => toAvro(type.items, item, `${path}[${index}]`));
     case 'map':
       if (!isFields(value)) throw reject('an object');
-      return mapped(value, (item, key) => toAvro(type.values, item, within(path, key)));
+      return mapValues(value, (item, key) => toAvro(type.values, item, within(path, key)));
     case 'record': {
       if (!isFields(value)) throw reject(`an object (${type.name})`);
       const unknown = Object.keys(value).find((name) => !type.fields.some((field) => field.name === name));
@@ -175,7 +175,7 @@ function fromAvro(type: AvroType, value: unknown, hasDates: boolean): unknown {
     case 'array':
       return (value as readonly unknown[]).map((item) => inner(type.items, item));
     case 'map':
-      return mapped(value as Readonly<Record<string, unknown>>, (item) => inner(type.values, item));
+      return mapValues(value as Readonly<Record<string, unknown>>, (item) => inner(type.values, item));
     case 'record': {
       const fields = value as Readonly<Record<string, unknown>>;
       return Object.fromEntries(type.fields.map((field) => [field.name, inner(field.type, fields[field.name])]));
@@ -191,7 +191,7 @@ function fromAvro(type: AvroType, value: unknown, hasDates: boolean): unknown {
   }
 }
 
-function mapped(value: Readonly<Record<string, unknown>>, change: (item: unknown, key: string) => unknown): object {
+function mapValues(value: Readonly<Record<string, unknown>>, change: (item: unknown, key: string) => unknown): object {
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, change(item, key)]));
 }
 

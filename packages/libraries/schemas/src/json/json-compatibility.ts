@@ -85,8 +85,8 @@ class Comparison {
   /** Lists the cases that the writer allows and the reader does not. */
   compare(givenReader: Located, givenWriter: Located, path: string): readonly string[] {
     this.budget.spend(1);
-    const reader = followed(givenReader, this.reader);
-    const writer = followed(givenWriter, this.writer);
+    const reader = followReferences(givenReader, this.reader);
+    const writer = followReferences(givenWriter, this.writer);
     if (writer.node === false || allowsAll(reader.node)) return [];
     const compared = this.#seen.get(reader.node) ?? new Map<Node, readonly string[]>();
     const isCacheable = isObject(reader.node) && isObject(writer.node);
@@ -225,7 +225,7 @@ class Comparison {
     });
     const [needed, given] = [textsOf(own['required']), new Set(textsOf(before['required']))];
     for (const name of needed) {
-      const { node } = followed(propertyOf(reader, name, false), this.reader);
+      const { node } = followReferences(propertyOf(reader, name, false), this.reader);
       if (given.has(name) || (isObject(node) && node['default'] !== undefined)) continue;
       const childPath = path === '' ? name : `${path}.${name}`;
       problems.push(
@@ -319,7 +319,7 @@ function withoutReference({ $ref: _, ...beside }: JsonObject): JsonObject {
 }
 
 /** Resolves `$ref`. From draft 2019-09, sibling keywords are an additional condition. */
-function followed(given: Located, { resolve }: JsonSchema): Located {
+function followReferences(given: Located, { resolve }: JsonSchema): Located {
   let { node, document } = given;
   for (let steps = 0; steps < 100 && isObject(node) && typeof node['$ref'] === 'string'; steps++) {
     const resolved = resolve(node['$ref'], document);

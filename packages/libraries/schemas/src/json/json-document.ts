@@ -82,7 +82,7 @@ export function parseJsonSchema({ text, references }: SchemaSource, isNew: boole
   );
   const resolve = (reference: string, from: Document): Located => find(reference, from, others);
   if (isNew) checkReferences(root, document, resolve);
-  return { text: stringifyJson(root), canonical: stringifyJson(sorted(root)), root, document, resolve };
+  return { text: stringifyJson(root), canonical: stringifyJson(sortDeep(root)), root, document, resolve };
 }
 
 /** Limited because validators compare enum values pairwise. */
@@ -187,12 +187,12 @@ function resolvePointer(start: Node, pointer: string): unknown {
 }
 
 /** Sorts members by name. The names in `required` are sorted too, because their order is insignificant. */
-function sorted(value: unknown, key = ''): unknown {
+function sortDeep(value: unknown, key = ''): unknown {
   if (Array.isArray(value)) {
-    const items = value.map((item) => sorted(item));
+    const items = value.map((item) => sortDeep(item));
     return key === 'required' && items.every((item) => typeof item === 'string') ? items.toSorted() : items;
   }
   if (!isObject(value)) return value;
-  const members = Object.entries(value).map(([name, member]) => [name, sorted(member, name)] as const);
+  const members = Object.entries(value).map(([name, member]) => [name, sortDeep(member, name)] as const);
   return Object.fromEntries(members.toSorted(([one], [other]) => (one < other ? -1 : 1)));
 }

@@ -36,7 +36,7 @@ export function jsonCodec({ text, references }: SchemaSource): ValueCodec {
 const MAX_DEPTH = 6;
 
 /** Follows a reference within the document. */
-function resolved(node: unknown, root: unknown): unknown {
+function resolveReference(node: unknown, root: unknown): unknown {
   const reference = isFields(node) ? node['$ref'] : undefined;
   if (typeof reference !== 'string' || !reference.startsWith('#/')) return node;
   return reference
@@ -47,7 +47,7 @@ function resolved(node: unknown, root: unknown): unknown {
 
 /** Omits the fields whose type the schema does not state plainly. */
 function fieldsOf(given: unknown, root: unknown, depth: number): readonly (readonly [string, FieldType])[] {
-  const node = resolved(given, root);
+  const node = resolveReference(given, root);
   if (!isFields(node) || depth > MAX_DEPTH) return [];
   const { properties, allOf } = node;
   const own = Object.entries(isFields(properties) ? properties : {}).flatMap(([name, property]) => {
@@ -59,7 +59,7 @@ function fieldsOf(given: unknown, root: unknown, depth: number): readonly (reado
 
 /** The types other than null that a value may have, or undefined if they are not stated. */
 function typesOf(given: unknown, root: unknown, depth: number): readonly FieldType[] | undefined {
-  const node = resolved(given, root);
+  const node = resolveReference(given, root);
   if (!isFields(node) || depth > MAX_DEPTH) return undefined;
   const { type, items, oneOf, anyOf = oneOf } = node;
   if (type === undefined) {

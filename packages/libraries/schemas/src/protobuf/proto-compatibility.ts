@@ -104,7 +104,7 @@ class Comparison {
 
   #field(own: ProtoField, before: ProtoField, name: string): readonly string[] {
     const differ = [
-      `field ${name} is ${described(own)} in ${this.names.reader} and ${described(before)} in ${this.names.writer}`,
+      `field ${name} is ${describeField(own)} in ${this.names.reader} and ${describeField(before)} in ${this.names.writer}`,
     ];
     if ((own.keyType === undefined) !== (before.keyType === undefined)) return differ;
     const [type, typeBefore] = [this.reader.types.get(own.type), this.writer.types.get(before.type)];
@@ -145,7 +145,7 @@ class Comparison {
   }
 }
 
-function described({ label, type, keyType }: ProtoField): string {
+function describeField({ label, type, keyType }: ProtoField): string {
   const name = type.replace(/^\./, '');
   if (keyType !== undefined) return `map<${keyType}, ${name}>`;
   return label === 'repeated' ? `repeated ${name}` : name;

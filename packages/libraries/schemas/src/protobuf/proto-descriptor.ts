@@ -58,7 +58,7 @@ interface Range {
   readonly end?: number;
 }
 
-function decoded(bytes: Uint8Array): Descriptor {
+function decodeDescriptor(bytes: Uint8Array): Descriptor {
   try {
     return FileDescriptorProto.toObject(FileDescriptorProto.decode(bytes), { enums: String, longs: Number });
   } catch {
@@ -67,7 +67,7 @@ function decoded(bytes: Uint8Array): Descriptor {
 }
 
 export function readDescriptor(bytes: Uint8Array): ProtoFile {
-  const descriptor = decoded(bytes);
+  const descriptor = decodeDescriptor(bytes);
   const { syntax = 'proto2', edition, dependency = [], publicDependency = [] } = descriptor;
   const isProto2 = syntax === 'proto2';
   return {

@@ -28,7 +28,7 @@ const RULE_NAME = /^[\p{L}_][\p{L}\p{Nd}_-]{0,255}$/u;
 export function inheritedContract(given: Contract, previous: Contract | undefined, config: Fields): Contract {
   const metadata = [config['defaultMetadata'], given.metadata ?? previous?.metadata, config['overrideMetadata']];
   const ruleSets = [config['defaultRuleSet'], given.ruleSet ?? previous?.ruleSet, config['overrideRuleSet']];
-  return { metadata: merged(metadata, mergeMetadata), ruleSet: merged(ruleSets, mergeRuleSets) };
+  return { metadata: mergeLayers(metadata, mergeMetadata), ruleSet: mergeLayers(ruleSets, mergeRuleSets) };
 }
 
 export function hasContractDefaults(config: Fields): boolean {
@@ -36,7 +36,7 @@ export function hasContractDefaults(config: Fields): boolean {
   return keys.some((key) => isObject(config[key]));
 }
 
-function merged(layers: readonly unknown[], merge: (lower: Fields, upper: Fields) => Fields): Fields | undefined {
+function mergeLayers(layers: readonly unknown[], merge: (lower: Fields, upper: Fields) => Fields): Fields | undefined {
   const present = layers.filter(isObject);
   return present.length === 0 ? undefined : present.reduce(merge);
 }

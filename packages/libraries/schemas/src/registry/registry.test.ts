@@ -26,7 +26,7 @@ function apply<T>(state: RegistryState, { records, answer }: StateDecision<T>): 
   for (const { key, value } of records) state.apply(Buffer.from(key), value === null ? null : Buffer.from(value));
   return answer;
 }
-const registered = (state: RegistryState, given: Registration) => apply(state, register(state, given));
+const applyRegistration = (state: RegistryState, given: Registration) => apply(state, register(state, given));
 
 /** The error code that Confluent's registry uses. */
 function codeOf(work: () => unknown): unknown {
@@ -84,8 +84,8 @@ describe('a topic written by Confluent Schema Registry', () => {
   });
 
   test('continues the id sequence of a Confluent topic', () => {
-    expect(registered(state, schema(' "string" ', { subject: 'new' }))).toMatchObject({ id: 7, version: 1 });
-    expect(registered(state, schema('"double"', { subject: 'new2' }))).toMatchObject({ id: 100_002 });
+    expect(applyRegistration(state, schema(' "string" ', { subject: 'new' }))).toMatchObject({ id: 7, version: 1 });
+    expect(applyRegistration(state, schema('"double"', { subject: 'new2' }))).toMatchObject({ id: 100_002 });
   });
 
   test('updates a setting under its existing record key', () => {
@@ -108,13 +108,13 @@ test('writes records in the format of Confluent Schema Registry', () => {
 
 test('registers a schema once, with the same id under all subjects', () => {
   const state = new RegistryState();
-  expect(registered(state, schema(recordOf()))).toMatchObject({ id: 1, version: 1 });
+  expect(applyRegistration(state, schema(recordOf()))).toMatchObject({ id: 1, version: 1 });
   expect(register(state, schema(recordOf())).records).toEqual([]);
-  expect(registered(state, schema(recordOf(), { subject: 'other' }))).toMatchObject({ id: 1, version: 1 });
+  expect(applyRegistration(state, schema(recordOf(), { subject: 'other' }))).toMatchObject({ id: 1, version: 1 });
   expect(codeOf(() => register(state, schema(recordOf('a'))))).toBe(409);
   expect(check(state, 's', schema(recordOf('a')), undefined)).toHaveLength(1);
   apply(state, configure(state, 's', { compatibility: 'forward' }));
-  expect(registered(state, schema(recordOf('a')))).toMatchObject({ id: 2, version: 2 });
+  expect(applyRegistration(state, schema(recordOf('a')))).toMatchObject({ id: 2, version: 2 });
   expect(lookup(state, 's', schema(recordOf('a')), false)).toMatchObject({ id: 2 });
   expect(codeOf(() => lookup(state, 's', schema(recordOf('b')), false))).toBe(40403);
 });
@@ -126,15 +126,15 @@ test.each([
 ])('compatibility level %s checks against the right versions', (level, code) => {
   const state = new RegistryState();
   apply(state, configure(state, undefined, { compatibility: 'NONE' }));
-  for (const text of ['"string"', '"int"']) registered(state, schema(text));
+  for (const text of ['"string"', '"int"']) applyRegistration(state, schema(text));
   apply(state, configure(state, undefined, { compatibility: level }));
   expect(codeOf(() => register(state, schema('"long"')))).toBe(code);
 });
 
 test('deletes a schema softly and then permanently, and never reuses its id', () => {
   const state = new RegistryState();
-  registered(state, schema('"int"'));
-  registered(state, schema('"long"'));
+  applyRegistration(state, schema('"int"'));
+  applyRegistration(state, schema('"long"'));
   expect(codeOf(() => remove(state, 's', undefined, true))).toBe(40405);
   expect(apply(state, remove(state, 's', 1, false))).toEqual([1]);
   expect(codeOf(() => remove(state, 's', 1, false))).toBe(40406);
@@ -144,7 +144,7 @@ test('deletes a schema softly and then permanently, and never reuses its id', ()
   expect(state.withId(1)).toHaveLength(1);
   expect(apply(state, remove(state, 's', undefined, false))).toEqual([2]);
   expect(codeOf(() => remove(state, 's', undefined, false))).toBe(40404);
-  expect(registered(state, schema('"long"'))).toMatchObject({ id: 2, version: 3 });
+  expect(applyRegistration(state, schema('"long"'))).toMatchObject({ id: 2, version: 3 });
   apply(state, remove(state, 's', undefined, false));
   const { records } = remove(state, 's', undefined, true);
   apply(state, { records, answer: undefined });
@@ -152,18 +152,18 @@ test('deletes a schema softly and then permanently, and never reuses its id', ()
   // Another node, which sees only the compacted log.
   const later = new RegistryState();
   for (const { key, value } of records) if (value !== null) later.apply(Buffer.from(key), Buffer.from(value));
-  expect(registered(later, schema('"double"'))).toMatchObject({ id: 3, version: 1 });
+  expect(applyRegistration(later, schema('"double"'))).toMatchObject({ id: 3, version: 1 });
 });
 
 test('resolves schema references, and prevents deletion of a referenced schema', () => {
   const state = new RegistryState();
-  registered(state, schema('{"type":"enum","name":"E","symbols":["A"]}', { subject: 'e' }));
+  applyRegistration(state, schema('{"type":"enum","name":"E","symbols":["A"]}', { subject: 'e' }));
   const references = [{ name: 'E', subject: 'e', version: -1 }];
   const user = schema('{"type":"record","name":"R","fields":[{"name":"f","type":"E"}]}', { references });
-  expect(registered(state, user)).toMatchObject({ references: [{ name: 'E', subject: 'e', version: 1 }] });
+  expect(applyRegistration(state, user)).toMatchObject({ references: [{ name: 'E', subject: 'e', version: 1 }] });
   expect(codeOf(() => remove(state, 'e', 1, false))).toBe(42206);
   expect(codeOf(() => register(state, { ...user, references: [{ name: 'E', subject: 'x', version: 3 }] }))).toBe(42201);
-  expect(registered(state, { ...user, subject: 'copy' }).id).toBe(2);
+  expect(applyRegistration(state, { ...user, subject: 'copy' }).id).toBe(2);
 });
 
 test('enforces the registry modes', () => {
@@ -172,7 +172,7 @@ test('enforces the registry modes', () => {
   expect(codeOf(() => register(state, schema('"int"')))).toBe(42205);
   apply(state, configure(state, 's', { mode: 'IMPORT' }));
   expect(codeOf(() => register(state, schema('"int"')))).toBe(42205);
-  expect(registered(state, schema('"int"', { id: 17, version: 5 }))).toMatchObject({ id: 17, version: 5 });
+  expect(applyRegistration(state, schema('"int"', { id: 17, version: 5 }))).toMatchObject({ id: 17, version: 5 });
   expect(codeOf(() => register(state, schema('"long"', { id: 17 })))).toBe(42205);
   apply(state, configure(state, 's', { mode: '' }));
   expect(state.mode('s')).toBe('READONLY');
@@ -183,20 +183,20 @@ test('enforces the registry modes', () => {
 
 test('requires an explicit version to be the next version, except in IMPORT mode', () => {
   const state = new RegistryState();
-  registered(state, schema('"int"'));
+  applyRegistration(state, schema('"int"'));
   for (const version of [1, 3]) expect(codeOf(() => register(state, schema('"long"', { version })))).toBe(42201);
   const metadata = { properties: { 'confluent:version': '2' } };
-  expect(registered(state, schema('"long"', { version: 2 }))).toMatchObject({ version: 2, metadata });
+  expect(applyRegistration(state, schema('"long"', { version: 2 }))).toMatchObject({ version: 2, metadata });
   for (const variant of [{ version: 2 }, { version: -1 }, {}]) {
     expect(register(state, schema('"long"', variant))).toMatchObject({ records: [], answer: { version: 2 } });
   }
   apply(state, configure(state, 's', { compatibility: 'NONE' }));
-  expect(registered(state, schema('"int"', { version: -1 }))).toMatchObject({ version: 3 });
+  expect(applyRegistration(state, schema('"int"', { version: -1 }))).toMatchObject({ version: 3 });
 });
 
 test('returns the id of a known schema in every mode, and freezes settings in read-only modes', () => {
   const state = new RegistryState();
-  registered(state, schema('"int"'));
+  applyRegistration(state, schema('"int"'));
   for (const mode of ['IMPORT', 'READONLY', 'READONLY_OVERRIDE']) {
     apply(state, configure(state, undefined, { mode, force: true }));
     expect(register(state, schema('"int"'))).toMatchObject({ records: [], answer: { id: 1 } });
@@ -206,7 +206,7 @@ test('returns the id of a known schema in every mode, and freezes settings in re
 
 test('recovers versions that an earlier release stored with another spelling of their id', () => {
   const state = new RegistryState();
-  const first = registered(state, schema('{"type":"array","items":"int"}'));
+  const first = applyRegistration(state, schema('{"type":"array","items":"int"}'));
   apply(state, {
     records: [schemaRecord({ ...first, subject: 't', text: '{"items":"int","type":"array"}' })],
     answer: 0,
@@ -232,14 +232,14 @@ describe('data contracts', () => {
   let state: RegistryState;
   beforeEach(() => {
     state = new RegistryState();
-    registered(state, schema('"int"', { ruleSet, metadata }));
+    applyRegistration(state, schema('"int"', { ruleSet, metadata }));
   });
 
   test('a new version inherits the data contract unless it specifies its own', () => {
     expect(register(state, schema('"int"'))).toMatchObject({ records: [], answer: { id: 1 } });
     expect(lookup(state, 's', schema('"int"'), false)).toMatchObject({ id: 1 });
-    expect(registered(state, schema('"long"'))).toMatchObject({ version: 2, ruleSet, metadata });
-    const changed = registered(state, schema('', { ruleSet: {} }));
+    expect(applyRegistration(state, schema('"long"'))).toMatchObject({ version: 2, ruleSet, metadata });
+    const changed = applyRegistration(state, schema('', { ruleSet: {} }));
     expect([changed.version, changed.text, changed.ruleSet, changed.metadata]).toEqual([3, '"long"', {}, metadata]);
   });
 
@@ -254,7 +254,7 @@ describe('data contracts', () => {
       overrideRuleSet: { domainRules: [rule('a', 'forced'), rule('b')] },
     };
     apply(state, configure(state, 's', { options }));
-    expect(registered(state, schema('"int"'))).toMatchObject({
+    expect(applyRegistration(state, schema('"int"'))).toMatchObject({
       version: 2,
       metadata: { properties: { owner: 'ann', tier: 'low' } },
       ruleSet: options.overrideRuleSet,
@@ -265,7 +265,7 @@ describe('data contracts', () => {
   test('a metadata property divides versions into compatibility groups', () => {
     apply(state, configure(state, undefined, { options: { compatibilityGroup: 'major' } }));
     expect(codeOf(() => register(state, schema('"string"')))).toBe(409);
-    expect(registered(state, schema('"string"', { metadata: { properties: { major: '2' } } })).version).toBe(2);
+    expect(applyRegistration(state, schema('"string"', { metadata: { properties: { major: '2' } } })).version).toBe(2);
   });
 
   test('validates data contracts and their settings', () => {
@@ -283,9 +283,9 @@ test('matches an Avro schema with inlined references to the registered one, and 
   const choice = { type: 'enum', name: 'E', namespace: 'n', symbols: ['A'] };
   const using = (...types: unknown[]) =>
     JSON.stringify({ type: 'record', name: 'R', fields: types.map((type, index) => ({ name: `f${index}`, type })) });
-  registered(state, schema(JSON.stringify(choice), { subject: 'e' }));
+  applyRegistration(state, schema(JSON.stringify(choice), { subject: 'e' }));
   const references = [{ name: 'n.E', subject: 'e', version: 1 }];
-  registered(state, schema(using(['null', 'n.E'], 'n.E'), { references }));
+  applyRegistration(state, schema(using(['null', 'n.E'], 'n.E'), { references }));
   expect(register(state, schema(using(['null', choice], 'n.E')))).toMatchObject({ records: [], answer: { id: 2 } });
   for (const subject of ['s', 'e']) apply(state, remove(state, subject, undefined, false));
   expect(codeOf(() => register(state, schema(using('n.E'), { references })))).toBe(42201);
@@ -301,7 +301,7 @@ test.each([
 ])('a Protobuf schema that changes from `%s` to `%s` is a new version', (...bodies) => {
   const state = new RegistryState();
   const texts = bodies.map((body) => `syntax = "proto3"; import "confluent/meta.proto"; message M { ${body} }`);
-  expect(texts.map((text) => registered(state, schema(text, { type: 'PROTOBUF' })).version)).toEqual([1, 2]);
+  expect(texts.map((text) => applyRegistration(state, schema(text, { type: 'PROTOBUF' })).version)).toEqual([1, 2]);
 });
 
 describe('several registry nodes', () => {

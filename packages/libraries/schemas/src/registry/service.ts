@@ -41,7 +41,7 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
           const versions = withId(state, id);
           const [first] = versions as [StoredSchema];
           return {
-            schema: formatted(state, first, format),
+            schema: formatSchema(state, first, format),
             versions: versions.map(versionMessage),
             maxId: state.highestId,
           };
@@ -52,7 +52,7 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
           const referencedBy = state.referencesTo(schemaVersion).filter(({ deleted }) => includeDeleted || !deleted);
           return {
             version: versionMessage(schemaVersion),
-            schema: formatted(state, schemaVersion, format),
+            schema: formatSchema(state, schemaVersion, format),
             referencedBy: referencedBy.map(versionMessage),
           };
         }),
@@ -100,7 +100,7 @@ function optionsText({ subject: _subject, compatibilityLevel: _level, ...options
 }
 
 /** Each format applies to one schema language. Schemas in other languages are returned unchanged. */
-function formatted(
+function formatSchema(
   state: RegistryState,
   stored: StoredSchema,
   format: { readonly serialized: boolean; readonly resolved?: boolean | undefined },

@@ -91,7 +91,7 @@ export class KTable<K, V> {
     const transform = supply as unknown as TransformerSupplier;
     const traits = derivedTraits(this.traits, materialized?.name !== undefined);
     const createProcessor = () => steps.transformTable(transform, materialized?.name, traits);
-    const next = this.#derived(
+    const next = this.#deriveTable(
       node,
       createProcessor,
       traits,
@@ -226,11 +226,11 @@ export class KTable<K, V> {
     const drops = dropsRedundant && this.view.isVersioned !== true;
     if (dropsRedundant) traits.sendsOldValues = this.traits.enableOldValues(false);
     const processorSupplier = () => steps.tableMap(compute, store, traits, drops);
-    return this.#derived(node, processorSupplier, traits, computedView(this.view, compute), materialized, value);
+    return this.#deriveTable(node, processorSupplier, traits, computedView(this.view, compute), materialized, value);
   }
 
   /** Derives a table from this one, row by row. Lookups use `view` if the new table has no store. */
-  #derived<V2>(
+  #deriveTable<V2>(
     node: string,
     supply: () => AnyProcessor,
     traits: TableTraits,

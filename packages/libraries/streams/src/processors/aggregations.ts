@@ -51,7 +51,7 @@ export type EmitStrategy =
 
 /** Emits final results: forwards the windows that have closed since the last call, ordered by end, start and key. */
 export class ClosedWindows {
-  readonly #open = new Map<string, { readonly key: unknown; readonly window: Window }>();
+  readonly #openWindows = new Map<string, { readonly key: unknown; readonly window: Window }>();
   #closedBefore = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -60,25 +60,25 @@ export class ClosedWindows {
   ) {}
 
   touched(key: unknown, window: Window): void {
-    this.#open.set(nameOf(key, window), { key, window });
+    this.#openWindows.set(nameOf(key, window), { key, window });
   }
 
   /** Forgets a window that was merged into another. */
   removed(key: unknown, window: Window): void {
-    this.#open.delete(nameOf(key, window));
+    this.#openWindows.delete(nameOf(key, window));
   }
 
   /** Forwards results of windows that end before this time. */
   close(closeTime: number, record: StreamRecord<unknown, unknown>): void {
     if (closeTime <= this.#closedBefore) return;
     this.#closedBefore = closeTime;
-    const closed = [...this.#open].filter(([, { window }]) => window.end < closeTime);
+    const closed = [...this.#openWindows].filter(([, { window }]) => window.end < closeTime);
     closed.sort(
       ([nameA, { window: a }], [nameB, { window: b }]) =>
         a.end - b.end || a.start - b.start || (nameA < nameB ? -1 : 1),
     );
     for (const [name, { key, window }] of closed) {
-      this.#open.delete(name);
+      this.#openWindows.delete(name);
       const result = this.valueOf(key, window);
       if (result === undefined) continue;
       const update = { newValue: result.value, oldValue: null };

@@ -66,13 +66,13 @@ export interface LeftSide {
 export const subscribe = ({ foreignKeyOf, isLeftJoin, key, value, foreignKey }: LeftSide): AnyProcessor =>
   processor<unknown, Change<unknown>>((context) => {
     const partition = Number(context.taskId.split('_')[1]);
-    const referred = (row: unknown, of: unknown) => (isNothing(row) ? null : (foreignKeyOf(row, of) ?? null));
+    const referencedKey = (row: unknown, of: unknown) => (isNothing(row) ? null : (foreignKeyOf(row, of) ?? null));
     const isSame = (a: unknown, b: unknown) =>
       a !== null && b !== null && Buffer.compare(foreignKey.serialize(a), foreignKey.serialize(b)) === 0;
     return (record) => {
       const { newValue, oldValue, isLate } = record.value;
       if (isLate === true || (isNothing(newValue) && isNothing(oldValue))) return;
-      const [before, after] = [referred(oldValue, record.key), referred(newValue, record.key)];
+      const [before, after] = [referencedKey(oldValue, record.key), referencedKey(newValue, record.key)];
       const hash = hashOf(value, newValue);
       const primaryKey = asBuffer(key.serialize(record.key));
       const send = (to: unknown, instruction: Instruction) => {
@@ -166,7 +166,7 @@ export const requestSerde: Serde<unknown> = {
     return Buffer.concat([head, hash, primaryKey]);
   },
   deserialize(bytes): Request {
-    const hashEnd = 6 + checked(bytes, 6).readUInt8(5);
+    const hashEnd = 6 + checkLength(bytes, 6).readUInt8(5);
     const instruction = INSTRUCTIONS[bytes.readUInt8()];
     if (instruction === undefined)
       throw new StreamsError(
@@ -192,13 +192,13 @@ export const responseSerde: Serde<unknown> = {
     return Buffer.concat([head, hash, found ?? NOTHING]);
   },
   deserialize(bytes): Response {
-    const hashEnd = 6 + checked(bytes, 6).readUInt8(5);
+    const hashEnd = 6 + checkLength(bytes, 6).readUInt8(5);
     const found = bytes.readUInt8(4) === 0 ? null : bytes.subarray(hashEnd);
     return { partition: bytes.readUInt32BE(), hash: bytes.subarray(6, hashEnd), found };
   },
 };
 
-function checked(bytes: Buffer, minLength: number): Buffer {
+function checkLength(bytes: Buffer, minLength: number): Buffer {
   if (bytes.length >= minLength) return bytes;
   throw new StreamsError('DESERIALIZATION', `A foreign-key join message must have at least ${minLength} bytes`);
 }

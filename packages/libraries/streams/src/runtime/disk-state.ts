@@ -14,7 +14,7 @@ const ENTRY = Buffer.from([1]);
 const AFTER_ENTRIES = Buffer.from([2]);
 const CHUNK_BYTES = 1024 * 1024;
 
-const stored = (key: Uint8Array): Buffer => Buffer.concat([ENTRY, key]);
+const entryKey = (key: Uint8Array): Buffer => Buffer.concat([ENTRY, key]);
 
 /** A store's changelog and its position in it. */
 export interface Position {
@@ -44,7 +44,7 @@ export class DiskState implements StateReader {
   }
 
   get(key: Uint8Array): Buffer | undefined {
-    return this.store.getSync(stored(key));
+    return this.store.getSync(entryKey(key));
   }
 
   async *read(
@@ -52,7 +52,7 @@ export class DiskState implements StateReader {
     to?: Uint8Array,
     reverse = false,
   ): AsyncGenerator<readonly [Buffer, Buffer], void, undefined> {
-    const range = { gte: stored(from ?? Buffer.alloc(0)), lt: to === undefined ? AFTER_ENTRIES : stored(to) };
+    const range = { gte: entryKey(from ?? Buffer.alloc(0)), lt: to === undefined ? AFTER_ENTRIES : entryKey(to) };
     for await (const entries of this.store.read({ ...range, reverse, chunkBytes: CHUNK_BYTES })) {
       for (const { key, value } of entries) yield [key.subarray(1), value];
     }
@@ -61,14 +61,14 @@ export class DiskState implements StateReader {
   /** Does not sync. Writes lost in a crash are restored from the changelog, starting at the surviving position. */
   async write(changes: readonly StateChange[], position: Position): Promise<void> {
     const operations: StoreOperation[] = changes.map(({ key, value }) =>
-      value === null ? { type: 'del', key: stored(key) } : { type: 'put', key: stored(key), value },
+      value === null ? { type: 'del', key: entryKey(key) } : { type: 'put', key: entryKey(key), value },
     );
     await this.store.write([...operations, { type: 'put', key: POSITION, value: encode(position) }], { sync: false });
     this.current = position;
   }
 
   expire(below: Buffer): Promise<void> {
-    return this.store.clear({ gte: ENTRY, lt: stored(below) });
+    return this.store.clear({ gte: ENTRY, lt: entryKey(below) });
   }
 
   /** Clears the store when the changelog cannot bring it up to date. */

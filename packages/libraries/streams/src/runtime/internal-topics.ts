@@ -171,10 +171,10 @@ function countInternal(topology: Topology, subTopologies: readonly SubTopology[]
       }
     }
   }
-  const open = internalTopics.map(({ name }) => name).filter((name) => !given.has(name));
+  const unresolvedTopics = internalTopics.map(({ name }) => name).filter((name) => !given.has(name));
   // Sub-topologies depend on each other. Each round resolves at least one more topic.
-  for (let round = 0; round <= open.length; round++) {
-    for (const name of open) {
+  for (let round = 0; round <= unresolvedTopics.length; round++) {
+    for (const name of unresolvedTopics) {
       const feeds = subTopologies.filter(({ nodes }) =>
         nodes.some((node) => node.kind === 'sink' && node.topic === name),
       );
@@ -182,7 +182,7 @@ function countInternal(topology: Topology, subTopologies: readonly SubTopology[]
     }
     for (const group of copartitionedTopics) {
       const maxPartitions = Math.max(...group.map((topic) => counts.get(topic) ?? 0));
-      for (const topic of group) if (open.includes(topic)) counts.set(topic, maxPartitions);
+      for (const topic of group) if (unresolvedTopics.includes(topic)) counts.set(topic, maxPartitions);
     }
   }
 }

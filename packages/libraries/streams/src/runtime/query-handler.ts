@@ -76,7 +76,7 @@ async function handleQuery(
 ): Promise<QueryResponse> {
   if (request.method !== 'GET') return { status: 405, body: { error: 'Queries must use the GET method' } };
   const { pathname, searchParams } = new URL(request.url ?? '/', 'http://localhost');
-  const [, name = '', text, ...rest] = pathname.split('/').map(decoded);
+  const [, name = '', text, ...rest] = pathname.split('/').map(percentDecode);
   if (name === '' || text === undefined || rest.length > 0) {
     return { status: 404, body: { error: 'The request path must have the form /STORE/KEY' } };
   }
@@ -116,7 +116,7 @@ function read(store: StateStore, name: string, key: unknown, searchParams: URLSe
   return { status: 200, body: { key, ...found } };
 }
 
-function decoded(part: string): string {
+function percentDecode(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {

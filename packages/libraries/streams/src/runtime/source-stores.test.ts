@@ -73,7 +73,7 @@ const ownTopics = async () =>
   (await client.admin().listTopics()).map(({ name }) => name).filter((name) => name.startsWith('app-'));
 
 /** Enriches orders with the price of their article. */
-function pricing(onPrice: (price: string) => void = () => undefined, writes = false): Topology {
+function pricingTopology(onPrice: (price: string) => void = () => undefined, writes = false): Topology {
   const builder = new StreamsBuilder();
   const prices = Stores.keyValueStore('prices', Serdes.string, Serdes.string);
   builder.addReadOnlyStateStore(prices, 'prices', text, () => {
@@ -110,7 +110,7 @@ function pricing(onPrice: (price: string) => void = () => undefined, writes = fa
 test.each(['at_least_once', 'exactly_once_v2'] as const)(
   'restores a read-only store from its source topic, up to the committed offset (%s)',
   async (processingGuarantee) => {
-    const first = await start(pricing(), 'a', { processingGuarantee });
+    const first = await start(pricingTopology(), 'a', { processingGuarantee });
     await send('prices', 'tea', '5');
     await waitForStoreValue(first, 'prices', 'tea', '5');
     await send('orders', 'tea', 'one');
@@ -123,7 +123,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
     const restored: RestoreProgress[] = [];
     const onRestore = (progress: RestoreProgress) => restored.push(progress);
     const second = await start(
-      pricing((price) => seen.push(price)),
+      pricingTopology((price) => seen.push(price)),
       'lost disk',
       { processingGuarantee, onRestore },
     );
@@ -133,7 +133,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
     await second.close(5_000);
 
     const third = await start(
-      pricing((price) => seen.push(price)),
+      pricingTopology((price) => seen.push(price)),
       'lost disk',
       { processingGuarantee },
     );
@@ -148,23 +148,23 @@ test('another instance keeps a standby copy of a store that is fed by a source t
     if (progress.isStandby && progress.offset === 1) copied.resolve(progress);
   };
   const options = { numStandbyReplicas: 1, onRestore };
-  await start(pricing(), 'a', options);
+  await start(pricingTopology(), 'a', options);
   await send('prices', 'tea', '5');
-  const committed = async () => (await client.admin().listGroupOffsets('app')).map(({ offset }) => offset);
-  await until(async () => (await committed()).includes(1));
+  const committedOffsets = async () => (await client.admin().listGroupOffsets('app')).map(({ offset }) => offset);
+  await until(async () => (await committedOffsets()).includes(1));
   // The group decides which of the two has the task.
-  await start(pricing(), 'b', options);
+  await start(pricingTopology(), 'b', options);
   expect(await copied.promise).toMatchObject({ store: 'prices', startOffset: 0, endOffset: 1 });
 });
 
 test('other processors cannot write to a read-only store', () => {
-  const driver = new TopologyTestDriver(pricing(undefined, true));
+  const driver = new TopologyTestDriver(pricingTopology(undefined, true));
   driver.createInputTopic('prices').pipeInput('tea', '5');
   expect(() => driver.createInputTopic('orders').pipeInput('tea', 'one')).toThrow('read-only');
   expect(driver.getKeyValueStore('prices').get('tea')).toBe('5');
 });
 
-function optimized(options?: StreamsBuilderOptions): Topology {
+function optimizedTopology(options?: StreamsBuilderOptions): Topology {
   const builder = new StreamsBuilder(options);
   const prices = builder.table('prices', text, { ...text, name: 'prices' });
   const orders = builder.stream('orders').selectKey((_key, article) => article);
@@ -180,14 +180,14 @@ test('keeps existing topics and state without optimization, and uses fewer topic
     'app-counts-repartition',
     'app-prices-changelog',
   ];
-  const first = await start(optimized(), 'a');
+  const first = await start(optimizedTopology(), 'a');
   await send('prices', 'tea', '5');
   await waitForStoreValue(first, 'prices', 'tea', '5');
   await send('orders', 'x', 'tea');
   expect(await read('out', 1)).toEqual(['tea 5']);
   await first.close(5_000);
   expect(await ownTopics()).toEqual(always);
-  const second = await start(optimized({ topologyOptimization: 'none' }), 'lost disk');
+  const second = await start(optimizedTopology({ topologyOptimization: 'none' }), 'lost disk');
   await send('orders', 'x', 'tea');
   expect(await read('out', 2)).toEqual(['tea 5', 'tea 5']);
   await waitForStoreValue(second, 'counts', 'tea', 2);
@@ -196,7 +196,7 @@ test('keeps existing topics and state without optimization, and uses fewer topic
 
   await client.admin().deleteTopics(always);
   // The state on disk belongs to a changelog that is no longer used.
-  const third = await start(optimized({ topologyOptimization: 'all' }), 'a');
+  const third = await start(optimizedTopology({ topologyOptimization: 'all' }), 'a');
   await send('orders', 'x', 'tea');
   expect(await read('out', 3)).toEqual(['tea 5', 'tea 5', 'tea 5']);
   await waitForStoreValue(third, 'counts', 'tea', 1);

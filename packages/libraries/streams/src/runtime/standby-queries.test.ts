@@ -13,7 +13,7 @@ import path from 'node:path';
 
 const WORDS = ['to', 'be', 'or', 'not', 'that', 'is'];
 
-function counting(): Topology {
+function countingTopology(): Topology {
   const builder = new StreamsBuilder();
   const words = builder.stream('words').groupByKey({ key: Serdes.string, value: Serdes.string });
   words.count({ name: 'counts' });
@@ -40,7 +40,7 @@ test('an instance serves queries from its standby stores on request', async () =
   const producer = client.producer();
   await Promise.all(WORDS.map((key) => producer.send({ topic: 'words', key, value: '', timestamp: 5_000 })));
   const start = async (name: string) => {
-    const streams = new Streams(counting(), {
+    const streams = new Streams(countingTopology(), {
       applicationId: 'app',
       client: connection,
       stores: new MemoryStoreFactory(),

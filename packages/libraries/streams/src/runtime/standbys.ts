@@ -103,7 +103,7 @@ export class Standbys {
   /** A replica's lag in records. Undefined if there is no replica or it has only just started. */
   async lagOf({ taskId, subTopology }: StandbyTask): Promise<number | undefined> {
     const positions = await this.positions(taskId);
-    if (positions.length === 0 || positions.length < this.#copied(subTopology).length) return undefined;
+    if (positions.length === 0 || positions.length < this.#copiedStores(subTopology).length) return undefined;
     return positions.reduce((sum, { offset, endOffset }) => sum + endOffset - offset, 0);
   }
 
@@ -127,7 +127,7 @@ export class Standbys {
   }
 
   /** The stores that can be replicated. */
-  #copied({ stores }: SubTopology): SubTopology['stores'] {
+  #copiedStores({ stores }: SubTopology): SubTopology['stores'] {
     return stores.filter(({ name, source }) => (source?.topic ?? this.parts.changelogOf(name)) !== undefined);
   }
 
@@ -147,7 +147,7 @@ export class Standbys {
   async #copy({ taskId, subTopology, partition }: StandbyTask, copy: StandbyCopy): Promise<void> {
     const { stores, locationOf, changelogs, changelogOf, onRestore, sources } = this.parts;
     const { signal } = copy.closing;
-    const copies = this.#copied(subTopology).map(async (spec) => {
+    const copies = this.#copiedStores(subTopology).map(async (spec) => {
       const { name: store, source } = spec;
       const topic = source?.topic ?? changelogOf(store);
       if (topic === undefined) return;

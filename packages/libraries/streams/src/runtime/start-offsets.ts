@@ -24,11 +24,11 @@ export async function seekToStart(
   const requested = partitions.filter(({ topic }) => resetOf(topic) !== undefined);
   if (requested.length === 0) return;
   const committed = await committedOffsets(consumer, requested);
-  const open = requested.filter((_, index) => committed[index] === undefined);
+  const uncommitted = requested.filter((_, index) => committed[index] === undefined);
   const seek = async (reset: OffsetReset) => {
     const wanted = heldBy(
       consumer,
-      open.filter(({ topic }) => resetOf(topic) === reset),
+      uncommitted.filter(({ topic }) => resetOf(topic) === reset),
     );
     if (wanted.length === 0) return;
     try {

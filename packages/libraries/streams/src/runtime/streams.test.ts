@@ -259,8 +259,8 @@ test('a processor can request a commit', async () => {
   await start(builder.build(), 'a', { commitIntervalMs: 3_600_000 });
   const producer = client.producer();
   await producer.send({ topic: 'words', value: 'a' });
-  const committed = async () => (await client.admin().listGroupOffsets('app')).map(({ offset }) => offset);
-  await until(async () => (await committed())[0] === 1);
+  const committedOffsets = async () => (await client.admin().listGroupOffsets('app')).map(({ offset }) => offset);
+  await until(async () => (await committedOffsets())[0] === 1);
 });
 
 test('the instance that owns a key serves queries for it, and other instances name the owner', async () => {
@@ -387,9 +387,9 @@ test.each([
     return undefined;
   });
   await produceLines('a', 'b');
-  const committed = () =>
+  const committedTotal = () =>
     [...group.commits.values()].reduce((sum, { topic, offset }) => sum + (topic === 'lines' ? offset : 0), 0);
-  await until(() => committed() === 2 || streams.state === 'ERROR');
+  await until(() => committedTotal() === 2 || streams.state === 'ERROR');
   await until(() => streams.state !== 'REBALANCING');
   expect([streams.state, requested > 1]).toEqual(['RUNNING', true]);
   expect(new Set(cluster.records('words').map(({ value }) => String(value)))).toEqual(new Set(['a', 'b']));

@@ -115,7 +115,7 @@ export class Streams {
   #checkTimer: NodeJS.Timeout | undefined;
   #isScheduled = false;
   #isPaused = false;
-  #isCommitAsked = false;
+  #isCommitRequested = false;
   #lastCommitMs = 0;
   #failedCommits = 0;
   #closing: Promise<void> | undefined;
@@ -434,8 +434,8 @@ export class Streams {
         if (this.#closing !== undefined) return;
         const processed = this.#isPaused ? 0 : await tasks.process(() => this.#isPaused);
         this.#metrics.processed(processed);
-        if (this.#isCommitAsked || Date.now() - this.#lastCommitMs >= this.#commitIntervalMs(tasks.isBusy)) {
-          this.#isCommitAsked = false;
+        if (this.#isCommitRequested || Date.now() - this.#lastCommitMs >= this.#commitIntervalMs(tasks.isBusy)) {
+          this.#isCommitRequested = false;
           await this.#commit(tasks);
           // Measure from the end of the commit. Otherwise a commit longer than the interval would leave no time for
           // processing.
@@ -512,7 +512,7 @@ export class Streams {
       partitionsOf: (topic: string) => this.#counts.get(topic) ?? 1,
       now: () => Date.now(),
       onFailure: (failed: FailedRecord) => this.#onFailure(outputs, failed),
-      onCommitAsked: () => (this.#isCommitAsked = true),
+      onCommitAsked: () => (this.#isCommitRequested = true),
       cache: this.#cache,
       defaultTimestampExtractor: this.#options.defaultTimestampExtractor,
     };

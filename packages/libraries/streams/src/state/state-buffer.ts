@@ -70,7 +70,7 @@ export class StateBuffer {
   take(expiredBelow?: Buffer): StateChange[] {
     for (const [name, entry] of this.#pending) {
       if (expiredBelow !== undefined && entry.key.compare(expiredBelow) < 0) continue;
-      this.#committing.set(name, { key: entry.key, value: encoded(entry.value) });
+      this.#committing.set(name, { key: entry.key, value: encodeValue(entry.value) });
     }
     this.#pending = new Map();
     return [...this.#committing.values()] as StateChange[];
@@ -92,7 +92,7 @@ export class StateBuffer {
     const changed = new Map([...this.#committing, ...this.#pending]);
     const own = [...changed.values()]
       .filter(({ key }) => isWithin(key))
-      .map(({ key, value }) => ({ key, value: encoded(value) }));
+      .map(({ key, value }) => ({ key, value: encodeValue(value) }));
     own.sort((a, b) => order(a.key, b.key));
     let at = 0;
     for await (const [key, value] of this.stored.read(from, to, isReverse)) {
@@ -105,6 +105,6 @@ export class StateBuffer {
   }
 }
 
-function encoded(value: Buffer | Encodable | null): Buffer | null {
+function encodeValue(value: Buffer | Encodable | null): Buffer | null {
   return value === null || Buffer.isBuffer(value) ? value : value.encode();
 }

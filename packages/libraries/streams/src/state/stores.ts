@@ -104,7 +104,7 @@ export class KeyValueStore<K, V> implements StateStore {
     const [lowest, highest] = [textBound(from), textBound(to)];
     if ((this.keySerde as object) === internalSerde && lowest !== null && highest !== null) {
       const below = highest && Buffer.concat([highest, Buffer.alloc(1)]);
-      yield* this.#decoded(readTexts(this.buffer, lowest, below, isReverse));
+      yield* this.#decodeEntries(readTexts(this.buffer, lowest, below, isReverse));
       return;
     }
     const first = from === undefined ? undefined : asBuffer(this.keySerde.serialize(from));
@@ -149,7 +149,7 @@ export class KeyValueStore<K, V> implements StateStore {
   async *prefixScan(prefix: string | Uint8Array): AsyncGenerator<[K, V], void, undefined> {
     const first = Buffer.from(prefix);
     if ((this.keySerde as object) === internalSerde) {
-      yield* this.#decoded(readTexts(this.buffer, first, prefixUpperBound(first)));
+      yield* this.#decodeEntries(readTexts(this.buffer, first, prefixUpperBound(first)));
       return;
     }
     for await (const [key, value] of this.buffer.read(first)) {
@@ -158,7 +158,7 @@ export class KeyValueStore<K, V> implements StateStore {
     }
   }
 
-  async *#decoded(entries: AsyncIterable<readonly [Buffer, Buffer]>): AsyncGenerator<[K, V], void, undefined> {
+  async *#decodeEntries(entries: AsyncIterable<readonly [Buffer, Buffer]>): AsyncGenerator<[K, V], void, undefined> {
     for await (const [key, value] of entries) yield [this.keySerde.deserialize(key), this.#decode(value).value];
   }
 

@@ -9,7 +9,7 @@ export class TopologyDescription {
   toString(): string {
     const parts = this.subTopologies.map(({ id, isGlobal, nodes }) => {
       const title = isGlobal ? `${id} for global store (will not generate tasks)` : String(id);
-      return `   Sub-topology: ${title}\n${ordered(nodes).map(nodeText).join('')}\n`;
+      return `   Sub-topology: ${title}\n${sortNodes(nodes).map(nodeText).join('')}\n`;
     });
     return `Topologies:\n${parts.join('')}`;
   }
@@ -60,7 +60,7 @@ function target(
 }
 
 /** Sorts nodes by their number of downstream nodes, highest first, and then by name. */
-function ordered(nodes: readonly GraphNode[]): GraphNode[] {
+function sortNodes(nodes: readonly GraphNode[]): GraphNode[] {
   const byName = new Map(nodes.map((node) => [node.name, node]));
   const sizes = new Map<string, number>();
   const size = (name: string): number => {

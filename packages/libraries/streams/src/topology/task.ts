@@ -246,7 +246,7 @@ export class StreamTask {
       return new RunningProcessor(node, node.supply(), context, {
         hold: () => void (this.#pending += 1),
         release: () => this.#release(),
-        failed: (error, record) => this.#failed('processing', node.name, error, record?.metadata),
+        failed: (error, record) => this.#onFailed('processing', node.name, error, record?.metadata),
         cache: this.#parts.cache,
       });
     }
@@ -289,7 +289,7 @@ export class StreamTask {
           try {
             callback(time);
           } catch (error) {
-            this.#failed('processing', self.node.name, error, undefined);
+            this.#onFailed('processing', self.node.name, error, undefined);
           }
         }),
       recordMetadata: () => self.current,
@@ -316,7 +316,7 @@ export class StreamTask {
       this.#partitionTimes.set(partition, Math.max(partitionTime, timestamp));
       return new StreamRecord(key, value, timestamp, input.headers, input);
     } catch (error) {
-      this.#failed('deserialization', name, error, input);
+      this.#onFailed('deserialization', name, error, input);
       return undefined;
     }
   }
@@ -333,14 +333,14 @@ export class StreamTask {
         timestamp,
         headers,
       };
-      this.#parts.output(output, (error) => this.#failed('production', name, error, record.metadata));
+      this.#parts.output(output, (error) => this.#onFailed('production', name, error, record.metadata));
     } catch (error) {
-      this.#failed('production', name, error, record.metadata);
+      this.#onFailed('production', name, error, record.metadata);
     }
   }
 
   /** Returns whether the task skips the record and continues. */
-  #failed(phase: FailedRecord['phase'], node: string, cause: unknown, metadata: RecordMetadata | undefined): boolean {
+  #onFailed(phase: FailedRecord['phase'], node: string, cause: unknown, metadata: RecordMetadata | undefined): boolean {
     const error = cause instanceof Error ? cause : new Error(String(cause));
     // The metadata of a record is the input record itself (see #read).
     const input = metadata as InputRecord | undefined;

@@ -4,7 +4,7 @@ import type { EncodedResponse } from './wire.js';
 
 const NO_LIMITS = { maxRecords: Infinity, maxBytes: Infinity };
 
-function fetched(topic: string, values: readonly string[], from = 5): FetchedBatches {
+function fetchedBatches(topic: string, values: readonly string[], from = 5): FetchedBatches {
   const builder = new BatchBuilder({ compression: 'none', maxBytes: 1 << 20, maxBatchBytes: 1 << 20 });
   for (const value of values) {
     builder.tryAppend({ key: Buffer.from('k'), value: Buffer.from(value), headers: [], timestamp: 1_000 });
@@ -31,7 +31,7 @@ function framed(bytes: Buffer): { readonly stated: number; readonly actual: numb
 test.each([1, 10, 200, 5_000])('encodes %i records as one complete message', (count) => {
   const values = Array.from({ length: count }, (_, index) => `value ${index}`);
   for (const topic of ['t', 'x'.repeat(249)]) {
-    const { payload, ...chunk } = fetched(topic, values).take(NO_LIMITS);
+    const { payload, ...chunk } = fetchedBatches(topic, values).take(NO_LIMITS);
     const { bytes } = payload as EncodedResponse;
     const { stated, actual } = framed(bytes);
     expect(stated).toBe(actual);
@@ -51,7 +51,7 @@ test.each([1, 10, 200, 5_000])('encodes %i records as one complete message', (co
 });
 
 test('a message without records advances the position', () => {
-  const records = fetched('t', ['a'], 6);
+  const records = fetchedBatches('t', ['a'], 6);
   const { payload, records: count } = records.take(NO_LIMITS);
   expect(count).toBe(0);
   const { response } = v1.SubscribeResponse.decode((payload as EncodedResponse).bytes);

@@ -61,7 +61,7 @@ export class KerberosAcceptor {
     const ticket = this.#open(ticketFields);
     const sessionKey = keyOf(ticket.raw(1));
     const sealed = new DerFields(request.raw(4)).octets(2);
-    const authenticator = new DerFields(opened(sessionKey, USAGE.authenticator, sealed), 2);
+    const authenticator = new DerFields(decryptMessage(sessionKey, USAGE.authenticator, sealed), 2);
     const [principal, realm] = [nameOf(ticket.raw(3)), ticket.text(2)];
     if (nameOf(authenticator.raw(2)) !== principal || authenticator.text(1) !== realm) {
       throw authenticationFailed('The Kerberos ticket belongs to another client');
@@ -199,7 +199,7 @@ function keyOf(bytes: Buffer): KerberosKey {
   return new KerberosKey(key.integer(0), key.octets(1));
 }
 
-function opened(key: KerberosKey, usage: number, message: Buffer): Buffer {
+function decryptMessage(key: KerberosKey, usage: number, message: Buffer): Buffer {
   try {
     return key.decrypt(usage, message);
   } catch {

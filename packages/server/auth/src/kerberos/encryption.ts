@@ -51,12 +51,12 @@ export class KerberosKey {
   }
 
   checksum(usage: number, data: Buffer): Buffer {
-    return this.#mac(this.#derived(usage, 0x99), data);
+    return this.#mac(this.#deriveKey(usage, 0x99), data);
   }
 
   encrypt(usage: number, plaintext: Buffer): Buffer {
     const buffer = Buffer.concat([randomBytes(BLOCK), plaintext]);
-    const ciphertext = encryptCts(this.#derived(usage, 0xaa), buffer);
+    const ciphertext = encryptCts(this.#deriveKey(usage, 0xaa), buffer);
     return Buffer.concat([ciphertext, this.#proof(usage, buffer, ciphertext)]);
   }
 
@@ -64,7 +64,7 @@ export class KerberosKey {
     const length = message.length - this.#type.macBytes;
     if (length < BLOCK) throw new RangeError('the ciphertext is too short');
     const ciphertext = message.subarray(0, length);
-    const decrypted = decryptCts(this.#derived(usage, 0xaa), ciphertext);
+    const decrypted = decryptCts(this.#deriveKey(usage, 0xaa), ciphertext);
     if (!timingSafeEqual(this.#proof(usage, decrypted, ciphertext), message.subarray(length))) {
       throw new RangeError('the ciphertext was encrypted with a different key');
     }
@@ -74,7 +74,7 @@ export class KerberosKey {
   /** RFC 3961 signs the plaintext. RFC 8009 signs the initialization vector followed by the ciphertext. */
   #proof(usage: number, whole: Buffer, ciphertext: Buffer): Buffer {
     const signed = this.#type.hash === 'sha1' ? whole : Buffer.concat([NO_IV, ciphertext]);
-    return this.#mac(this.#derived(usage, 0x55), signed);
+    return this.#mac(this.#deriveKey(usage, 0x55), signed);
   }
 
   #mac(key: Buffer, data: Buffer): Buffer {
@@ -82,7 +82,7 @@ export class KerberosKey {
   }
 
   /** `purpose` is 0xaa for encryption, 0x55 for the integrity of encrypted data, and 0x99 for checksums. */
-  #derived(usage: number, purpose: number): Buffer {
+  #deriveKey(usage: number, purpose: number): Buffer {
     const { keyBytes, hash, macBytes } = this.#type;
     const label = Buffer.from([0, 0, 0, usage, purpose]);
     if (hash === 'sha1') {

@@ -104,7 +104,7 @@ function ticket(facts: TicketOptions = {}): Buffer {
 }
 
 /** Builds the client's last message, as specified in RFC 4121. */
-function signed(body: Buffer, key = session): Buffer {
+function signToken(body: Buffer, key = session): Buffer {
   const header = Buffer.from('050400ff00000000000000000000000a', 'hex');
   const signature = key.checksum(USAGE.initiatorSeal, Buffer.concat([body, header]));
   header.writeUInt16BE(signature.length, 4);
@@ -123,7 +123,7 @@ async function logIn(at: SaslMechanism, token: Buffer): Promise<string | undefin
   const exchange = at.begin();
   const offer = await exchange.evaluate(token);
   expect([offer.isDone, offer.message.subarray(16, 20)]).toEqual([false, NO_LAYER]);
-  return (await exchange.evaluate(signed(NO_LAYER))).identity?.principal;
+  return (await exchange.evaluate(signToken(NO_LAYER))).identity?.principal;
 }
 
 test('authenticates the owner of a ticket, and rejects a replay', async () => {
@@ -143,7 +143,7 @@ test('proves the server’s identity first if the client requests mutual authent
   const offer = await exchange.evaluate(Buffer.alloc(0));
   expect(offer.message.subarray(16, 20)).toEqual(NO_LAYER);
   // The ticket determines the principal, whatever authorization ID the client sends.
-  const last = await exchange.evaluate(signed(Buffer.concat([NO_LAYER, Buffer.from('root')])));
+  const last = await exchange.evaluate(signToken(Buffer.concat([NO_LAYER, Buffer.from('root')])));
   expect([last.isDone, last.identity?.principal]).toEqual([true, 'User:ann']);
 });
 
@@ -178,9 +178,9 @@ test('requires the client to sign with the session key, and rejects a security l
     return exchange;
   };
   const other = new KerberosKey(18, Buffer.alloc(32, 5));
-  await expect((await startedExchange()).evaluate(signed(NO_LAYER, other))).rejects.toThrow('is not signed');
+  await expect((await startedExchange()).evaluate(signToken(NO_LAYER, other))).rejects.toThrow('is not signed');
   await expect((await startedExchange()).evaluate(NO_LAYER)).rejects.toThrow('is not signed');
-  await expect((await startedExchange()).evaluate(signed(Buffer.from([4, 0, 0, 0])))).rejects.toThrow('Use TLS');
+  await expect((await startedExchange()).evaluate(signToken(Buffer.from([4, 0, 0, 0])))).rejects.toThrow('Use TLS');
 });
 
 test('maps Kerberos principals to user names by default or with Kafka’s principal.to.local rules', async () => {

@@ -64,7 +64,7 @@ function parse(text: string): readonly Rule[] {
   while (RULE.lastIndex < text.length) {
     const position = RULE.lastIndex;
     const match = RULE.exec(text);
-    if (match === null) throw malformed(text.slice(position));
+    if (match === null) throw malformedError(text.slice(position));
     const [, isDefault, parts, format = '', pattern, from, to = '', isGlobal = '', letters = ''] = match;
     try {
       rules.push(
@@ -78,14 +78,14 @@ function parse(text: string): readonly Rule[] {
           : {},
       );
     } catch (error) {
-      throw malformed(text.slice(position), error);
+      throw malformedError(text.slice(position), error);
     }
   }
-  if (rules.length === 0) throw malformed(text);
+  if (rules.length === 0) throw malformedError(text);
   return rules;
 }
 
-function malformed(part: string, cause?: unknown): BarnabasError {
+function malformedError(part: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
     `Invalid rule "${part}" in sasl.kerberos.principal.to.local.rules: expected a comma-separated list of DEFAULT or RULE:[n:format](pattern)s/from/to/${cause instanceof Error ? `. ${cause.message}` : ''}`,

@@ -13,11 +13,11 @@ const number = (value: number, bytes: number) => {
   field.writeIntBE(value, 0, bytes);
   return field;
 };
-const counted = (value: string) => Buffer.concat([number(value.length, 2), Buffer.from(value)]);
+const lengthPrefixed = (value: string) => Buffer.concat([number(value.length, 2), Buffer.from(value)]);
 
 function entry(host: string, version: number): Buffer {
-  const name = [number(2, 2), counted('CASTLE'), counted('kafka'), counted(host)];
-  const key = [number(1, 4), number(0, 4), number(version % 256, 1), number(18, 2), counted('secret')];
+  const name = [number(2, 2), lengthPrefixed('CASTLE'), lengthPrefixed('kafka'), lengthPrefixed(host)];
+  const key = [number(1, 4), number(0, 4), number(version % 256, 1), number(18, 2), lengthPrefixed('secret')];
   const bytes = Buffer.concat([...name, ...key, number(version, 4)]);
   return Buffer.concat([number(bytes.length, 4), bytes]);
 }

@@ -72,20 +72,20 @@ function parse(bytes: Buffer): KeytabEntry[] {
 
 function readEntry(bytes: Buffer): KeytabEntry {
   let position = 2;
-  const counted = (): Buffer => {
+  const readLengthPrefixed = (): Buffer => {
     const length = bytes.readUInt16BE(position);
     position += 2 + length;
     if (position > bytes.length) throw new RangeError('truncated keytab entry');
     return bytes.subarray(position - length, position);
   };
-  const realm = counted().toString('utf8');
-  const components = Array.from({ length: bytes.readUInt16BE(0) }, () => counted().toString('utf8'));
+  const realm = readLengthPrefixed().toString('utf8');
+  const components = Array.from({ length: bytes.readUInt16BE(0) }, () => readLengthPrefixed().toString('utf8'));
   // Skip the name type and the timestamp.
   position += 8;
   const shortVersion = bytes.readUInt8(position);
   const type = bytes.readUInt16BE(position + 1);
   position += 3;
-  const key = counted();
+  const key = readLengthPrefixed();
   // Newer entries repeat the version as a full 32-bit number.
   const version = position + 4 <= bytes.length ? bytes.readUInt32BE(position) : 0;
   return { principal: components.join('/'), realm, version: version || shortVersion, type, key };

@@ -118,10 +118,10 @@ test('tries the other controllers when the active one is unreachable', async () 
 
 test('retries a call with an unknown outcome only if that is safe', async () => {
   await create();
-  const lost = () => new BarnabasError('REQUEST_TIMED_OUT', 'who knows');
-  failures.set(2, [lost()]);
+  const timeoutError = () => new BarnabasError('REQUEST_TIMED_OUT', 'who knows');
+  failures.set(2, [timeoutError()]);
   await expect(create()).rejects.toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
-  failures.set(2, [lost()]);
+  failures.set(2, [timeoutError()]);
   expect((await allocate()).firstProducerId).toBe(2);
 });
 

@@ -146,7 +146,7 @@ export class MetadataFollower implements MetadataSource {
     this.#stream = stream;
     stream.handle({
       onMessage: (message) => {
-        if (this.#stream === stream) this.#guarded(() => this.#receive(message));
+        if (this.#stream === stream) this.#runGuarded(() => this.#receive(message));
       },
       onClose: (error) => {
         if (this.#stream === stream) this.#reconnect(controller, error);
@@ -259,7 +259,7 @@ export class MetadataFollower implements MetadataSource {
     for (const waiter of this.#waiters) if (waiter.condition(image)) this.#settle(waiter, true);
   }
 
-  #guarded(action: () => void): void {
+  #runGuarded(action: () => void): void {
     try {
       action();
     } catch (error) {

@@ -10,18 +10,21 @@ export function plainImage(image: MetadataImage) {
     clusterId,
     nextProducerId,
     features: Object.fromEntries([...image.features].sort()),
-    brokers: sorted(image.brokers),
-    topics: sorted(image.topics.byId),
-    idsByName: sorted(image.topics.idsByName),
-    namesByCollisionKey: sorted(image.topics.namesByCollisionKey),
-    topicConfigs: sorted(image.configs.topics).map(([name, entries]) => [
+    brokers: sortedEntries(image.brokers),
+    topics: sortedEntries(image.topics.byId),
+    idsByName: sortedEntries(image.topics.idsByName),
+    namesByCollisionKey: sortedEntries(image.topics.namesByCollisionKey),
+    topicConfigs: sortedEntries(image.configs.topics).map(([name, entries]) => [
       name,
       Object.fromEntries([...entries].sort()),
     ]),
-    brokerConfigs: sorted(image.configs.brokers).map(([id, entries]) => [id, Object.fromEntries([...entries].sort())]),
+    brokerConfigs: sortedEntries(image.configs.brokers).map(([id, entries]) => [
+      id,
+      Object.fromEntries([...entries].sort()),
+    ]),
   };
 }
 
-function sorted<K extends string | number, V>(map: PersistentMap<K, V>): (readonly [K, V])[] {
+function sortedEntries<K extends string | number, V>(map: PersistentMap<K, V>): (readonly [K, V])[] {
   return [...map].sort(([one], [other]) => (one < other ? -1 : 1));
 }

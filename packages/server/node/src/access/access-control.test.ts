@@ -160,14 +160,14 @@ test('lists only the transactions that the caller may describe, or all with DESC
       listTransactions: async () => ({ transactions, errors: [] }),
     }),
   ).client(v1.TransactionServiceDefinition);
-  const listed = async () => {
+  const listTransactions = async () => {
     const response = await client.listTransactions(v1.ListTransactionsRequest.create(), ann);
     return response.transactions.map(({ transactionalId }) => transactionalId);
   };
   rule('TRANSACTIONAL_ID bills DESCRIBE');
-  expect(await listed()).toEqual(['bills']);
+  expect(await listTransactions()).toEqual(['bills']);
   rule('CLUSTER DESCRIBE');
-  expect(await listed()).toEqual(['bills', 'mail']);
+  expect(await listTransactions()).toEqual(['bills', 'mail']);
 });
 
 test('closes an open fetch stream once its READ permission is revoked', async () => {

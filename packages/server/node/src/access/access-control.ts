@@ -199,7 +199,7 @@ export class AccessControl {
         if (isShareService) await checks.state(request, context);
         if (name === 'createDelegationToken') this.#checkTokenOwner(context.caller);
         if (name === 'getMetadata') return this.#metadata(request as v1.GetMetadataRequest, handler, context);
-        return this.#filtered(name, await handler(request, context), context.caller);
+        return this.#filterResponse(name, await handler(request, context), context.caller);
       };
       return [name, unary];
     });
@@ -362,7 +362,7 @@ export class AccessControl {
   }
 
   /** Returns the response without the resources that the caller may not see. */
-  #filtered(method: string, response: unknown, caller: Caller): unknown {
+  #filterResponse(method: string, response: unknown, caller: Caller): unknown {
     const canDescribe: CanDescribe = (type, name) => this.#canDescribe(caller, type, name);
     return filterResponse(
       method,

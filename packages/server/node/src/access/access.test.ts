@@ -40,9 +40,9 @@ function isAllowed(
 test('denies access without a matching ACL, except for super users and allow.everyone.if.no.acl.found', () => {
   expect(isAllowed(rules())).toBe(false);
   expect(isAllowed(rules(), {}, 'User:root')).toBe(true);
-  const open = { ...closed, allowEveryoneIfNoAclFound: true };
-  expect(isAllowed(rules(), {}, 'User:ann', '*', open)).toBe(true);
-  expect(isAllowed(rules({ principal: 'User:bob' }), {}, 'User:ann', '*', open)).toBe(false);
+  const permissiveOptions = { ...closed, allowEveryoneIfNoAclFound: true };
+  expect(isAllowed(rules(), {}, 'User:ann', '*', permissiveOptions)).toBe(true);
+  expect(isAllowed(rules({ principal: 'User:bob' }), {}, 'User:ann', '*', permissiveOptions)).toBe(false);
 });
 
 test.each<[string, Partial<AccessRule>, boolean]>([

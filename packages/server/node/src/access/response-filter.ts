@@ -77,16 +77,16 @@ export function filterResponse(
     }
     case 'describeStreamsGroups': {
       const { groups } = response as v1.DescribeStreamsGroupsResponse;
-      const seen = (names: readonly string[]) => names.filter((name) => canDescribe('TOPIC', name));
+      const visibleTopics = (names: readonly string[]) => names.filter((name) => canDescribe('TOPIC', name));
       const visibleVersions = <T extends { readonly name: string }>(all: readonly T[]) =>
         all.filter(({ name }) => canDescribe('TOPIC', name));
       const visible = (subtopology: v1.Subtopology): v1.Subtopology => ({
         ...subtopology,
-        sourceTopics: seen(subtopology.sourceTopics),
-        repartitionSinkTopics: seen(subtopology.repartitionSinkTopics),
+        sourceTopics: visibleTopics(subtopology.sourceTopics),
+        repartitionSinkTopics: visibleTopics(subtopology.repartitionSinkTopics),
         repartitionSourceTopics: visibleVersions(subtopology.repartitionSourceTopics),
         stateChangelogTopics: visibleVersions(subtopology.stateChangelogTopics),
-        copartitionGroups: subtopology.copartitionGroups.map(({ topics }) => ({ topics: seen(topics) })),
+        copartitionGroups: subtopology.copartitionGroups.map(({ topics }) => ({ topics: visibleTopics(topics) })),
       });
       return {
         groups: groups.map(({ topology, ...group }) => ({

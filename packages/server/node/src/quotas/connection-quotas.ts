@@ -40,9 +40,9 @@ export class ConnectionQuotas implements ConnectionGate {
   opened(peer: string): number | undefined {
     const address = unmappedAddress(peer);
     const { overrides, perAddress, clock } = this.#options;
-    const open = this.#open.get(address) ?? 0;
-    if (open >= (overrides.get(address) ?? perAddress)) return undefined;
-    this.#open.set(address, open + 1);
+    const openCount = this.#open.get(address) ?? 0;
+    if (openCount >= (overrides.get(address) ?? perAddress)) return undefined;
+    this.#open.set(address, openCount + 1);
     const nowMs = clock.monotonic();
     const rate = this.#rateOf(address);
     const accounts = rate === undefined ? [this.#all] : [this.#all, this.#rates.get(address, rate, nowMs)];

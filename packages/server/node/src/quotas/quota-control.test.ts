@@ -42,10 +42,10 @@ function serve(registration: ServiceRegistration) {
 function listen<T>(stream: MessageStream<T, never>) {
   const messages: T[] = [];
   stream.handle({ onMessage: (message) => void messages.push(message), onClose() {} });
-  const arrived = async (count: number) => {
+  const waitForMessages = async (count: number) => {
     await until(() => messages.length >= count);
   };
-  return { messages, arrived: (count: number) => network.until(arrived(count)) };
+  return { messages, arrived: (count: number) => network.until(waitForMessages(count)) };
 }
 
 const request = (bytes: number, timeoutMs = 0) => {

@@ -76,7 +76,7 @@ export class QuotaControl {
       const handler = handlers[key] as Handler;
       const name = `${definition.fullName}/${method.name}`;
       if (!method.requestStream && !method.responseStream) return [key, this.#unary(name, handler)];
-      const throttled = (stream: Stream, { caller }: CallContext): Stream => {
+      const throttledStream = (stream: Stream, { caller }: CallContext): Stream => {
         const onError = (error: unknown) => {
           if (error instanceof InvariantError) onFault?.(error, name);
           stream.end(toBarnabasError(error));
@@ -84,8 +84,9 @@ export class QuotaControl {
         return new ThrottledStream(stream, { ...this.#meter(name, caller), onError }, this.#options.timers);
       };
       const guardedStream: Handler = method.requestStream
-        ? (stream, context) => handler(throttled(stream as Stream, context as CallContext), context)
-        : (request, stream, context) => handler(request, throttled(stream as Stream, context as CallContext), context);
+        ? (stream, context) => handler(throttledStream(stream as Stream, context as CallContext), context)
+        : (request, stream, context) =>
+            handler(request, throttledStream(stream as Stream, context as CallContext), context);
       return [key, guardedStream];
     });
     return { ...registration, handlers: Object.fromEntries(guarded) as ServiceRegistration['handlers'] };
@@ -116,7 +117,7 @@ export class QuotaControl {
 
   #unary(name: string, handler: Handler): Handler {
     const mutation = MUTATIONS.get(name);
-    const throttled = async (request: unknown, context: CallContext): Promise<unknown> => {
+    const throttledCall = async (request: unknown, context: CallContext): Promise<unknown> => {
       const { caller } = context;
       const waitedMs = await this.#waitForQuota(name, request, context);
       const run = async (message: unknown) => this.#quotas.timed(caller, () => handler(message, context));
@@ -128,7 +129,9 @@ export class QuotaControl {
       return waitedMs > 0 && name === PRODUCE ? { ...(response as object), throttleTimeMs: waitedMs } : response;
     };
     return (request, context) =>
-      name === PRODUCE && this.#quotas.isEmpty ? handler(request, context) : throttled(request, context as CallContext);
+      name === PRODUCE && this.#quotas.isEmpty
+        ? handler(request, context)
+        : throttledCall(request, context as CallContext);
   }
 
   #mutate(caller: Caller, partitions: number): number {

@@ -62,7 +62,7 @@ function setUp(overrides: Partial<SupervisorOptions> = {}) {
 
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 
-async function running(overrides: Partial<SupervisorOptions> = {}) {
+async function startCluster(overrides: Partial<SupervisorOptions> = {}) {
   const cluster = setUp(overrides);
   const run = cluster.supervisor.run();
   run.catch(() => {});
@@ -91,7 +91,7 @@ test('reports each node when it is up, and the cluster when it is ready', async 
 });
 
 test('stops gateways, then brokers, then controllers, without reporting their exits', async () => {
-  const { run, lines, journal, stop } = await running();
+  const { run, lines, journal, stop } = await startCluster();
   const before = lines.length;
   stop.abort();
   await run;
@@ -100,7 +100,7 @@ test('stops gateways, then brokers, then controllers, without reporting their ex
 });
 
 test('reports a node that dies, and does not restart it by default', async () => {
-  const { run, lines, nodes, find, stop } = await running();
+  const { run, lines, nodes, find, stop } = await startCluster();
   find('broker-1').end.resolve({ code: null, signal: 'SIGKILL' });
   await settle();
   expect(lines.at(-1)).toEqual({ role: 'broker', id: 1, pid: 101, exited: null, signal: 'SIGKILL' });
@@ -110,7 +110,7 @@ test('reports a node that dies, and does not restart it by default', async () =>
 });
 
 test('with restart enabled, restarts a dead node and reports when it is up', async () => {
-  const { run, lines, nodes, find, stop } = await running({ restart: true });
+  const { run, lines, nodes, find, stop } = await startCluster({ restart: true });
   find('broker-1').end.resolve({ code: 1, signal: null });
   while (nodes.length < 5) await settle();
   find('broker-1').readiness.resolve();
@@ -143,7 +143,7 @@ test('a stop during startup stops the nodes that have already started', async ()
 });
 
 test('the command fails when the last node has died', async () => {
-  const { run, nodes } = await running();
+  const { run, nodes } = await startCluster();
   for (const node of nodes) node.end.resolve({ code: null, signal: 'SIGKILL' });
   await expect(run).rejects.toThrow('All nodes have exited');
 });

@@ -49,7 +49,7 @@ describe('Progress', () => {
   const log = (lastIndex: number, firstIndex = 1) => ({ lastIndex, firstIndex });
   const accept = (progress: Progress, matchIndex: number, held = log(20)): void =>
     progress.accepted(matchIndex, held, ELECTION_TICKS);
-  const replicating = (matchIndex: number): Progress => {
+  const replicatingProgress = (matchIndex: number): Progress => {
     const progress = new Progress(memberNamed(2), matchIndex + 1);
     accept(progress, matchIndex);
     return progress;
@@ -71,20 +71,20 @@ describe('Progress', () => {
   it('ignores stale append rejections', () => {
     const probing = new Progress(memberNamed(2), 10);
     expect(probing.onRejected(5, 0)).toBe(false);
-    const progress = replicating(9);
+    const progress = replicatingProgress(9);
     expect(progress.onRejected(9, 3)).toBe(false);
     expect([progress.nextIndex, progress.state.kind]).toEqual([10, 'replicate']);
   });
 
   it('returns to probing from the match index after a rejection', () => {
-    const progress = replicating(9);
+    const progress = replicatingProgress(9);
     progress.sent(19, 10);
     expect(progress.onRejected(15, 9)).toBe(true);
     expect([progress.nextIndex, progress.state.kind]).toEqual([10, 'probe']);
   });
 
   it('frees the in-flight window as appends are acknowledged, and ignores stale responses', () => {
-    const progress = replicating(9);
+    const progress = replicatingProgress(9);
     for (const lastIndex of [12, 15, 18]) progress.sent(lastIndex, 10);
     expect([progress.nextIndex, progress.isPaused(WINDOW)]).toEqual([19, true]);
     accept(progress, 15);
@@ -95,7 +95,7 @@ describe('Progress', () => {
   });
 
   it('limits in-flight appends by bytes as well as count, but allows a single oversized one', () => {
-    const progress = replicating(9);
+    const progress = replicatingProgress(9);
     progress.sent(10, 60);
     expect(progress.isPaused(WINDOW)).toBe(false);
     progress.sent(11, 500);
@@ -112,7 +112,7 @@ describe('Progress', () => {
   });
 
   it('pauses replication until a snapshot is installed or abandoned', () => {
-    const progress = replicating(3);
+    const progress = replicatingProgress(3);
     progress.awaitSnapshot({ index: 20, term: 2 });
     accept(progress, 3, log(25, 21));
     expect([progress.state.kind, progress.isPaused(WINDOW)]).toEqual(['snapshot', true]);
@@ -127,7 +127,7 @@ describe('Progress', () => {
   });
 
   it('resumes log replication if the follower catches up without the snapshot', () => {
-    const progress = replicating(3);
+    const progress = replicatingProgress(3);
     progress.awaitSnapshot({ index: 20, term: 2 });
     accept(progress, 14, log(25, 15));
     expect([progress.state.kind, progress.nextIndex]).toEqual(['replicate', 15]);

@@ -57,9 +57,9 @@ export function changed(from: Configuration, change: MembershipChange): Configur
     case 'update': {
       const existingMember = memberOf(from, change.member.id);
       if (existingMember === undefined || !isSame(existingMember, change.member)) return 'unknown';
-      const replaced = (members: readonly Member[]): Member[] =>
+      const replaceMember = (members: readonly Member[]): Member[] =>
         members.map((member) => (member === existingMember ? change.member : member));
-      return { voters: replaced(voters), learners: replaced(learners) };
+      return { voters: replaceMember(voters), learners: replaceMember(learners) };
     }
   }
 }

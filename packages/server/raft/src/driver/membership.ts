@@ -40,7 +40,7 @@ export class Membership {
 
   add(voter: ReplicaKey & { readonly endpoint?: string }, { timeoutMs }: MembershipOptions): Promise<void> {
     return this.#runExclusive(timeoutMs, async () => {
-      const { term } = await this.#leading();
+      const { term } = await this.#waitForLeadership();
       const { configuration } = this.ports.core.status;
       const existingMember = memberOf(configuration, voter.id);
       const votes = existingMember !== undefined && configuration.voters.includes(existingMember);
@@ -56,7 +56,7 @@ export class Membership {
 
   remove(voter: ReplicaKey, { timeoutMs }: MembershipOptions): Promise<void> {
     return this.#runExclusive(timeoutMs, async () => {
-      const { term } = await this.#leading();
+      const { term } = await this.#waitForLeadership();
       const existingMember = memberOf(this.ports.core.status.configuration, voter.id);
       if (existingMember === undefined || !isTarget(voter, existingMember)) throw notFound(voter);
       await this.#applyChange({ kind: 'remove', id: voter.id }, term);
@@ -122,7 +122,7 @@ export class Membership {
   }
 
   /** Resolves once this leader has committed an entry of its term and can start changes. */
-  #leading(): Promise<{ readonly term: number }> {
+  #waitForLeadership(): Promise<{ readonly term: number }> {
     const { core } = this.ports;
     const isLeader = (): boolean => core.status.role === 'leader';
     if (!isLeader()) return Promise.reject(this.ports.notController());
@@ -140,10 +140,10 @@ export class Membership {
     const changeResult = core.changeMembership(change);
     if (typeof changeResult === 'string') throw this.#rejectionError(changeResult);
     wake();
-    await this.#committed(changeResult);
+    await this.#waitForCommit(changeResult);
   }
 
-  #committed(placed: { readonly index: number; readonly term: number }): Promise<unknown> {
+  #waitForCommit(placed: { readonly index: number; readonly term: number }): Promise<unknown> {
     const { core } = this.ports;
     return this.#until(() => {
       const { commitIndex, role, term } = core.status;
@@ -166,7 +166,7 @@ export class Membership {
       const changeResult = core.changeMembership({ kind: 'promote', id });
       if (typeof changeResult !== 'string') {
         this.ports.wake();
-        await this.#committed(changeResult);
+        await this.#waitForCommit(changeResult);
         return;
       }
       // On 'behind', the learner has just fallen behind again, so retry.

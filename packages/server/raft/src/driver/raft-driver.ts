@@ -362,7 +362,7 @@ export class RaftDriver implements RaftNode {
       hasMore = false;
       if (ready.persist !== undefined) {
         if (isEmpty(ready.persist)) {
-          this.#stored(ready.persist);
+          this.#onPersisted(ready.persist);
           hasMore = true;
         } else {
           this.#persist(ready.persist).catch((error: unknown) => this.#fail(error));
@@ -396,12 +396,12 @@ export class RaftDriver implements RaftNode {
     const received = group.snapshot && this.#receiver.take(group.snapshot);
     await this.#writeQueue.push(() => this.parts.storage.persist(group, received));
     if (this.#state !== 'running') return;
-    this.#stored(group);
+    this.#onPersisted(group);
     this.#wake();
     if (received !== undefined) await this.#writeQueue.push(() => this.parts.storage.removeCompacted());
   }
 
-  #stored(group: PersistGroup): void {
+  #onPersisted(group: PersistGroup): void {
     for (const message of group.messages) this.#send(message);
     this.parts.core.advance();
   }

@@ -86,12 +86,12 @@ export class SnapshotReceiver {
       receiving.waiting.delete(receiving.nextSequence);
       receiving.nextSequence++;
       this.#respond(chunk, receiving.nextSequence);
-      if (pointer !== undefined) this.#completed(chunk, pointer);
+      if (pointer !== undefined) this.#onSnapshotCompleted(chunk, pointer);
     }
     receiving.isWriting = false;
   }
 
-  #completed(chunk: SnapshotChunk, pointer: SnapshotPointer): void {
+  #onSnapshotCompleted(chunk: SnapshotChunk, pointer: SnapshotPointer): void {
     this.#receiving = undefined;
     if (this.#complete.has(pointer.mark.index)) {
       // A duplicate snapshot. The core has accepted the first copy and is waiting for it to be persisted. It would

@@ -114,7 +114,7 @@ export class RaftStorage {
 
   /** The content of the current snapshot. It remains readable after the next one takes effect. */
   readSnapshot(): StoredSnapshot {
-    return { ...this.#pointer.mark, records: this.#records(this.#pointer) };
+    return { ...this.#pointer.mark, records: this.#readRecords(this.#pointer) };
   }
 
   /** Removes the entries that the current snapshot covers. Safe during other writes, which never touch them. */
@@ -130,7 +130,7 @@ export class RaftStorage {
     else await this.store.clear({ gte: layout.chunkKey(id, 0), lt: layout.chunkKey(id + 1, 0) });
   }
 
-  async *#records(pointer: SnapshotPointer): AsyncGenerator<readonly Buffer[], void, undefined> {
+  async *#readRecords(pointer: SnapshotPointer): AsyncGenerator<readonly Buffer[], void, undefined> {
     const range = { gte: layout.chunkKey(pointer.id, 0), lt: layout.chunkKey(pointer.id + 1, 0) };
     let chunks = 0;
     this.#readers.set(pointer.id, (this.#readers.get(pointer.id) ?? 0) + 1);

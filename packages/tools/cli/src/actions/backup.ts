@@ -54,7 +54,7 @@ export const create: Action<CreateFlags> = async (context, [given = ''], flags) 
     try {
       await setLink(node.admin, link.settings);
       const copied = await copy(context, client, node.admin);
-      await encrypted(context, node);
+      await waitUntilEncrypted(context, node);
       const { clusterId } = await source.describeCluster();
       return { version: 1 as const, clusterId, takenAt: new Date().toISOString(), ...copied, users };
     } finally {
@@ -186,7 +186,7 @@ async function endsOf(admin: Admin, { name, partitions }: TopicDescription): Pro
 }
 
 /** An earlier backup may have been taken without encryption keys, or with different ones. */
-async function encrypted(context: CommandContext, node: BackupNode): Promise<void> {
+async function waitUntilEncrypted(context: CommandContext, node: BackupNode): Promise<void> {
   const poll = async () => ({
     done: 0,
     total: 1,

@@ -369,14 +369,14 @@ test('a share group receives records of open transactions only while it is confi
   };
   const values: string[] = [];
   const worker = queue.process(({ value }) => void values.push(String(value)));
-  const seen = async (count: number) => {
+  const waitForValues = async (count: number) => {
     await until(() => values.length >= count);
   };
   await queue.send({ value: 'first' });
-  await aborted('open', () => seen(2));
+  await aborted('open', () => waitForValues(2));
   await isolation('read_committed');
   await aborted('hidden', () => queue.send({ value: 'last' }));
-  await seen(3);
+  await waitForValues(3);
   await worker.close();
   expect(values).toEqual(['first', 'open', 'last']);
   expect((await barnabas(['share-groups', 'delete', 'dirty'])).code).toBe(0);

@@ -65,11 +65,11 @@ export const create: Action<Flags & { readonly set?: Readonly<Record<string, str
   if (!hasState)
     context.note(`connector ${name} already existed; initial_state ${state} applies only to new connectors`);
   printResult(context, info, `configured connector ${name}; see "barnabas connect status ${name}"`);
-  noteUnknown(context, config, await validated(url, name, config));
+  noteUnknown(context, config, await validateConfig(url, name, config));
   return undefined;
 };
 
-const validated = (url: string, name: string, config: NewConnector['config']): Promise<ConfigInfos> =>
+const validateConfig = (url: string, name: string, config: NewConnector['config']): Promise<ConfigInfos> =>
   callWorker(url, 'PUT', `/connector-plugins/${encodeURIComponent(config['connector.class'] ?? '')}/config/validate`, {
     ...config,
     name,
@@ -198,7 +198,7 @@ export const plugins: Action<Flags> = async (context, [className], { url }) => {
 
 export const validate: Action<Flags> = async (context, [file = ''], { url }) => {
   const { name, config } = readConnector(file);
-  const validation = await validated(url, name, config);
+  const validation = await validateConfig(url, name, config);
   const errors = validation.configs.flatMap(({ value }) => value.errors);
   if (context.json) context.output.json({ errors });
   else context.output.line(errors.length === 0 ? `${file} is valid` : errors.join('\n'));

@@ -200,8 +200,8 @@ test('consume fails for an offset that is out of range', async () => {
 });
 
 describe('--group', () => {
-  const committed = (topic: string, partition = 0) => cluster.groups.committed('g', topic, partition);
-  const printed = (out: string) => out.split('\n').filter((line) => line !== '');
+  const committedOffset = (topic: string, partition = 0) => cluster.groups.committed('g', topic, partition);
+  const linesOf = (out: string) => out.split('\n').filter((line) => line !== '');
 
   test('resumes at the committed offsets, and commits only the records that it printed', async () => {
     await fill('t', ['0', '1', '2', '3', '4']);
@@ -209,10 +209,10 @@ describe('--group', () => {
     const first = await consume([...member, '2']);
     expect([first.code, first.out]).toEqual([0, '0\n1\n']);
     expect(first.err).toMatch(/^assigned t-0\n/);
-    expect(committed('t')).toBe(2);
+    expect(committedOffset('t')).toBe(2);
     expect(cluster.groups.group('g').members.size).toBe(0);
     expect((await consume([...member, '3'])).out).toBe('2\n3\n4\n');
-    expect(committed('t')).toBe(5);
+    expect(committedOffset('t')).toBe(5);
     const nothing = await consume(['t', '--group', 'g', '--from-beginning', '--timeout-ms', '200']);
     expect([nothing.code, nothing.out]).toEqual([0, '']);
   });
@@ -222,7 +222,7 @@ describe('--group', () => {
     const outputs = interruptions.map(() => new PassThrough());
     const texts = outputs.map((output) => {
       const text: string[] = [];
-      output.on('data', (chunk: Buffer) => text.push(...printed(chunk.toString())));
+      output.on('data', (chunk: Buffer) => text.push(...linesOf(chunk.toString())));
       return text;
     });
     const members = interruptions.map(({ signal }, index) =>
@@ -243,7 +243,7 @@ describe('--group', () => {
     await until(() => new Set(owners().values()).size === 1 && owners().size === 3);
     interruptions[1]?.abort();
     expect((await members[1])?.code).toBe(130);
-    expect([0, 1, 2].map((partition) => committed('three', partition))).toEqual([1, 1, 1]);
+    expect([0, 1, 2].map((partition) => committedOffset('three', partition))).toEqual([1, 1, 1]);
   });
 
   test('does not commit records that were not written because the output pipe closed', async () => {
@@ -251,7 +251,7 @@ describe('--group', () => {
     const stdout = new PassThrough();
     stdout.destroy();
     expect((await consume(['t', '--group', 'g', '--from-beginning'], { stdout })).code).toBe(0);
-    expect(committed('t')).not.toBe(2);
+    expect(committedOffset('t')).not.toBe(2);
     expect((await consume(['t', '--group', 'g', '--from-beginning', '--max-messages', '2'])).out).toBe('0\n1\n');
   });
 
@@ -268,7 +268,7 @@ describe('--group', () => {
     const text: string[] = [];
     stdout.on('data', (chunk: Buffer) => text.push(chunk.toString()));
     expect((await running).code).toBe(130);
-    expect(committed('t')).toBe(printed(text.join('')).length);
+    expect(committedOffset('t')).toBe(linesOf(text.join('')).length);
   });
 
   test('explains that it is waiting while another member holds its group instance id', async () => {

@@ -21,7 +21,7 @@ afterEach(() => {
 
 const groups = (...argv: string[]) => cli.run(['groups', ...argv]);
 const json = (...argv: string[]) => cli.json(['groups', ...argv]);
-const committed = (topic: string, partition: number, groupId = 'g') =>
+const committedOffset = (topic: string, partition: number, groupId = 'g') =>
   cli.cluster.groups.committed(groupId, topic, partition);
 
 /** Writes records one second apart, the first of which has the given age. */
@@ -172,7 +172,11 @@ describe('delete', () => {
       code: 0,
       out: 'deleted 2 offsets of group g\n',
     });
-    expect([committed('clicks', 0), committed('clicks', 1), committed('orders', 0)]).toEqual([1, undefined, undefined]);
+    expect([committedOffset('clicks', 0), committedOffset('clicks', 1), committedOffset('orders', 0)]).toEqual([
+      1,
+      undefined,
+      undefined,
+    ]);
     expect((await groups('delete-offsets', 'g', '-t', 'orders')).err).toContain('has no committed offsets');
     join();
     expect((await groups('delete-offsets', 'g', '-t', 'clicks')).err).toContain('[GROUP_SUBSCRIBED_TO_TOPIC]');
@@ -195,10 +199,10 @@ describe('reset-offsets', () => {
       /^GROUP +TOPIC +PARTITION +CURRENT-OFFSET +NEW-OFFSET\ng +clicks +0 +3 +0\ng +clicks +1 +2 +0\n$/,
     );
     expect(dry.err).toBe('dry run: nothing was changed; add --execute to apply\n');
-    expect([committed('clicks', 0), committed('clicks', 1)]).toEqual([3, 2]);
+    expect([committedOffset('clicks', 0), committedOffset('clicks', 1)]).toEqual([3, 2]);
     const done = await reset('--all-topics', '--to-earliest', '--execute');
     expect([done.code, done.out, done.err]).toEqual([0, dry.out, 'reset 1 group\n']);
-    expect([committed('clicks', 0), committed('clicks', 1)]).toEqual([0, 0]);
+    expect([committedOffset('clicks', 0), committedOffset('clicks', 1)]).toEqual([0, 0]);
   });
 
   test.each<[string[], (number | undefined)[], string]>([
@@ -220,7 +224,7 @@ describe('reset-offsets', () => {
     await commit({ 'clicks/0': 2, 'clicks/1': 1 });
     const { code, err } = await reset(...argv, '--execute');
     expect([code, err]).toEqual([0, `${warning}reset 1 group\n`]);
-    expect([committed('clicks', 0), committed('clicks', 1)]).toEqual(expected);
+    expect([committedOffset('clicks', 0), committedOffset('clicks', 1)]).toEqual(expected);
   });
 
   test('imports exported offsets, per group if there are several', async () => {
@@ -230,9 +234,9 @@ describe('reset-offsets', () => {
     const file = path.join(directory, 'offsets.csv');
     writeFileSync(file, backup.out);
     await reset('--all-topics', '--to-latest', '--execute');
-    expect(committed('clicks', 0)).toBe(4);
+    expect(committedOffset('clicks', 0)).toBe(4);
     expect((await reset('--from-file', file, '--execute')).code).toBe(0);
-    expect(committed('clicks', 0)).toBe(3);
+    expect(committedOffset('clicks', 0)).toBe(3);
 
     await commit({ 'clicks/1': 1 }, 'other');
     const both = ['reset-offsets', 'g', 'other'];
@@ -244,7 +248,7 @@ describe('reset-offsets', () => {
       0,
       'warning: offset 9 is beyond the end of clicks-1; using 2\nreset 2 groups\n',
     ]);
-    expect(committed('clicks', 1, 'other')).toBe(2);
+    expect(committedOffset('clicks', 1, 'other')).toBe(2);
     const unexpected = await cli.run(['groups', 'reset-offsets', 'g', '--from-file', '-'], {
       stdin: [Buffer.from(all.out)],
     });
@@ -265,7 +269,7 @@ describe('reset-offsets', () => {
     join('busy');
     const input = { stdin: [Buffer.from(backup.out)] };
     const { code, err } = await cli.run(['groups', ...all, '--from-file', '-', '--execute'], input);
-    expect([code, err, committed('clicks', 0)]).toEqual([0, 'reset 1 group\n', 3]);
+    expect([code, err, committedOffset('clicks', 0)]).toEqual([0, 'reset 1 group\n', 3]);
   });
 
   test('exports the current offsets without partition leaders', async () => {
@@ -318,7 +322,7 @@ describe('reset-offsets', () => {
 
   test('creates a missing group, but does not shift a partition without a committed offset', async () => {
     expect((await reset('-t', 'clicks', '--to-earliest', '--execute')).code).toBe(0);
-    expect([committed('clicks', 0), committed('clicks', 1)]).toEqual([0, 0]);
+    expect([committedOffset('clicks', 0), committedOffset('clicks', 1)]).toEqual([0, 0]);
     const shift = await reset('-t', 'orders', '--shift-by', '1', '--execute');
     expect([shift.code, shift.err]).toEqual([1, expect.stringContaining('orders-0: it has no committed offset')]);
     const nothing = await groups('reset-offsets', 'fresh', '--all-topics', '--to-latest');
@@ -336,14 +340,14 @@ describe('reset-offsets', () => {
     );
     const late = await reset('-t', 'clicks', '--to-earliest', '--execute');
     expect([late.code, late.err]).toEqual([1, expect.stringContaining('[NON_EMPTY_GROUP]')]);
-    expect(committed('clicks', 0)).toBe(3);
+    expect(committedOffset('clicks', 0)).toBe(3);
     for (const flags of [['--execute'], []]) {
       const { code, out, err } = await reset('-t', 'clicks', '--to-earliest', ...flags);
       expect([code, out]).toEqual([1, '']);
       expect(err).toContain('group g has 1 member. Stop them');
       expect(err).toContain('[NON_EMPTY_GROUP]');
     }
-    expect(committed('clicks', 0)).toBe(3);
+    expect(committedOffset('clicks', 0)).toBe(3);
   });
 
   test.each([

@@ -79,7 +79,7 @@ export const remove: Action<object> = async (context, [name = '']) => {
 };
 
 export const list: Action<object> = async (context) => {
-  const { links, topics } = await context.withClient(async (client) => described(client.admin(), []));
+  const { links, topics } = await context.withClient(async (client) => describeMirrors(client.admin(), []));
   if (context.json) {
     context.output.json(links.map((link) => ({ ...link, topics: topics.filter((topic) => topic.link === link.name) })));
     return undefined;
@@ -106,7 +106,7 @@ const NO_LINKS = 'no mirror links found; see "barnabas mirrors create --help"';
 
 export const describe: Action<object> = async (context, [name]) => {
   const names = name === undefined ? [] : [name];
-  const { links, topics } = await context.withClient(async (client) => described(client.admin(), names));
+  const { links, topics } = await context.withClient(async (client) => describeMirrors(client.admin(), names));
   if (context.json) {
     context.output.json({ links, topics });
     return undefined;
@@ -131,11 +131,11 @@ export const describe: Action<object> = async (context, [name]) => {
   return undefined;
 };
 
-export const promote = changing('promote', 'promoted, now writable');
-export const pause = changing('pause', 'paused');
-export const resume = changing('resume', 'resumed');
+export const promote = mirrorAction('promote', 'promoted, now writable');
+export const pause = mirrorAction('pause', 'paused');
+export const resume = mirrorAction('resume', 'resumed');
 
-function changing(action: MirrorAction, effect: string): Action<object> {
+function mirrorAction(action: MirrorAction, effect: string): Action<object> {
   return async (context, [link = '', ...topics]) => {
     const changed = await context.withClient((client) => client.admin().alterMirrors(link, action, { topics }));
     if (context.json) context.output.json({ link, action, topics: changed });
@@ -198,7 +198,7 @@ function waitUntilFollowed(
   names: readonly string[],
 ): Promise<readonly DescribedTopic[]> {
   const poll = async () => {
-    const topics = (await described(admin, [link])).topics.filter(({ topic }) => names.includes(topic));
+    const topics = (await describeMirrors(admin, [link])).topics.filter(({ topic }) => names.includes(topic));
     const all = topics.flatMap(({ partitions }) => partitions);
     const done = all.filter(({ progress }) => (progress?.sourceEndOffset ?? -1) >= 0).length;
     const fatalError = all.find(({ progress }) => progress?.error?.retriable === false)?.progress?.error;
@@ -218,7 +218,7 @@ interface DescribedTopic extends Omit<MirrorTopicDescription, 'partitions'> {
   readonly partitions: readonly DescribedPartition[];
 }
 
-async function described(admin: Admin, links: readonly string[]) {
+async function describeMirrors(admin: Admin, links: readonly string[]) {
   const mirrors = await admin.describeMirrors({ links });
   const requested = mirrors.topics.filter(({ state }) => state !== 'promoted').map(({ topic }) => ({ topic }));
   // An empty list would describe all topics.

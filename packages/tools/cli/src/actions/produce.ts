@@ -194,11 +194,11 @@ class Sender {
 
   send(record: InputRecord, line: number, bytes: number): void {
     const encoded = this.#encoded === undefined ? record : this.#encoded.encode(record, line);
-    this.delivery.send(this.#outgoing(encoded, line), bytes + 1);
+    this.delivery.send(this.#toOutgoingRecord(encoded, line), bytes + 1);
   }
 
   /** Fields are listed explicitly, because a spread would dominate the per-line cost. */
-  #outgoing({ key, value, headers, timestamp, partition }: InputRecord, line: number): OutgoingRecord {
+  #toOutgoingRecord({ key, value, headers, timestamp, partition }: InputRecord, line: number): OutgoingRecord {
     const { name: topic, partitions } = this.target;
     const place = this.flags.partition ?? (this.flags.repartition === true ? undefined : partition);
     if (partition !== undefined && place === partition && partition >= partitions) {

@@ -57,12 +57,12 @@ export const get: Action<object> = async (context, [name = '', given]) => {
     (schemas): Promise<RegisteredSchema> => (isId ? schemas.byId(Number(name)) : schemas.version(name, version)),
   );
   if (context.json) context.output.json(result);
-  else context.output.line(result.type === 'PROTOBUF' ? result.text.trimEnd() : indented(result.text));
+  else context.output.line(result.type === 'PROTOBUF' ? result.text.trimEnd() : indentJson(result.text));
   return undefined;
 };
 
 /** Leaves the text unchanged if its numbers have more digits than JSON.parse preserves. */
-function indented(text: string): string {
+function indentJson(text: string): string {
   const parsed: unknown = JSON.parse(text);
   return JSON.stringify(parsed) === text ? JSON.stringify(parsed, undefined, 2) : text;
 }

@@ -33,7 +33,7 @@ export const deleteRecords: Action<DeleteRecordsFlags> = async (context, args, f
   }
   const file = flags.fromFile === undefined ? undefined : await fromFile(context, flags.fromFile);
   await context.withClient(async (client) => {
-    const cuts = await checked(client.admin(), file ?? (await fromArguments(client, args, flags)));
+    const cuts = await checkDeletions(client.admin(), file ?? (await fromArguments(client, args, flags)));
     const isDone = flags.dryRun !== true;
     const deleted = cuts.filter(({ from, to }) => to > from);
     if (isDone && deleted.length > 0) {
@@ -84,7 +84,7 @@ async function fromArguments(
 }
 
 /** Checks the offsets against the logs, so that one out of range is reported before anything is deleted. */
-async function checked(admin: Admin, wanted: readonly RecordsToDelete[]): Promise<readonly Deletion[]> {
+async function checkDeletions(admin: Admin, wanted: readonly RecordsToDelete[]): Promise<readonly Deletion[]> {
   const listOffsets = (spec: 'earliest' | 'latest') =>
     admin.listOffsets(wanted.map(({ topic, partition }) => ({ topic, partition, spec })));
   const [startOffsets, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);

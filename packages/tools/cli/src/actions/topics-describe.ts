@@ -27,9 +27,9 @@ export const describeTopics: Action<DescribeFlags> = async (context, names, flag
     const admin = client.admin();
     // Health filters include internal topics, because groups stall without theirs.
     const selectedTopics = await namedTopics(admin, names, flags);
-    const topics = await chosen(admin, selectedTopics, flags);
+    const topics = await selectTopics(admin, selectedTopics, flags);
     if (flags.unavailable === true && flags.underMinIsr !== true && !context.json) {
-      const underMinIsr = (await chosen(admin, selectedTopics, { underMinIsr: true })).flatMap(
+      const underMinIsr = (await selectTopics(admin, selectedTopics, { underMinIsr: true })).flatMap(
         ({ partitions }) => partitions,
       );
       belowMinIsr = underMinIsr.filter(({ leader }) => leader >= 0).length;
@@ -107,7 +107,7 @@ function filterText({ underReplicated, unavailable, underMinIsr, atMinIsr }: Des
 }
 
 /** The partitions that match a filter flag, with their topics. Without filters, returns everything. */
-async function chosen(
+async function selectTopics(
   admin: Admin,
   topics: readonly TopicDescription[],
   flags: DescribeFlags,

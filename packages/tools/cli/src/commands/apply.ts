@@ -7,12 +7,12 @@ import type { Run } from './run.js';
 const actions = () => import('../actions/apply.js');
 
 export function addApplyCommands(program: Command, run: Run): void {
-  declared(program.command('apply'))
+  addDeclarationOptions(program.command('apply'))
     .description('apply YAML declarations of topics, schemas, users and their ACLs to the cluster')
     .option('--dry-run', 'only show what would change')
     .addOption(yes())
     .action(run(async () => (await actions()).apply));
-  declared(program.command('diff'))
+  addDeclarationOptions(program.command('diff'))
     .description('show what "apply" would change; exits with status 1 if there are differences')
     .action(run(async () => (await actions()).diff));
 }
@@ -24,7 +24,7 @@ export function connectUrl(): Option {
     .default('http://127.0.0.1:8083');
 }
 
-function declared(command: Command): Command {
+function addDeclarationOptions(command: Command): Command {
   return command
     .requiredOption(
       '-f, --filename <file>',

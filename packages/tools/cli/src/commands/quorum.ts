@@ -13,7 +13,7 @@ export function addQuorumCommands(program: Command, run: Run): void {
     .option('--status', 'only the quorum summary')
     .option('--replication', 'only the replication progress of each controller')
     .action(run(async () => (await actions()).describeQuorum));
-  timed(
+  addTimeoutOption(
     quorum
       .command('add-voter')
       .description('promote an observer controller to a voter')
@@ -24,14 +24,14 @@ export function addQuorumCommands(program: Command, run: Run): void {
         'the address at which other controllers reach it (default: its advertised address)',
       ),
   ).action(run(async () => (await actions()).addVoter));
-  timed(
+  addTimeoutOption(
     quorum
       .command('remove-voter')
       .description('remove a controller from the voters')
       .argument('<controller>', 'the node id', nodeId)
       .option('--directory-id <id>', 'the directory id (default: that of the voter with this node id)'),
   ).action(run(async () => (await actions()).removeVoter));
-  timed(
+  addTimeoutOption(
     quorum
       .command('transfer-leader')
       .description('transfer leadership to another controller')
@@ -50,7 +50,7 @@ export function addQuorumCommands(program: Command, run: Run): void {
     .action(run(async () => (await import('../actions/quorum-shell.js')).shell));
 }
 
-function timed(command: Command): Command {
+function addTimeoutOption(command: Command): Command {
   return command.option('--timeout-ms <ms>', 'timeout for the operation', wholeNumber(1), 60_000);
 }
 

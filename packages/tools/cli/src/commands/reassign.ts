@@ -19,12 +19,12 @@ export function addReassignCommands(program: Command, run: Run): void {
     .option('-r, --replication-factor <n>', 'replicas per partition (default: unchanged)', wholeNumber(1, 32_767))
     .option('--backup <file>', 'also write the current assignment as a rollback plan')
     .action(run(async () => (await actions()).generate));
-  planned(reassign.command('execute').description('start the reassignments in a plan'))
+  addPlanOption(reassign.command('execute').description('start the reassignments in a plan'))
     .option('--throttle <bytes>', 'replication limit per broker in bytes per second; verify removes it', wholeNumber(1))
     .option('--additional', 'run even if other reassignments are in progress; with the same plan, change its throttle')
     .option('--forbid-replication-factor-change', 'reject a plan that changes the number of replicas')
     .action(run(async () => (await actions()).execute));
-  planned(
+  addPlanOption(
     reassign.command('verify').description("show a plan's progress, and remove its throttle when it is complete"),
   ).action(run(async () => (await actions()).verify));
   reassign
@@ -40,7 +40,7 @@ export function addReassignCommands(program: Command, run: Run): void {
     .action(run(async () => (await actions()).list));
 }
 
-function planned(command: Command): Command {
+function addPlanOption(command: Command): Command {
   return command
     .requiredOption('--plan <file>', 'the plan, as printed by generate; - reads standard input')
     .option('--wait', "wait until the plan's reassignments finish, with a progress bar on a terminal")

@@ -38,10 +38,10 @@ export function complete(program: Command, words: readonly string[]): Completion
     }
   }
   const place = { bootstrap: given.get('bootstrap'), profile: given.get('profile') };
-  const matching = (all: readonly Candidate[]) => all.filter(({ value }) => value.startsWith(typed));
+  const matchingCandidates = (all: readonly Candidate[]) => all.filter(({ value }) => value.startsWith(typed));
   if (pending !== undefined) {
     const choices = (pending.argChoices ?? []).map((value) => ({ value, description: '' }));
-    return { candidates: matching(choices), wanted: sourceOf(pending.name(), command), ...place };
+    return { candidates: matchingCandidates(choices), wanted: sourceOf(pending.name(), command), ...place };
   }
   if (typed.startsWith('-')) {
     const options = optionsOf(command).filter(({ hidden }) => !hidden);
@@ -50,7 +50,7 @@ export function complete(program: Command, words: readonly string[]): Completion
       description: option.description,
     }));
     return {
-      candidates: matching([...candidates, { value: '--help', description: 'show help' }]),
+      candidates: matchingCandidates([...candidates, { value: '--help', description: 'show help' }]),
       wanted: undefined,
       ...place,
     };
@@ -58,11 +58,11 @@ export function complete(program: Command, words: readonly string[]): Completion
   const subcommands = operands === 0 ? command.createHelp().visibleCommands(command) : [];
   if (subcommands.length > 0) {
     const candidates = subcommands.map((item) => ({ value: item.name(), description: item.description() }));
-    return { candidates: matching(candidates), wanted: undefined, ...place };
+    return { candidates: matchingCandidates(candidates), wanted: undefined, ...place };
   }
   const argument = argumentAt(command, operands);
   const choices = (argument?.argChoices ?? []).map((value) => ({ value, description: '' }));
-  return { candidates: matching(choices), wanted: argument && sourceOf(argument.name(), command), ...place };
+  return { candidates: matchingCandidates(choices), wanted: argument && sourceOf(argument.name(), command), ...place };
 }
 
 function argumentAt({ registeredArguments }: Command, index: number): Argument | undefined {

@@ -29,14 +29,14 @@ export async function lastRecords(
     isDone: false,
   }));
   for (let window = count; ; window *= GROWTH) {
-    const open = read.filter((item) => !item.isDone);
-    if (open.length === 0) break;
-    const starts = open.map((item) => Math.max(item.begin, item.end - window));
+    const unfinished = read.filter((item) => !item.isDone);
+    if (unfinished.length === 0) break;
+    const starts = unfinished.map((item) => Math.max(item.begin, item.end - window));
     await consumer.assign(
-      open.map(({ topic, partition }, index) => ({ topic, partition, position: { offset: starts[index] ?? 0 } })),
+      unfinished.map(({ topic, partition }, index) => ({ topic, partition, position: { offset: starts[index] ?? 0 } })),
     );
-    const records = await readToEnds(consumer, open);
-    for (const [index, one] of open.entries()) {
+    const records = await readToEnds(consumer, unfinished);
+    for (const [index, one] of unfinished.entries()) {
       one.records = (records.get(`${one.topic}-${one.partition}`) ?? [])
         .filter(({ record }) => record.offset < one.end)
         .slice(-count);

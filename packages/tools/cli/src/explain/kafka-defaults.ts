@@ -46,7 +46,7 @@ const EQUIVALENT = new Set([
 const OVERRIDES = ['streams auto.offset.reset=earliest'];
 
 /** Kafka's "unlimited" is 2^63-1, and the largest integer here is 2^53-1. */
-const normalized = (value: string): string =>
+const normalizeValue = (value: string): string =>
   value
     .split(',')
     .map((item) => item.trim().toLowerCase())
@@ -66,7 +66,7 @@ function withKafkaDefault(entry: Entry, lookUp: (key: string) => string | undefi
   if (entry.kind !== 'key' && entry.kind !== 'option') return entry;
   if ((inherits && entry.default === null) || EQUIVALENT.has(`${entry.name}=${entry.default ?? ''}`)) return entry;
   const kafkaDefault = lookUp(entry.kind === 'key' ? entry.name : (entry.kafka[0] ?? ''));
-  if (kafkaDefault === undefined || normalized(kafkaDefault) === normalized(valueOf(entry))) return entry;
+  if (kafkaDefault === undefined || normalizeValue(kafkaDefault) === normalizeValue(valueOf(entry))) return entry;
   if (entry.kind === 'option' && kafkaDefault === '' && ['none', 'empty'].includes(entry.default)) return entry;
   const note = kafkaDefault === '' ? 'In Kafka, it is not set by default.' : `Kafka’s default is ${kafkaDefault}.`;
   return { ...entry, kafkaDefault, meaning: `${entry.meaning} ${note}` };

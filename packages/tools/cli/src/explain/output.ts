@@ -55,10 +55,10 @@ function defaultOf({ required, default: text }: KeyEntry): string {
 /** Formats each entry in full. */
 export function asText({ matches, longer }: Found, columns: number): string {
   const blocks = matches.flatMap(({ section, entries, isWhole }) => [
-    ...(isWhole ? [`${section.name}\n  ${wrapped(section.about, columns, '  ')}`] : []),
+    ...(isWhole ? [`${section.name}\n  ${wrapText(section.about, columns, '  ')}`] : []),
     ...entries.map((entry) => entryText(entry, section, columns)),
   ]);
-  if (longer.length > 0) blocks.push(wrapped(`See also ${longer.join(', ')}`, columns, '  '));
+  if (longer.length > 0) blocks.push(wrapText(`See also ${longer.join(', ')}`, columns, '  '));
   return blocks.join('\n\n');
 }
 
@@ -66,12 +66,12 @@ function entryText(entry: Entry, { name }: Section, columns: number): string {
   const facts = factsOf(entry).filter(([, text]) => text !== '');
   const width = Math.max(...facts.map(([label]) => label.length)) + 2;
   const indent = ' '.repeat(width + 2);
-  const lines = facts.map(([label, text]) => `  ${label.padEnd(width)}${wrapped(text, columns, indent)}`);
+  const lines = facts.map(([label, text]) => `  ${label.padEnd(width)}${wrapText(text, columns, indent)}`);
   return [`${entry.name} (${name})`, ...lines].join('\n');
 }
 
 /** Wraps at word boundaries, and prefixes all lines but the first with `indent`. */
-function wrapped(text: string, columns: number, indent: string): string {
+function wrapText(text: string, columns: number, indent: string): string {
   const lines: string[] = [];
   let line = '';
   for (const word of text.split(' ')) {
@@ -103,19 +103,19 @@ export function asMarkdown(matches: readonly Match[]): string {
 
 function sectionMarkdown({ section, entries, isWhole }: Match): string {
   const [first] = entries;
-  if (first === undefined) return `## ${section.name}\n\n${escaped(section.about)}`;
+  if (first === undefined) return `## ${section.name}\n\n${escapeCell(section.about)}`;
   const labels = factsOf(first).map(([label]) => label);
   const row = (cells: readonly string[]) => `| ${cells.join(' | ')} |`;
   return [
     ...[`## ${section.name}`, ''],
-    ...(isWhole ? [escaped(section.about), ''] : []),
+    ...(isWhole ? [escapeCell(section.about), ''] : []),
     ...[row(['name', ...labels]), row(['name', ...labels].map(() => '---'))],
-    ...entries.map((entry) => row([`\`${entry.name}\``, ...factsOf(entry).map(([, text]) => escaped(text))])),
+    ...entries.map((entry) => row([`\`${entry.name}\``, ...factsOf(entry).map(([, text]) => escapeCell(text))])),
   ].join('\n');
 }
 
 /** Escapes Markdown. Within backticks, only cell separators are escaped. */
-function escaped(text: string): string {
+function escapeCell(text: string): string {
   const parts = text.replaceAll('|', '\\|').split('`');
   return parts.map((part, index) => (index % 2 === 0 ? part.replaceAll(/[<*]|(?<!\w)_/g, '\\$&') : part)).join('`');
 }
@@ -136,7 +136,7 @@ export function asJson(matches: readonly Match[]): readonly object[] {
 export function overview(sections: readonly Section[], columns: number): string {
   const lines = CHAPTERS.map((chapter) => {
     const names = sections.filter((section) => section.chapter === chapter).map(({ name }) => name);
-    return `${chapter}:\n  ${wrapped(names.join(', '), columns, '  ')}`;
+    return `${chapter}:\n  ${wrapText(names.join(', '), columns, '  ')}`;
   });
   return [...lines, EXAMPLES].join('\n');
 }

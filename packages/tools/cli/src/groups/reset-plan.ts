@@ -45,7 +45,7 @@ export function needsEnd({ to }: Reset, committed: number | undefined): boolean 
 export function planOffset(reset: Reset, facts: PartitionFacts): PlannedOffset | undefined {
   const { topic, partition, committed, logStartOffset, logEndOffset } = facts;
   const name = `${topic}-${partition}`;
-  const planned = (offset: number, warning?: string): PlannedOffset => ({
+  const plannedOffset = (offset: number, warning?: string): PlannedOffset => ({
     topic,
     partition,
     committed,
@@ -54,19 +54,22 @@ export function planOffset(reset: Reset, facts: PartitionFacts): PlannedOffset |
   });
   switch (reset.to) {
     case 'earliest':
-      return planned(logStartOffset);
+      return plannedOffset(logStartOffset);
     case 'latest':
-      return planned(logEndOffset);
+      return plannedOffset(logEndOffset);
     case 'current':
-      if (committed !== undefined) return planned(committed);
-      return planned(logEndOffset, `${name} has no committed offset; using the end offset ${logEndOffset}`);
+      if (committed !== undefined) return plannedOffset(committed);
+      return plannedOffset(logEndOffset, `${name} has no committed offset; using the end offset ${logEndOffset}`);
     case 'time':
-      if (facts.found !== undefined) return planned(facts.found);
-      return planned(logEndOffset, `${name} has no record at or after that time; using the end offset ${logEndOffset}`);
+      if (facts.found !== undefined) return plannedOffset(facts.found);
+      return plannedOffset(
+        logEndOffset,
+        `${name} has no record at or after that time; using the end offset ${logEndOffset}`,
+      );
     case 'offset':
-      return within(facts, reset.offset, planned);
+      return within(facts, reset.offset, plannedOffset);
     case 'shift':
-      return committed === undefined ? undefined : within(facts, committed + reset.by, planned);
+      return committed === undefined ? undefined : within(facts, committed + reset.by, plannedOffset);
   }
 }
 

@@ -30,14 +30,14 @@ export interface ReachedNode extends NodeAddress {
 /** With TLS, fetches the node's certificate instead of reading its clock. */
 export async function reach(place: NodeAddress, isTls = false): Promise<ReachedNode> {
   const host = place.address.slice(0, place.address.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1');
-  const failed = (problem: 'name' | 'connection', error: unknown): ReachedNode => {
+  const unreachableNode = (problem: 'name' | 'connection', error: unknown): ReachedNode => {
     const { code = 'failed' } = error as NodeJS.ErrnoException;
     return { ...place, problem, code, clockMs: undefined };
   };
   try {
     await lookup(host);
   } catch (error) {
-    return failed('name', error);
+    return unreachableNode('name', error);
   }
   const before = Date.now();
   try {
@@ -50,7 +50,7 @@ export async function reach(place: NodeAddress, isTls = false): Promise<ReachedN
     const clockMs = dateMs === undefined ? undefined : ([dateMs - Date.now(), dateMs + 1_000 - before] as const);
     return { ...place, problem: undefined, code: undefined, clockMs };
   } catch (error) {
-    return failed('connection', error);
+    return unreachableNode('connection', error);
   }
 }
 

@@ -169,7 +169,7 @@ export class MetadataShell {
       places =
         part === '..'
           ? places.map(({ names }) => this.#place(names.slice(0, -1)))
-          : places.flatMap((place) => matching(place, part));
+          : places.flatMap((place) => matchingPlaces(place, part));
     }
     return places;
   }
@@ -186,7 +186,7 @@ export class MetadataShell {
   }
 }
 
-function matching({ names, node }: Place, part: string): readonly Place[] {
+function matchingPlaces({ names, node }: Place, part: string): readonly Place[] {
   if (node.kind === 'file') return [];
   const exact = node.children.get(part);
   if (exact !== undefined) return [{ names: [...names, part], node: exact }];

@@ -59,7 +59,7 @@ export class DataRecords implements RecordSource {
   }
 
   async #emit(read: () => readonly DataItem[], onRecord: RecordHandler): Promise<void> {
-    for (const item of explained(read)) {
+    for (const item of withExplainedErrors(read)) {
       if (item.kind === 'note') this.note(item.message);
       else if (item.kind === 'bad') this.#skip(item.message);
       else {
@@ -91,7 +91,7 @@ export class DataRecords implements RecordSource {
   }
 }
 
-function explained(read: () => readonly DataItem[]): readonly DataItem[] {
+function withExplainedErrors(read: () => readonly DataItem[]): readonly DataItem[] {
   try {
     return read();
   } catch (error) {

@@ -34,14 +34,14 @@ export class EncodedRecords {
   encode(record: InputRecord, line: number): InputRecord {
     return {
       ...record,
-      key: encoded(record.key, this.key, `line ${line}, key`),
-      value: encoded(record.value, this.value, `line ${line}`),
+      key: encodeValue(record.key, this.key, `line ${line}, key`),
+      value: encodeValue(record.value, this.value, `line ${line}`),
     };
   }
 }
 
 /** A null value stays null, because it is a tombstone. */
-function encoded<B extends Uint8Array | null | undefined>(
+function encodeValue<B extends Uint8Array | null | undefined>(
   bytes: B,
   writer: SchemaWriter | undefined,
   place: string,

@@ -70,11 +70,11 @@ export class RecordLines implements RecordSource {
         }
       }
     } catch (error) {
-      throw this.#explained(error);
+      throw this.#explainError(error);
     }
   }
 
-  #explained(error: unknown): unknown {
+  #explainError(error: unknown): unknown {
     if (error instanceof RecordInputError) return new CliError(`line ${this.line} ${error.message}`);
     if (error instanceof InputError) return new CliError(error.message);
     if (!(error instanceof LineTooLongError)) return error;

@@ -27,7 +27,7 @@ export async function begin(
   { throttle, additional = false, forbidReplicationFactorChange = false, allowHealing = false }: StartMovesOptions,
 ): Promise<void> {
   const before = await currentPlaces(admin, plan);
-  const moves = plan.map((item) => ({ ...item, before: (before.get(nameOf(item)) ?? missing(item)).settled }));
+  const moves = plan.map((item) => ({ ...item, before: (before.get(nameOf(item)) ?? throwMissing(item)).settled }));
   const ongoing = await admin.listPartitionReassignments();
   if (!additional) assertNoOngoingMoves(ongoing);
   // Set the directories first, so that brokers create new logs in the requested place.
@@ -159,7 +159,7 @@ export function placesOf({ name, partitions }: TopicDescription): readonly Place
   }));
 }
 
-function missing({ topic, partition }: PartitionReplicas): never {
+function throwMissing({ topic, partition }: PartitionReplicas): never {
   throw new CliError(
     `The plan includes ${topic}-${partition}, which does not exist. See "barnabas topics describe ${topic}".`,
   );

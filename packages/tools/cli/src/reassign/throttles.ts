@@ -32,28 +32,28 @@ export function throttlesFor(moves: readonly Move[], bytesPerSecond: number): re
       );
       const [leader, follower] = TOPIC_KEYS;
       const ops = [
-        { key: leader, value: listed(sources) },
-        { key: follower, value: listed(sinks) },
+        { key: leader, value: formatList(sources) },
+        { key: follower, value: formatList(sinks) },
       ];
       return { resource: { type: 'topic', name }, ops };
     }),
-    ...sorted(brokers).map((broker): AlterConfigs => ({ resource: brokerResource(broker), ops: rate })),
+    ...sortIds(brokers).map((broker): AlterConfigs => ({ resource: brokerResource(broker), ops: rate })),
   ];
 }
 
 /** Removes everything that `throttlesFor` may have set. */
 export function withoutThrottles(topics: readonly string[], brokers: readonly number[]): readonly AlterConfigs[] {
-  const removed = (keys: readonly string[]) => keys.map((key): AlterConfigOp => ({ key, op: 'delete' }));
+  const deleteOps = (keys: readonly string[]) => keys.map((key): AlterConfigOp => ({ key, op: 'delete' }));
   return [
-    ...topics.map((name): AlterConfigs => ({ resource: { type: 'topic', name }, ops: removed(TOPIC_KEYS) })),
-    ...brokers.map((broker): AlterConfigs => ({ resource: brokerResource(broker), ops: removed(BROKER_KEYS) })),
+    ...topics.map((name): AlterConfigs => ({ resource: { type: 'topic', name }, ops: deleteOps(TOPIC_KEYS) })),
+    ...brokers.map((broker): AlterConfigs => ({ resource: brokerResource(broker), ops: deleteOps(BROKER_KEYS) })),
   ];
 }
 
 /**
  * A topic with too many partitions to list is throttled as a whole. In-sync replicas are never throttled either way.
  */
-function listed(replicas: readonly string[]): string {
+function formatList(replicas: readonly string[]): string {
   const text = replicas.join(',');
   return text.length > MAX_VALUE_LENGTH ? EVERY_REPLICA : text;
 }
@@ -62,6 +62,6 @@ function brokerResource(broker: number): AlterConfigs['resource'] {
   return { type: 'broker', name: String(broker) };
 }
 
-function sorted(ids: ReadonlySet<number>): readonly number[] {
+function sortIds(ids: ReadonlySet<number>): readonly number[] {
   return [...ids].sort((one, other) => one - other);
 }

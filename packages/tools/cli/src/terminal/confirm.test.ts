@@ -11,7 +11,7 @@ beforeEach(async () => {
 afterEach(() => cli.close());
 
 const topics = async () => ((await cli.json(['topics', 'list'])) as { name: string }[]).map(({ name }) => name);
-const typed = (text: string) => ({
+const terminalInput = (text: string) => ({
   stdin: text === '' ? [] : [Buffer.from(text)],
   stdinIsTerminal: true,
   stderrIsTerminal: true,
@@ -19,7 +19,7 @@ const typed = (text: string) => ({
 });
 
 test.each(['n\n', '\n', '', 'yesterday\n'])('the reply %j does not confirm a deletion', async (response) => {
-  const { code, out, err } = await cli.run(['topics', 'delete', 't'], typed(response));
+  const { code, out, err } = await cli.run(['topics', 'delete', 't'], terminalInput(response));
   expect(err).toBe(
     'delete t (2 partitions, 1 record)? This cannot be undone. [y/N] barnabas: Nothing was changed. Answer y to confirm, or use --yes.\n',
   );
@@ -27,9 +27,9 @@ test.each(['n\n', '\n', '', 'yesterday\n'])('the reply %j does not confirm a del
 });
 
 test.each([
-  ['the reply y', ['topics', 'delete', 't'], typed('y\n')],
-  ['--yes', ['topics', 'delete', 't', '--yes'], typed('')],
-  ['a CI job', ['topics', 'delete', 't'], { ...typed(''), environment: { CI: 'true' } }],
+  ['the reply y', ['topics', 'delete', 't'], terminalInput('y\n')],
+  ['--yes', ['topics', 'delete', 't', '--yes'], terminalInput('')],
+  ['a CI job', ['topics', 'delete', 't'], { ...terminalInput(''), environment: { CI: 'true' } }],
   ['a script', ['topics', 'delete', 't'], {}],
 ])('deletes the topic when confirmed by %s', async (_, argv, options) => {
   expect(await cli.run(argv, options)).toMatchObject({ code: 0, out: 'deleted t\n' });
@@ -37,7 +37,7 @@ test.each([
 });
 
 test('asks for confirmation, with the record count, before deleting records', async () => {
-  const { code, err } = await cli.run(['topics', 'delete-records', 't', '--all'], typed('n\n'));
+  const { code, err } = await cli.run(['topics', 'delete-records', 't', '--all'], terminalInput('n\n'));
   expect([code, err]).toEqual([1, expect.stringMatching(/^delete 1 record of t-1\? /) as string]);
-  expect((await cli.run(['topics', 'delete-records', 't', '--all', '-y'], typed(''))).code).toBe(0);
+  expect((await cli.run(['topics', 'delete-records', 't', '--all', '-y'], terminalInput(''))).code).toBe(0);
 });

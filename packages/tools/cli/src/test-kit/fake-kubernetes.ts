@@ -74,7 +74,7 @@ export class FakeKubernetes {
   patch(path: string, change: object): void {
     const object = this.#objects.get(path);
     if (object === undefined) throw new Error(`there is no ${path}`);
-    const changed = merged(object, change) as StoredResource;
+    const changed = mergePatch(object, change) as StoredResource;
     const isOther = JSON.stringify(changed.spec) !== JSON.stringify(object.spec);
     const generation = (object.metadata.generation ?? 0) + (isOther ? 1 : 0);
     this.#put(path, { ...changed, metadata: { ...changed.metadata, generation } }, 'MODIFIED');
@@ -144,13 +144,13 @@ export class FakeKubernetes {
 }
 
 /** RFC 7386. */
-function merged(target: unknown, change: unknown): unknown {
+function mergePatch(target: unknown, change: unknown): unknown {
   if (typeof change !== 'object' || change === null || Array.isArray(change)) return change;
   const isObject = typeof target === 'object' && target !== null && !Array.isArray(target);
   const result: Values = isObject ? { ...(target as Values) } : {};
   for (const [key, value] of Object.entries(change)) {
     if (value === null) delete result[key];
-    else result[key] = merged(result[key], value);
+    else result[key] = mergePatch(result[key], value);
   }
   return result;
 }

@@ -59,13 +59,13 @@ export class InputLines {
 
   /** Yields the lines that end in this chunk. The generator must be exhausted before the next call. */
   *push(chunk: Buffer): Generator<Buffer, void, undefined> {
-    const bytes = this.#decoded(chunk, false);
+    const bytes = this.#decodeChunk(chunk, false);
     for (const line of this.#splitter.push(bytes)) yield this.#inspect(this.#withoutReturn(line));
   }
 
   /** The last lines, if the input did not end with a newline. */
   *end(): Generator<Buffer, void, undefined> {
-    for (const line of this.#splitter.push(this.#decoded(Buffer.alloc(0), true))) {
+    for (const line of this.#splitter.push(this.#decodeChunk(Buffer.alloc(0), true))) {
       yield this.#inspect(this.#withoutReturn(line));
     }
     const last = this.#splitter.end();
@@ -110,10 +110,11 @@ export class InputLines {
   #beginText(encoding: string): void {
     const reader = new TextReader(encoding);
     this.#hasCrlf = true;
-    this.#decode = (chunk, isLast) => explained(() => Buffer.from(reader.push(chunk) + (isLast ? reader.end() : '')));
+    this.#decode = (chunk, isLast) =>
+      withExplainedErrors(() => Buffer.from(reader.push(chunk) + (isLast ? reader.end() : '')));
   }
 
-  #decoded(chunk: Buffer, isLast: boolean): Buffer {
+  #decodeChunk(chunk: Buffer, isLast: boolean): Buffer {
     if (this.#decode !== undefined) return this.#decode(chunk, isLast);
     this.#start = this.#start.length === 0 ? chunk : Buffer.concat([this.#start, chunk]);
     const start = this.#start;
@@ -125,10 +126,10 @@ export class InputLines {
         `The input looks like UTF-16 without a byte order mark. Add --encoding ${unmarked}, or --encoding binary to send raw bytes.`,
       );
     }
-    const { encoding, markBytes } = explained(() => detectEncoding(start, true));
+    const { encoding, markBytes } = withExplainedErrors(() => detectEncoding(start, true));
     if (markBytes > 0) this.#beginText(encoding);
     else this.#decode = (bytes) => bytes;
-    return this.#decoded(start, isLast);
+    return this.#decodeChunk(start, isLast);
   }
 
   #withoutReturn(line: Buffer): Buffer {
@@ -145,7 +146,7 @@ export class InputLines {
 }
 
 /** Adds the command line remedy to a decoding error. */
-function explained<Result>(read: () => Result): Result {
+function withExplainedErrors<Result>(read: () => Result): Result {
   try {
     return read();
   } catch (error) {

@@ -7,7 +7,7 @@ import { RecordInputError } from '@barnabas/protocol';
 
 const read = (format: InputFormat, line: string | Buffer) => compileInputFormat(format)(Buffer.from(line));
 
-function printed(record: PrintedRecord, format: string): Buffer {
+function printRecord(record: PrintedRecord, format: string): Buffer {
   const pieces: Buffer[] = [];
   const sink = {
     bytes: (value: Uint8Array) => void pieces.push(Buffer.from(value)),
@@ -36,7 +36,7 @@ test('parses the JSON output of consume without loss', () => {
   fc.assert(
     fc.property(records, (record) => {
       const { key, value, headers, timestamp } = record;
-      const line = printed(record, 'json').subarray(0, -1);
+      const line = printRecord(record, 'json').subarray(0, -1);
       expect(read({ format: 'json' }, line)).toEqual({ key, value, headers, timestamp, partition: 3 });
     }),
     { seed: 1 },
@@ -48,7 +48,7 @@ test('any input line yields either a record or an error that explains the proble
     fc.uint8Array(),
     fc.json(),
     fc.string(),
-    records.map((record) => printed(record, 'json')),
+    records.map((record) => printRecord(record, 'json')),
   );
   const formats: InputFormat[] = [
     { format: 'json' },

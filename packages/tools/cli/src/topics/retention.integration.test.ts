@@ -12,7 +12,7 @@ let node: RunningNode;
 
 const barnabas = (line: string, options: RunOptions = {}) =>
   run([...line.split(' '), '--bootstrap', node.bootstrap ?? ''], options);
-const typed = (response: string, environment = {}): RunOptions => ({
+const terminalInput = (response: string, environment = {}): RunOptions => ({
   stdin: [Buffer.from(`${response}\n`)],
   stdinIsTerminal: true,
   stderrIsTerminal: true,
@@ -53,21 +53,29 @@ test.each([
 ])('%s asks for confirmation before it shortens retention', async (line, question) => {
   const describe = async () => (await barnabas('configs describe --entity-type topics')).out;
   const before = await describe();
-  const { code, err } = await barnabas(line.replace('DIRECTORY', directory), typed('n'));
+  const { code, err } = await barnabas(line.replace('DIRECTORY', directory), terminalInput('n'));
   expect([code, err]).toEqual([1, expect.stringContaining(question)]);
   expect(await describe()).toBe(before);
 });
 
 test.each([
-  ['topics create made -c retention.ms=36h', typed('n'), 'records are deleted after 1 day 12 hours'],
-  ['topics alter empty -c retention.ms=7', typed('n'), 'retention.ms=7: records are deleted after 7 milliseconds'],
-  ['topics alter full -c retention.ms=2d', typed('n'), 'records are deleted after 2 days'],
-  ['configs alter --topic full --set retention.bytes=1GB', typed('n'), 'each partition keeps its newest 1.00 GB'],
-  ['topics alter full -c retention.ms=50m', typed('y'), 'records are deleted after 50 minutes'],
-  ['topics alter full -c retention.ms=40m --yes', typed('n'), 'records are deleted after 40 minutes'],
-  ['topics alter full -c retention.ms=30m', typed('n', { CI: 'true' }), 'records are deleted after 30 minutes'],
+  ['topics create made -c retention.ms=36h', terminalInput('n'), 'records are deleted after 1 day 12 hours'],
+  [
+    'topics alter empty -c retention.ms=7',
+    terminalInput('n'),
+    'retention.ms=7: records are deleted after 7 milliseconds',
+  ],
+  ['topics alter full -c retention.ms=2d', terminalInput('n'), 'records are deleted after 2 days'],
+  [
+    'configs alter --topic full --set retention.bytes=1GB',
+    terminalInput('n'),
+    'each partition keeps its newest 1.00 GB',
+  ],
+  ['topics alter full -c retention.ms=50m', terminalInput('y'), 'records are deleted after 50 minutes'],
+  ['topics alter full -c retention.ms=40m --yes', terminalInput('n'), 'records are deleted after 40 minutes'],
+  ['topics alter full -c retention.ms=30m', terminalInput('n', { CI: 'true' }), 'records are deleted after 30 minutes'],
   ['topics alter full -c retention.ms=20m', {}, 'records are deleted after 20 minutes'],
-  ['diff -f DIRECTORY/full.yaml', typed('n'), 'records are deleted after 7 milliseconds'],
+  ['diff -f DIRECTORY/full.yaml', terminalInput('n'), 'records are deleted after 7 milliseconds'],
 ])('%s prints the resulting retention', async (line, options, words) => {
   const { err } = await barnabas(line.replace('DIRECTORY', directory), options);
   expect(err).toContain(words);

@@ -20,7 +20,7 @@ function batch({ at, keys, value = '', epoch = 0 }: BatchSpec): Buffer {
   return bytes;
 }
 
-function damaged(made: BatchSpec): Buffer {
+function corruptBatch(made: BatchSpec): Buffer {
   const bytes = batch(made);
   bytes[bytes.length - 2] = (bytes.at(-2) ?? 0) ^ 1;
   return bytes;
@@ -47,7 +47,7 @@ test.each<[string, readonly Buffer[], readonly string[]]>([
   ],
   ['a different leader epoch', [A, batch({ at: 2, keys: 'cd', epoch: 3 }), C], ['2-3 leader epoch 3 instead of 0']],
   ['a gap', [A, C], ['2-3 the replica has no such batch']],
-  ['a corrupt batch', [A, damaged({ at: 2, keys: 'cd' }), C], ["2-3 the replica's batch fails its checksum"]],
+  ['a corrupt batch', [A, corruptBatch({ at: 2, keys: 'cd' }), C], ["2-3 the replica's batch fails its checksum"]],
   ['different batch boundaries', [A, batch({ at: 2, keys: 'cdef' })], ['2-5 their contents differ']],
 ])('compares the leader with a replica that has %s', (_, replica, differences) => {
   expect(compare([A, B, C], replica, 6)).toEqual(differences);
@@ -55,7 +55,7 @@ test.each<[string, readonly Buffer[], readonly string[]]>([
 
 test('reports batches that are missing or corrupt on the leader', () => {
   expect(compare([A, C], [A, B, C], 6)).toEqual(['2-3 the leader has no such batch']);
-  expect(compare([damaged({ at: 0, keys: 'ab' }), B], [A, B], 4)).toEqual([
+  expect(compare([corruptBatch({ at: 0, keys: 'ab' }), B], [A, B], 4)).toEqual([
     "0-1 the leader's batch fails its checksum",
   ]);
 });

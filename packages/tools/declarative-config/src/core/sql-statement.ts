@@ -35,7 +35,8 @@ export function planSqlStatement(name: string, { statement }: SqlStatementSpec, 
   const wanted = read(name, statement);
   if (typeof wanted === 'string') return plan(state !== undefined, { blockers: [wanted] });
   const { kind, text } = wanted;
-  if (state === undefined) return plan(false, { steps: [{ do: 'runSql', sql: text, change: shortened(plain(text)) }] });
+  if (state === undefined)
+    return plan(false, { steps: [{ do: 'runSql', sql: text, change: shortenText(plain(text)) }] });
   const [before, after] = [plain(state.statement), plain(text)];
   if (before === after) return plan(true);
   const isOther = (kind === 'QUERY') !== (state.kind === 'QUERY');
@@ -113,10 +114,10 @@ function difference(before: string, after: string): string {
     a.pop();
     b.pop();
   }
-  return `${shortened(a.join(' '))} → ${shortened(b.join(' '))}`;
+  return `${shortenText(a.join(' '))} → ${shortenText(b.join(' '))}`;
 }
 
-function shortened(text: string): string {
+function shortenText(text: string): string {
   if (text === '') return 'nothing';
   return text.length > MAX_SHOWN_CHARACTERS ? `${text.slice(0, MAX_SHOWN_CHARACTERS)}…` : text;
 }

@@ -178,11 +178,11 @@ export class BrokerProcess {
   }
 
   listOffsets(request: v1.ListOffsetsRequest): Promise<v1.ListOffsetsResponse> {
-    return listOffsets(request, this.#serving().reads, { timeoutMs: undefined });
+    return listOffsets(request, this.#requireServing().reads, { timeoutMs: undefined });
   }
 
   deleteRecords(request: v1.DeleteRecordsRequest): Promise<v1.DeleteRecordsResponse> {
-    return deleteRecords(request, this.#serving().deletion);
+    return deleteRecords(request, this.#requireServing().deletion);
   }
 
   /** Returns a random open stream, if there is one. */
@@ -206,7 +206,7 @@ export class BrokerProcess {
     this.#scope.after(rng.between(0, plan.networkLatencyMs), accept, 'accepts a stream');
   }
 
-  #serving(): ReplicaNode['serving'] {
+  #requireServing(): ReplicaNode['serving'] {
     if (this.#node === undefined || !this.#isServing) throw notServing();
     return this.#node.serving;
   }

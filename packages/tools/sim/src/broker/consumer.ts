@@ -212,9 +212,9 @@ export class SimulatedConsumer {
   #outOfRange(cursor: PartitionCursor): void {
     const { broker, history } = this.world;
     const partition = history.partition(cursor.topicId ?? '', cursor.partition);
-    const mayBeGone =
+    const mayBeDeleted =
       partition === undefined || partition.plan.hasRetention || partition.plan.isDeletable || partition.isUnreliable;
-    if (!mayBeGone && cursor.position >= partition.requestedDeleteOffset) {
+    if (!mayBeDeleted && cursor.position >= partition.requestedDeleteOffset) {
       throw new Violation('durable', 'an offset that a consumer had reached is no longer in the log', {
         partition: partition.topicPartition,
         position: cursor.position,

@@ -186,7 +186,7 @@ export class SimulatedProducer {
       if (this.#connection !== connection || !connection.awaited.has(correlationId)) return;
       this.world.counters.count('requests timed out at the client');
       connection.link.client.abandon();
-      this.#disconnected(connection);
+      this.#onDisconnected(connection);
     });
   }
 
@@ -198,14 +198,14 @@ export class SimulatedProducer {
     this.#connection = connection;
     link.client.handle({
       onMessage: (message) => this.#receive(connection, message),
-      onClose: () => this.#disconnected(connection),
+      onClose: () => this.#onDisconnected(connection),
     });
     // Check each response when the broker writes it, whether or not it arrives.
     broker.produceStream(link, (message) => checkProduceResponse(this.world, broker, connection.requests, message));
     return connection;
   }
 
-  #disconnected(connection: Connection): void {
+  #onDisconnected(connection: Connection): void {
     if (this.#connection !== connection) return;
     this.#connection = undefined;
     for (const id of connection.awaited) for (const batch of connection.requests.get(id) ?? []) batch.inFlight = false;
@@ -237,18 +237,18 @@ export class SimulatedProducer {
     else if (SEQUENCE_GAP_ERRORS.has(error.errorName)) this.#checkSequenceGap(writer, error);
     else if (error.errorName === 'INVALID_TIMESTAMP')
       this.#startNewSession('the timestamp was rejected because of clock skew');
-    else throw unexpected(writer, error);
+    else throw unexpectedErrorViolation(writer, error);
   }
 
   #checkSequenceGap(writer: PartitionWriter, error: BarnabasError): void {
     const history = this.world.history.partition(writer.topicId, writer.partition);
     const excused = writer.topic.isDeletable || history === undefined || history.isUnreliable;
-    if (!excused) throw unexpected(writer, error);
+    if (!excused) throw unexpectedErrorViolation(writer, error);
     this.#startNewSession(error.errorName);
   }
 }
 
-function unexpected(writer: PartitionWriter, error: BarnabasError): Violation {
+function unexpectedErrorViolation(writer: PartitionWriter, error: BarnabasError): Violation {
   return new Violation('produce-response', 'a well-behaved producer received a non-retriable error', {
     topicPartition: writer.name,
     session: writer.session.id,

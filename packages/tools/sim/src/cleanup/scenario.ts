@@ -60,8 +60,8 @@ class CleanupRun implements ScenarioRun {
       const dueMs = sim.scheduler.elapsedMs + CHECK_EVERY_MS;
       await events.until(
         'every replica is in sync',
-        () => sim.scheduler.elapsedMs >= dueMs && this.#missing().length === 0,
-        () => this.#missing().join('; '),
+        () => sim.scheduler.elapsedMs >= dueMs && this.#unmetConditions().length === 0,
+        () => this.#unmetConditions().join('; '),
       );
       const failure = await events.of('every log can be read', this.#checkLogs(), () => false);
       if (failure === undefined) return;
@@ -76,7 +76,7 @@ class CleanupRun implements ScenarioRun {
     if (unfinished !== undefined) throw unfinished;
   }
 
-  #missing(): string[] {
+  #unmetConditions(): string[] {
     if (!this.sim.isReady) return ['some topics do not exist yet'];
     return this.#writer.isDone ? this.sim.unmetConditions() : ['the writer has sends in flight'];
   }

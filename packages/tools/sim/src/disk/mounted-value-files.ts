@@ -27,13 +27,13 @@ export class MountedValueFiles implements ValueFiles {
     await this.scope.delay(this.disk.syncMs(), 'value file create');
     this.disk.openFile(this.location);
     if (this.disk.isFull) throw diskError('full', this.location);
-    return this.#mounted(name, await this.files.create(name));
+    return this.#mountFile(name, await this.files.create(name));
   }
 
   async open(name: string): Promise<ValueFile> {
     await this.scope.delay(this.disk.readMs(), 'value file open');
     this.disk.openFile(this.location);
-    return this.#mounted(name, await this.files.open(name));
+    return this.#mountFile(name, await this.files.open(name));
   }
 
   readSync(name: string, position: number, length: number): Buffer {
@@ -45,7 +45,7 @@ export class MountedValueFiles implements ValueFiles {
     await this.files.remove(name);
   }
 
-  #mounted(name: string, file: ValueFile): ValueFile {
+  #mountFile(name: string, file: ValueFile): ValueFile {
     const { disk, scope, location } = this;
     let failedSyncs = 0;
     const sync = async (failedBefore: number): Promise<void> => {

@@ -100,8 +100,8 @@ class GroupsRun implements ScenarioRun {
     for (const producer of this.#producers) producer.finish(sim.partitions());
     await events.until(
       'every group is stable and has read and committed everything',
-      () => this.#missing().length === 0,
-      () => this.#missing().join('; '),
+      () => this.#unmetConditions().length === 0,
+      () => this.#unmetConditions().join('; '),
     );
     for (const { groupId, members } of sim.groups.groups) {
       const spread = spreadOf(sim, groupId);
@@ -113,7 +113,7 @@ class GroupsRun implements ScenarioRun {
     if (failure !== undefined) throw failure;
   }
 
-  #missing(): string[] {
+  #unmetConditions(): string[] {
     const waiting = this.#producers.filter(({ isDone }) => !isDone).map((producer) => producer.describe());
     const unmetConditions = [...waiting, ...this.sim.unmetConditions()];
     if (unmetConditions.length > 0) return unmetConditions;

@@ -48,7 +48,8 @@ export class HealingChecks {
     this.#before = image;
     const [existing, { moves }] = [healingMovesOf(before).moves, healingMovesOf(image)];
     for (const move of moves) {
-      if (!existing.some((item) => JSON.stringify(item) === JSON.stringify(move))) this.#started(move, before, image);
+      if (!existing.some((item) => JSON.stringify(item) === JSON.stringify(move)))
+        this.#onMoveStarted(move, before, image);
     }
     for (const [number, partition] of partitionsOf(image).entries()) {
       const old = partitionsOf(before)[number];
@@ -67,7 +68,7 @@ export class HealingChecks {
     return this.cluster.scheduler.elapsedMs;
   }
 
-  #started(move: HealingMoveImage, before: MetadataImage, image: MetadataImage): void {
+  #onMoveStarted(move: HealingMoveImage, before: MetadataImage, image: MetadataImage): void {
     const require = (check: string, holds: boolean, what: string): void => {
       if (!holds) throw new Violation(`healing-${check}`, what, { move: JSON.stringify(move) });
     };

@@ -79,11 +79,11 @@ const shortLocks: QueueBug = {
   caughtBy: ['exclusive', 'order'],
   shard: (shard) => {
     const { expire, dueAt } = shard;
-    const advanced = <T extends { readonly monotonicMs: number }>(now: T): T => ({
+    const advanceTime = <T extends { readonly monotonicMs: number }>(now: T): T => ({
       ...now,
       monotonicMs: now.monotonicMs + 500,
     });
-    shard.expire = (now) => expire.call(shard, advanced(now));
+    shard.expire = (now) => expire.call(shard, advanceTime(now));
     shard.dueAt = (now, prepareMs) => Math.min(dueAt.call(shard, now, prepareMs), now.monotonicMs + 100);
   },
 };

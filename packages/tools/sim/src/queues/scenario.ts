@@ -72,15 +72,15 @@ class QueuesRun implements ScenarioRun {
     await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
       'every group has finished every record',
-      () => this.#missing().length === 0,
-      () => this.#missing().join('; '),
+      () => this.#unmetConditions().length === 0,
+      () => this.#unmetConditions().join('; '),
     );
     sim.ledger.verify(sim.queues.groups);
     const failure = await events.of('every log can be read', audit(sim), () => false);
     if (failure !== undefined) throw failure;
   }
 
-  #missing(): string[] {
+  #unmetConditions(): string[] {
     const { sim } = this;
     if (!this.#admin.isDone) return ['some topics do not exist yet'];
     if (!this.#sender.isDone) return ['the sender has sends in flight'];

@@ -61,7 +61,7 @@ export class WorkerSlot {
     const { rng, ledger } = this.world;
     const worker = queue.process(
       async (record) => {
-        this.#received(record);
+        this.#onReceived(record);
         await process.scope.delay(rng.between(0, this.world.isWindingDown ? 50 : 1500), 'works');
         const action = this.#choose();
         if (action === 'RELEASE' || action === 'REJECT') {
@@ -80,7 +80,7 @@ export class WorkerSlot {
     const consumer = queue.consumer({ maxRecords: this.world.rng.pick([1, 5, 50]) });
     this.#closeLater(() => consumer.close(1000));
     for await (const record of consumer) {
-      this.#received(record);
+      this.#onReceived(record);
       this.#finish(process, consumer, record).catch((error: unknown) => this.world.fail(error));
     }
   }
@@ -92,7 +92,7 @@ export class WorkerSlot {
     });
   }
 
-  #received(record: QueueRecord): void {
+  #onReceived(record: QueueRecord): void {
     const { world, group } = this;
     const { partition, offset, deliveryCount } = record;
     world.trace.note(`  ${this.name} has ${partition}/${offset}, delivery ${deliveryCount}`);

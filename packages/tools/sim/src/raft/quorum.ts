@@ -39,7 +39,7 @@ export class Quorum extends Simulation {
     const plan = bug.tune?.(planned) ?? planned;
     this.plan = plan;
     const statusOf = (id: number) => this.nodes[id - 1]?.process?.raft?.status;
-    this.network = new Network(this, plan, (message) => this.#sent(message), bug, statusOf);
+    this.network = new Network(this, plan, (message) => this.#onSent(message), bug, statusOf);
     const { network } = this;
     this.nodes = Array.from({ length: plan.nodes }, (_, index) => {
       const id = index + 1;
@@ -92,7 +92,7 @@ export class Quorum extends Simulation {
       .join('; ');
   }
 
-  #sent(message: PeerMessage): void {
+  #onSent(message: PeerMessage): void {
     this.elections.sent(message);
     if (message.type === 'append') this.logs.sent(message);
   }

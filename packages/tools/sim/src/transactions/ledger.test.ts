@@ -6,7 +6,7 @@ beforeEach(() => {
   ledger = new Ledger();
 });
 
-function committed(writer: number, ...tags: string[]): Transaction {
+function commitTransaction(writer: number, ...tags: string[]): Transaction {
   const transaction = ledger.begin(writer);
   for (const tag of tags) ledger.wrote(transaction, tag);
   ledger.ended(transaction, 'committed');
@@ -25,8 +25,8 @@ function locationsOf(...places: string[]): Map<string, RecordLocation[]> {
 const violationOf = (check: string) => expect.objectContaining({ check });
 
 test('accepts committed transactions that are complete and in order', () => {
-  committed(0, 'a', 'b');
-  committed(0, 'c');
+  commitTransaction(0, 'a', 'b');
+  commitTransaction(0, 'c');
   expect(() => ledger.verify(locationsOf('a@0', 'b@1', 'c@3'))).not.toThrow();
 });
 
@@ -36,24 +36,24 @@ test.each([
   ['duplicate', ['a@0', 'b@1', 'a@2', 'c@3']],
   ['G0', ['c@0', 'a@1', 'b@2']],
 ])('detects a violation of the %s check', (check, places) => {
-  committed(0, 'a', 'b');
-  committed(0, 'c');
+  commitTransaction(0, 'a', 'b');
+  commitTransaction(0, 'c');
   expect(() => ledger.verify(locationsOf(...places))).toThrow(violationOf(check));
 });
 
 test('detects a dependency cycle (G1c) when a transaction precedes one that was read before it began', () => {
-  committed(0, 'a');
+  commitTransaction(0, 'a');
   ledger.read('a', { partition: 'p', offset: 5 });
-  committed(1, 'b');
+  commitTransaction(1, 'b');
   expect(() => ledger.verify(locationsOf('b@0', 'a@5'))).toThrow(violationOf('G1c'));
 });
 
 test('detects reads of open (precommitted) and aborted (G1a) transactions', () => {
-  const open = ledger.begin(0);
-  ledger.wrote(open, 'a');
+  const transaction = ledger.begin(0);
+  ledger.wrote(transaction, 'a');
   const where = { partition: 'p', offset: 0 };
   expect(() => ledger.read('a', where)).toThrow(violationOf('precommitted'));
-  ledger.ended(open, 'aborted');
+  ledger.ended(transaction, 'aborted');
   expect(() => ledger.read('a', where)).toThrow(violationOf('G1a'));
   expect(() => ledger.verify(locationsOf('a@0'))).toThrow(violationOf('G1a'));
 });

@@ -33,11 +33,11 @@ export function comparePartitionKeys(one: PartitionKey, other: PartitionKey): nu
 export type OwnedPartitions = ReadonlyMap<PartitionKey, number>;
 
 export function toTopicPartitions(keys: Iterable<PartitionKey>): internal.GroupTopicPartitions[] {
-  return grouped(keys, () => undefined);
+  return groupByTopic(keys, () => undefined);
 }
 
 export function toOwnedTopicPartitions(owned: OwnedPartitions): internal.GroupTopicPartitions[] {
-  return grouped(owned.keys(), (key) => owned.get(key));
+  return groupByTopic(owned.keys(), (key) => owned.get(key));
 }
 
 /** Caches the conversions, because the same record object is used first for planning and then for replay. */
@@ -69,7 +69,7 @@ export function fromOwnedTopicPartitions(topics: readonly internal.GroupTopicPar
   return owned;
 }
 
-function grouped(
+function groupByTopic(
   keys: Iterable<PartitionKey>,
   epochOf: (key: PartitionKey) => number | undefined,
 ): internal.GroupTopicPartitions[] {

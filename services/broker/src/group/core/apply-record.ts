@@ -69,7 +69,7 @@ function applyGroup(group: GroupImage, { value }: RecordOfType<'group'>): GroupI
 function applyMember(group: GroupImage, { key, value }: RecordOfType<'member'>): GroupImage {
   const before = group.members.get(key.memberId);
   if (value === undefined) return before === undefined ? group : withoutMember(group, before);
-  const member: MemberImage = { ...(before ?? unassigned(key.memberId)), ...value };
+  const member: MemberImage = { ...(before ?? unassignedMember(key.memberId)), ...value };
   let { staticMembers } = group;
   if (value.instanceId !== '') staticMembers = staticMembers.set(value.instanceId, key.memberId);
   return { ...group, staticMembers, members: group.members.set(key.memberId, member) };
@@ -94,11 +94,11 @@ function applyCurrentAssignment(group: GroupImage, { key, value }: RecordOfType<
   const before = group.members.get(key.memberId);
   if (value === undefined) {
     if (before === undefined) return group;
-    const after = { ...unassigned(key.memberId), ...memberValue(before) };
+    const after = { ...unassignedMember(key.memberId), ...memberValue(before) };
     return { ...group, members: group.members.set(key.memberId, after), owners: withoutOwner(group.owners, before) };
   }
   const member: MemberImage = {
-    ...(before ?? unassigned(key.memberId)),
+    ...(before ?? unassignedMember(key.memberId)),
     epoch: value.memberEpoch,
     previousEpoch: value.previousMemberEpoch,
     state: memberStateFrom(value.state),
@@ -125,7 +125,7 @@ function ownedBy(member: MemberImage): readonly OwnedPartitions[] {
 }
 
 /** The initial state of a member before any of its records are applied. */
-function unassigned(id: string): MemberImage {
+function unassignedMember(id: string): MemberImage {
   return {
     id,
     instanceId: '',

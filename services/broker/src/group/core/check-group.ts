@@ -10,18 +10,18 @@ export function checkGroup(group: GroupImage): void {
   let owned = 0;
   for (const member of group.members.values()) {
     owned += checkMember(group, member);
-    if (member.instanceId !== '' && !group.staticMembers.has(member.instanceId)) broken(group, 'G3', member);
+    if (member.instanceId !== '' && !group.staticMembers.has(member.instanceId)) failInvariant(group, 'G3', member);
   }
-  if (owned !== group.owners.size) broken(group, 'G1');
+  if (owned !== group.owners.size) failInvariant(group, 'G1');
   for (const [instanceId, memberId] of group.staticMembers) {
-    if (group.members.get(memberId)?.instanceId !== instanceId) broken(group, 'G3');
+    if (group.members.get(memberId)?.instanceId !== instanceId) failInvariant(group, 'G3');
   }
-  if (group.targetEpoch > group.epoch) broken(group, 'G2');
+  if (group.targetEpoch > group.epoch) failInvariant(group, 'G2');
 }
 
 /** Checks the members whose records have changed. */
 export function checkMembers(group: GroupImage, memberIds: Iterable<string>): void {
-  if (group.targetEpoch > group.epoch) broken(group, 'G2');
+  if (group.targetEpoch > group.epoch) failInvariant(group, 'G2');
   for (const memberId of memberIds) {
     const member = group.members.get(memberId);
     if (member === undefined) continue;
@@ -30,20 +30,20 @@ export function checkMembers(group: GroupImage, memberIds: Iterable<string>): vo
     if (instanceId === '') continue;
     const holderId = group.staticMembers.get(instanceId);
     const holder = holderId === undefined ? undefined : group.members.get(holderId);
-    if (holder?.instanceId !== instanceId) broken(group, 'G3', member);
+    if (holder?.instanceId !== instanceId) failInvariant(group, 'G3', member);
   }
 }
 
 /** Checks a member, and returns the number of partitions that it owns. */
 function checkMember(group: GroupImage, member: MemberImage): number {
-  if (member.epoch > group.targetEpoch) broken(group, 'G2', member);
-  if ((member.state === 'unrevoked') !== member.pendingRevocation.size > 0) broken(group, 'G5', member);
+  if (member.epoch > group.targetEpoch) failInvariant(group, 'G2', member);
+  if ((member.state === 'unrevoked') !== member.pendingRevocation.size > 0) failInvariant(group, 'G5', member);
   for (const owned of [member.assigned, member.pendingRevocation]) {
     for (const [key, epoch] of owned) {
-      if (group.owners.get(key) !== member.id) broken(group, 'G1', member);
-      if (epoch > Math.max(member.epoch, group.targetEpoch)) broken(group, 'G4', member);
+      if (group.owners.get(key) !== member.id) failInvariant(group, 'G1', member);
+      if (epoch > Math.max(member.epoch, group.targetEpoch)) failInvariant(group, 'G4', member);
       if (member.epoch !== STATIC_LEAVING_EPOCH && member.epoch > 0 && epoch > member.epoch)
-        broken(group, 'G4', member);
+        failInvariant(group, 'G4', member);
     }
   }
   return member.assigned.size + member.pendingRevocation.size;
@@ -57,7 +57,7 @@ const INVARIANTS = {
   G5: 'G5: only an unrevoked member has partitions pending revocation',
 } as const;
 
-function broken(group: GroupImage, invariant: keyof typeof INVARIANTS, member?: MemberImage): never {
+function failInvariant(group: GroupImage, invariant: keyof typeof INVARIANTS, member?: MemberImage): never {
   throw new InvariantError(INVARIANTS[invariant], {
     group: group.id,
     epoch: group.epoch,

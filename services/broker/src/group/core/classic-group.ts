@@ -97,7 +97,7 @@ export class ClassicGroup {
   accepts(memberId: string, protocolType: string, protocols: readonly v1.GroupProtocol[]): boolean {
     const others = [...this.#members.values()].filter(({ id }) => id !== memberId);
     if (others.length === 0) return true;
-    return protocolType === this.protocolType && shared([{ protocols }, ...others]).length > 0;
+    return protocolType === this.protocolType && sharedProtocols([{ protocols }, ...others]).length > 0;
   }
 
   put(member: ClassicMember): void {
@@ -133,7 +133,7 @@ export class ClassicGroup {
   begin(): void {
     const first = [...this.#members.keys()].find((id) => this.#present.has(id)) ?? '';
     if (!this.#present.has(this.leaderId)) this.leaderId = first;
-    this.protocol = this.#elected();
+    this.protocol = this.#electProtocol();
     this.generation += 1;
     this.phase = 'assigning';
     this.#present.clear();
@@ -176,9 +176,9 @@ export class ClassicGroup {
   }
 
   /** Selects the protocol. Each member votes for its favorite among those that all members support. */
-  #elected(): string {
+  #electProtocol(): string {
     const members = [...this.#members.values()];
-    const candidates = shared(members);
+    const candidates = sharedProtocols(members);
     const votes = new Map(candidates.map((name) => [name, 0]));
     for (const { protocols } of members) {
       const vote = protocols.find(({ name }) => votes.has(name))?.name ?? '';
@@ -197,7 +197,7 @@ export function sameProtocols(one: readonly v1.GroupProtocol[], other: readonly 
 }
 
 /** The protocols that all members support, in the first member's order. */
-function shared([first, ...others]: readonly Pick<ClassicMember, 'protocols'>[]): string[] {
+function sharedProtocols([first, ...others]: readonly Pick<ClassicMember, 'protocols'>[]): string[] {
   const supports = ({ protocols }: Pick<ClassicMember, 'protocols'>, name: string): boolean =>
     protocols.some((candidate) => candidate.name === name);
   return (first?.protocols ?? [])

@@ -214,16 +214,18 @@ test('a static member that rejoins keeps its assignment, and fences its previous
 
 test('selects a protocol that all members support, and rejects a member that supports none of them', () => {
   const coordinator = createCoordinator();
-  const supporting = (...names: string[]) => ({ protocols: names.map((name) => ({ name, metadata: bytes(name) })) });
+  const withProtocols = (...names: string[]) => ({ protocols: names.map((name) => ({ name, metadata: bytes(name) })) });
   const [a, b, c] = [
-    new Member(coordinator, 'a', supporting('x', 'y')),
-    new Member(coordinator, 'b', supporting('y')),
-    new Member(coordinator, 'c', supporting('x')),
+    new Member(coordinator, 'a', withProtocols('x', 'y')),
+    new Member(coordinator, 'b', withProtocols('y')),
+    new Member(coordinator, 'c', withProtocols('x')),
   ];
   a.join();
   b.join();
   expect(errorNameOf(() => c.join())).toBe('INCONSISTENT_GROUP_PROTOCOL');
-  expect(errorNameOf(() => c.join({ ...supporting('y'), protocolType: 'play' }))).toBe('INCONSISTENT_GROUP_PROTOCOL');
+  expect(errorNameOf(() => c.join({ ...withProtocols('y'), protocolType: 'play' }))).toBe(
+    'INCONSISTENT_GROUP_PROTOCOL',
+  );
   a.join();
   expect(coordinator.shard.describeGroup(GROUP).response).toMatchObject({ assignor: 'y', state: 'Assigning' });
 });

@@ -117,7 +117,7 @@ export class ClassicGroups {
     const existingMember = group.members.get(memberId);
     const holder = group.holderOf(instanceId);
     const isTaken = holder !== undefined && holder.id !== memberId;
-    if (isTaken && !begins) throw fenced(instanceId, holder.id);
+    if (isTaken && !begins) throw fencedError(instanceId, holder.id);
     if (existingMember === undefined && !begins) throw unknown(request);
     if (!group.accepts(holder?.id ?? memberId, protocolType, protocols)) throw inconsistent(group, request);
     if (existingMember === undefined && !isTaken && group.members.size >= this.settings.maxSize) {
@@ -150,21 +150,21 @@ export class ClassicGroups {
     const { groupId, memberId, generation, assignments } = request;
     const { group, member } = this.#member(request, generation);
     this.#renewSession(group, member, now);
-    if (group.phase === 'stable') return decided([], member.assignment);
-    if (group.phase !== 'assigning') throw rebalancing(groupId);
+    if (group.phase === 'stable') return decisionOf([], member.assignment);
+    if (group.phase !== 'assigning') throw rebalanceError(groupId);
     group.arrive(memberId);
-    if (group.leaderId !== memberId) return decided([], undefined);
+    if (group.leaderId !== memberId) return decisionOf([], undefined);
     const others = [...group.present].filter((id) => id !== memberId);
     const records = [...this.#formerStreams(groupId), this.#record(group, group.stageAssignments(assignments))];
     const assignment = assignments.find((candidate) => candidate.memberId === memberId)?.assignment ?? Buffer.alloc(0);
-    return decided(records, assignment, [{ groupId, memberIds: others }]);
+    return decisionOf(records, assignment, [{ groupId, memberIds: others }]);
   }
 
   heartbeat(request: ClassicClaim & { readonly generation: number }, now: Now): Decision<void> {
     const { group, member } = this.#member(request, request.generation);
     this.#renewSession(group, member, now);
-    if (group.phase === 'joining' || group.phase === 'gathering') throw rebalancing(group.id);
-    return decided([], undefined);
+    if (group.phase === 'joining' || group.phase === 'gathering') throw rebalanceError(group.id);
+    return decisionOf([], undefined);
   }
 
   leave(request: ClassicClaim, now: Now): Decision<void> {
@@ -186,7 +186,7 @@ export class ClassicGroups {
     }
     const { group } = this.#member(request, generation);
     // The member's previous generation has ended, and it does not know its new assignment yet.
-    if (group.phase === 'assigning' && !isTransactional) throw rebalancing(groupId);
+    if (group.phase === 'assigning' && !isTransactional) throw rebalanceError(groupId);
   }
 
   /** Handles expired sessions, and members that did not join or sync in time. */
@@ -195,7 +195,7 @@ export class ClassicGroups {
       const group = this.#groups.get(groupId);
       if (group === undefined) return [];
       if (memberId !== '') return group.members.has(memberId) ? [this.#remove(group, memberId, now)] : [];
-      if (group.members.size === 0) return [this.#emptied(group, now)];
+      if (group.members.size === 0) return [this.#onGroupEmptied(group, now)];
       if (group.phase !== 'assigning') return [this.#begin(group, now)];
       const absentMembers = [...group.members.keys()].filter((id) => !group.present.has(id));
       return absentMembers.map((id) => this.#remove(group, id, now));
@@ -221,7 +221,7 @@ export class ClassicGroups {
     wakeups: readonly Wakeup[],
     isNew: boolean,
   ): Decision<JoinedGroup | undefined> {
-    if (group.phase === 'assigning' || group.phase === 'stable') return decided([], joined(group, memberId));
+    if (group.phase === 'assigning' || group.phase === 'stable') return decisionOf([], toJoinedGroup(group, memberId));
     group.arrive(memberId);
     const { initialRebalanceDelayMs } = this.settings;
     // Instances are usually started together, so each new member extends the initial delay.
@@ -230,9 +230,9 @@ export class ClassicGroups {
       this.#deadlines.set({ groupId: group.id, memberId: '' }, end);
     }
     const isJoinComplete = group.phase === 'gathering' ? initialRebalanceDelayMs === 0 : group.isComplete;
-    if (!isJoinComplete) return decided([], undefined, wakeups);
+    if (!isJoinComplete) return decisionOf([], undefined, wakeups);
     const started = this.#begin(group, now);
-    return decided([], joined(group, memberId), [...wakeups, ...started.wakeups]);
+    return decisionOf([], toJoinedGroup(group, memberId), [...wakeups, ...started.wakeups]);
   }
 
   /** Starts the next generation with the members that have joined. */
@@ -244,13 +244,13 @@ export class ClassicGroups {
       group.remove(memberId);
       this.#deadlines.drop({ groupId, memberId });
     }
-    if (group.members.size === 0) return this.#emptied(group, now);
+    if (group.members.size === 0) return this.#onGroupEmptied(group, now);
     this.#deadlines.set({ groupId, memberId: '' }, now.monotonicMs + group.rebalanceTimeoutMs);
     // Only absent static members remain. They are removed when their sessions expire.
-    if (group.present.size === 0) return decided([], undefined);
+    if (group.present.size === 0) return decisionOf([], undefined);
     const memberIds = [...group.present];
     group.begin();
-    return decided([], undefined, [{ groupId, memberIds: [...memberIds, ...late] }]);
+    return decisionOf([], undefined, [{ groupId, memberIds: [...memberIds, ...late] }]);
   }
 
   /** Another process takes over as a static member. If it sends the same metadata, the group keeps its assignment. */
@@ -267,9 +267,11 @@ export class ClassicGroups {
     const wakeup = { groupId, memberIds: [old.id] };
     if (group.phase === 'stable' && before.equals(group.metadataOf(member.id))) {
       // Do not tell a leader's successor that it leads. It would compute an assignment that no member is waiting for.
-      return decided([this.#record(group, group.recorded())], { ...joined(group, member.id), leaderId, members: [] }, [
-        wakeup,
-      ]);
+      return decisionOf(
+        [this.#record(group, group.recorded())],
+        { ...toJoinedGroup(group, member.id), leaderId, members: [] },
+        [wakeup],
+      );
     }
     const isInProgress = group.phase === 'joining' || group.phase === 'gathering';
     const wakeups = isInProgress ? [] : this.#gather(group, 'joining', now);
@@ -282,28 +284,28 @@ export class ClassicGroups {
     this.#deadlines.drop({ groupId, memberId });
     const wakeup = { groupId, memberIds: [memberId] };
     if (group.members.size === 0) {
-      const { records } = this.#emptied(group, now);
-      return decided(records, undefined, [wakeup]);
+      const { records } = this.#onGroupEmptied(group, now);
+      return decisionOf(records, undefined, [wakeup]);
     }
     if (group.phase === 'joining' && group.isComplete) {
-      return decided([], undefined, [wakeup, ...this.#begin(group, now).wakeups]);
+      return decisionOf([], undefined, [wakeup, ...this.#begin(group, now).wakeups]);
     }
     const isInProgress = group.phase === 'joining' || group.phase === 'gathering';
-    return decided([], undefined, [wakeup, ...(isInProgress ? [] : this.#gather(group, 'joining', now))]);
+    return decisionOf([], undefined, [wakeup, ...(isInProgress ? [] : this.#gather(group, 'joining', now))]);
   }
 
   /** An empty classic group becomes an ordinary group, with only offsets and an epoch. */
-  #emptied(group: ClassicGroup, now: Now): Decision<void> {
+  #onGroupEmptied(group: ClassicGroup, now: Now): Decision<void> {
     const { id: groupId } = group;
     const image = this.images.get(groupId);
     if (image?.isRecorded !== true || image.members.size > 0) {
       this.#forget(group);
-      return decided([], undefined);
+      return decisionOf([], undefined);
     }
     this.#deadlines.set({ groupId, memberId: '' }, now.monotonicMs + RETRY_MS);
     const epoch = Math.max(image.epoch, group.generation) + 1;
     const change = { epoch, metadataHash: 0, emptySinceMs: now.wallMs, classic: undefined };
-    return decided([groupRecord(image, change)], undefined);
+    return decisionOf([groupRecord(image, change)], undefined);
   }
 
   #forget({ id: groupId }: ClassicGroup): void {
@@ -322,7 +324,7 @@ export class ClassicGroups {
     checkGroupId(groupId);
     const group = this.#groups.get(groupId);
     const holder = group?.holderOf(instanceId);
-    if (holder !== undefined && holder.id !== memberId) throw fenced(instanceId, holder.id);
+    if (holder !== undefined && holder.id !== memberId) throw fencedError(instanceId, holder.id);
     const member = group?.members.get(memberId);
     if (group === undefined || member === undefined) throw unknown(claim);
     if (generation === undefined || generation === group.generation) return { group, member };
@@ -385,11 +387,11 @@ export class ClassicGroups {
   }
 }
 
-function decided<R>(records: readonly GroupRecord[], response: R, wakeups: readonly Wakeup[] = []): Decision<R> {
+function decisionOf<R>(records: readonly GroupRecord[], response: R, wakeups: readonly Wakeup[] = []): Decision<R> {
   return { records, response, wakeups: wakeups.filter(({ memberIds }) => memberIds.length > 0) };
 }
 
-function joined(group: ClassicGroup, memberId: string): JoinedGroup {
+function toJoinedGroup(group: ClassicGroup, memberId: string): JoinedGroup {
   const { generation, protocol, leaderId } = group;
   const all = leaderId === memberId && group.phase === 'assigning' ? [...group.members.values()] : [];
   const members = all.map(({ id, instanceId }) => ({ memberId: id, instanceId, metadata: group.metadataOf(id) }));
@@ -403,7 +405,7 @@ function unknown({ groupId, memberId }: ClassicClaim): BarnabasError {
   );
 }
 
-function fenced(instanceId: string, holderId: string): BarnabasError {
+function fencedError(instanceId: string, holderId: string): BarnabasError {
   return new BarnabasError(
     'FENCED_INSTANCE_ID',
     `Member ${holderId} has taken over group.instance.id ${instanceId}. Stop this instance.`,
@@ -418,6 +420,6 @@ function inconsistent({ id, protocolType }: ClassicGroup, { protocols }: Classic
   );
 }
 
-function rebalancing(groupId: string): BarnabasError {
+function rebalanceError(groupId: string): BarnabasError {
   return new BarnabasError('REBALANCE_IN_PROGRESS', `Group ${groupId} is rebalancing. Rejoin the group.`);
 }

@@ -15,7 +15,7 @@ describe('committed offsets', () => {
     const offsets = [{ topicId, partition, offset, leaderEpoch: 3, metadata: 'm', rewinds, replaces }];
     return coordinator.commit({ groupId, memberId, memberEpoch, incarnation, offsets })[0];
   };
-  const committed = (coordinator: TestCoordinator, partition: number) => {
+  const committedOffset = (coordinator: TestCoordinator, partition: number) => {
     const topicId = coordinator.metadata.topicId('orders');
     const nonMember = { groupId: 'g', memberId: '', memberEpoch: -1, incarnation: 0 };
     return coordinator.take(
@@ -47,7 +47,7 @@ describe('committed offsets', () => {
         rewinds: 0,
       },
     ]);
-    expect(committed(coordinator, 1)).toBe(-1);
+    expect(committedOffset(coordinator, 1)).toBe(-1);
   });
 
   test('only the partition’s owner can commit, at its assignment epoch or later', () => {
@@ -64,7 +64,7 @@ describe('committed offsets', () => {
     two.heartbeat();
     // This commit was in flight when the partition moved.
     expect(commit(coordinator, one, moved, 3)).toBe('STALE_MEMBER_EPOCH');
-    expect(committed(coordinator, moved)).toBe(5);
+    expect(committedOffset(coordinator, moved)).toBe(5);
     expect(commit(coordinator, two, moved, 6)).toBeUndefined();
     // Member one may commit its remaining partition at epoch 1. Member two has owned its partition only since epoch 2.
     expect(commit(coordinator, one, kept, 7, { memberEpoch: 1 })).toBeUndefined();
@@ -94,9 +94,9 @@ describe('committed offsets', () => {
     expect(commit(coordinator, firstMember, 0, 9)).toBeUndefined();
     const records = coordinator.log.length;
     expect(commit(coordinator, firstMember, 0, 4)).toBeUndefined();
-    expect([committed(coordinator, 0), coordinator.log.length]).toEqual([9, records]);
+    expect([committedOffset(coordinator, 0), coordinator.log.length]).toEqual([9, records]);
     expect(commit(coordinator, firstMember, 0, 4, { rewinds: 1 })).toBeUndefined();
-    expect(committed(coordinator, 0)).toBe(4);
+    expect(committedOffset(coordinator, 0)).toBe(4);
   });
 
   test('ignores late commits from before the latest rewind, even after a coordinator failover', () => {
@@ -121,17 +121,17 @@ describe('committed offsets', () => {
     ] as const;
     for (const [offset, rewinds, expected] of steps) {
       expect(commit(coordinator, firstMember, 0, offset, { rewinds })).toBeUndefined();
-      expect([offset, rewinds, committed(coordinator, 0)]).toEqual([offset, rewinds, expected]);
+      expect([offset, rewinds, committedOffset(coordinator, 0)]).toEqual([offset, rewinds, expected]);
       coordinator.move({ compacted: true });
     }
     // A client that does not count rewinds can only advance the committed offset.
     expect(commit(coordinator, firstMember, 0, 0)).toBeUndefined();
     expect(commit(coordinator, firstMember, 0, 5)).toBeUndefined();
-    expect(committed(coordinator, 0)).toBe(5);
+    expect(committedOffset(coordinator, 0)).toBe(5);
     // A Kafka client's commit always replaces the offset.
     for (const offset of [2, 7, 1]) {
       expect(commit(coordinator, firstMember, 0, offset, { rewinds: 0, replaces: true })).toBeUndefined();
-      expect(committed(coordinator, 0)).toBe(offset);
+      expect(committedOffset(coordinator, 0)).toBe(offset);
     }
     for (const rewinds of [-1, 0.5, 2 ** 31])
       expect(commit(coordinator, firstMember, 0, 6, { rewinds })).toBe('INVALID_REQUEST');
@@ -153,7 +153,7 @@ describe('committed offsets', () => {
     );
     expect(fetched).toMatchObject([{ offset: 5, rewinds: 1 }]);
     expect(commit(coordinator, two, 0, 6, { rewinds: 1 })).toBeUndefined();
-    expect(committed(coordinator, 0)).toBe(6);
+    expect(committedOffset(coordinator, 0)).toBe(6);
   });
 
   test('any client can commit and reset offsets while the group is empty', () => {
@@ -161,7 +161,7 @@ describe('committed offsets', () => {
     const firstMember = new TestMember(coordinator, 'one');
     expect(commit(coordinator, firstMember, 0, 9, nonMember)).toBeUndefined();
     expect(commit(coordinator, firstMember, 0, 3, nonMember)).toBeUndefined();
-    expect(committed(coordinator, 0)).toBe(3);
+    expect(committedOffset(coordinator, 0)).toBe(3);
     expect(state(coordinator)).toBe('Empty');
   });
 
@@ -204,7 +204,7 @@ describe('committed offsets', () => {
     expect(remove()).toEqual(['GROUP_SUBSCRIBED_TO_TOPIC']);
     firstMember.leave();
     expect(remove()).toEqual([undefined]);
-    expect(committed(coordinator, 0)).toBe(-1);
+    expect(committedOffset(coordinator, 0)).toBe(-1);
     expect(errorNameOf(() => coordinator.shard.deleteOffsets('h', [], coordinator.metadata.image))).toBe(
       'GROUP_ID_NOT_FOUND',
     );
@@ -215,7 +215,7 @@ describe('committed offsets', () => {
     commit(coordinator, new TestMember(coordinator, 'one'), 0, 9, nonMember);
     const behind = new TestMetadata();
     coordinator.take(coordinator.shard.metadataChanged(behind.image));
-    expect(committed(coordinator, 0)).toBe(9);
+    expect(committedOffset(coordinator, 0)).toBe(9);
     const topicId = coordinator.metadata.topicId('orders');
     coordinator.follow(coordinator.metadata.remove('orders'));
     expect(coordinator.shard.group('g')?.offsets.get(partitionKey(topicId, 0))).toBeUndefined();
@@ -262,10 +262,10 @@ describe('committed offsets', () => {
       }
     };
     advanceWithHeartbeats(8_000_000);
-    expect(committed(coordinator, 0)).toBe(9);
+    expect(committedOffset(coordinator, 0)).toBe(9);
     firstMember.leave();
     coordinator.advanceInSteps(3_000_000);
-    expect(committed(coordinator, 0)).toBe(9);
+    expect(committedOffset(coordinator, 0)).toBe(9);
     coordinator.advanceInSteps(1_300_000);
     expect(coordinator.shard.group('g')).toBeUndefined();
     coordinator.move({ compacted: true });
@@ -285,11 +285,11 @@ describe('committed offsets', () => {
     coordinator.advanceInSteps(8_000_000);
     coordinator.move({ compacted: true });
     coordinator.advanceInSteps(8_000_000);
-    expect(committed(coordinator, 0)).toBe(9);
+    expect(committedOffset(coordinator, 0)).toBe(9);
     coordinator.follow(coordinator.metadata.mirror('orders', 'promoted'));
     coordinator.advanceInSteps(3_000_000);
     coordinator.move({ compacted: true });
-    expect(committed(coordinator, 0)).toBe(9);
+    expect(committedOffset(coordinator, 0)).toBe(9);
     coordinator.advanceInSteps(1_300_000);
     expect(coordinator.shard.group('g')).toBeUndefined();
 

@@ -311,7 +311,7 @@ describe('session and rebalance timeouts', () => {
 });
 
 describe('a client that joins again without resuming its broken stream', () => {
-  const relayed = (coordinator: TestCoordinator, id: string, options: Partial<HeartbeatRequest> = {}) => {
+  const relayedMember = (coordinator: TestCoordinator, id: string, options: Partial<HeartbeatRequest> = {}) => {
     const member = new TestMember(coordinator, id, options);
     const heartbeat = member.heartbeat.bind(member);
     member.heartbeat = (change) => heartbeat({ isRelayed: true, ...change });
@@ -327,8 +327,8 @@ describe('a client that joins again without resuming its broken stream', () => {
 
   test('a client that rejoins after a broken stream gets its partitions once its old member misses a heartbeat', () => {
     const coordinator = createCoordinator();
-    relayed(coordinator, 'old').heartbeat();
-    const rejoined = relayed(coordinator, 'again');
+    relayedMember(coordinator, 'old').heartbeat();
+    const rejoined = relayedMember(coordinator, 'again');
     rejoined.heartbeat();
     advance(coordinator, 8_500);
     rejoined.heartbeat();
@@ -337,10 +337,10 @@ describe('a client that joins again without resuming its broken stream', () => {
 
   test('a client that rejoins after a broken stream gets the same partitions, like a static member', () => {
     const coordinator = createCoordinator();
-    const [old, other] = [relayed(coordinator, 'old', { instanceId: 'i' }), relayed(coordinator, 'other')];
+    const [old, other] = [relayedMember(coordinator, 'old', { instanceId: 'i' }), relayedMember(coordinator, 'other')];
     converge(old, other);
     const epoch = coordinator.shard.group('g')?.epoch;
-    const rejoined = relayed(coordinator, 'again', { instanceId: 'i' });
+    const rejoined = relayedMember(coordinator, 'again', { instanceId: 'i' });
     expect(errorNameOf(() => rejoined.heartbeat())).toBe('UNRELEASED_INSTANCE_ID');
     advance(coordinator, 8_500);
     rejoined.heartbeat();
@@ -350,11 +350,11 @@ describe('a client that joins again without resuming its broken stream', () => {
   test('a rejoining client displaces no member that sends heartbeats, is another client, or connects directly', () => {
     const coordinator = createCoordinator();
     const [alive, different, direct] = [
-      relayed(coordinator, 'a'),
-      relayed(coordinator, 'b', { clientId: 'x' }),
+      relayedMember(coordinator, 'a'),
+      relayedMember(coordinator, 'b', { clientId: 'x' }),
       new TestMember(coordinator, 'c'),
     ];
-    for (const member of [alive, different, direct, relayed(coordinator, 'new')]) member.heartbeat();
+    for (const member of [alive, different, direct, relayedMember(coordinator, 'new')]) member.heartbeat();
     advance(coordinator, 5_000);
     alive.heartbeat();
     advance(coordinator, 30_000);
@@ -363,7 +363,7 @@ describe('a client that joins again without resuming its broken stream', () => {
 
   test('a rejoining client displaces no member whose heartbeats are late because the coordinator stalled', () => {
     const coordinator = createCoordinator();
-    for (const id of ['one', 'two']) relayed(coordinator, id).heartbeat();
+    for (const id of ['one', 'two']) relayedMember(coordinator, id).heartbeat();
     coordinator.advance(15_000);
     advance(coordinator, 1_000);
     expect(coordinator.shard.group('g')?.members.size).toBe(2);

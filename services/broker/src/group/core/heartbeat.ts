@@ -72,7 +72,8 @@ export function removeMember(
 export function wakeOthers(plan: Plan, groupId: string, except: string | undefined): void {
   const group = plan.group(groupId);
   const affected = sortedMembers(group).filter(
-    (member) => member.id !== except && member.epoch > 0 && reconciled(group, member, UNKNOWN_OWNERSHIP) !== member,
+    (member) =>
+      member.id !== except && member.epoch > 0 && reconcileMember(group, member, UNKNOWN_OWNERSHIP) !== member,
   );
   plan.wakeMembers(
     groupId,
@@ -224,7 +225,7 @@ function settle(
   const group = plan.group(groupId);
   const member = group.members.get(memberId);
   if (member === undefined) throw fencedUnknownMember(memberId);
-  const current = reconciled(group, member, report);
+  const current = reconcileMember(group, member, report);
   if (current !== member) plan.add(currentAssignmentRecord(groupId, memberId, current));
   const freed = [...member.assigned.keys(), ...member.pendingRevocation.keys()].some(
     (key) => !current.assigned.has(key) && !current.pendingRevocation.has(key),
@@ -234,7 +235,11 @@ function settle(
   return buildResponse(request, after, current !== member, context);
 }
 
-function reconciled(group: GroupImage, member: MemberImage, report: OwnershipReport): ReturnType<typeof reconcile> {
+function reconcileMember(
+  group: GroupImage,
+  member: MemberImage,
+  report: OwnershipReport,
+): ReturnType<typeof reconcile> {
   return reconcile(member, {
     target: targetOf(group, member.id),
     targetEpoch: group.targetEpoch,

@@ -71,7 +71,13 @@ function next(member: Reconciled, { target, targetEpoch, report, ownerOf }: Reco
   for (const [key, epoch] of member.assigned) (target.has(key) ? kept : surplus).set(key, epoch);
   if ([...surplus.keys()].some((key) => mayOwn(report, key))) {
     const { epoch, previousEpoch } = member;
-    return versioned(member, { epoch, previousEpoch, state: 'unrevoked', assigned: kept, pendingRevocation: surplus });
+    return withVersion(member, {
+      epoch,
+      previousEpoch,
+      state: 'unrevoked',
+      assigned: kept,
+      pendingRevocation: surplus,
+    });
   }
   const assigned = new Map(kept);
   let isWaiting = false;
@@ -83,7 +89,7 @@ function next(member: Reconciled, { target, targetEpoch, report, ownerOf }: Reco
   }
   const state: MemberState = isWaiting ? 'unreleased' : 'stable';
   const previousEpoch = member.epoch === targetEpoch ? member.previousEpoch : member.epoch;
-  return versioned(member, { epoch: targetEpoch, previousEpoch, state, assigned, pendingRevocation: new Map() });
+  return withVersion(member, { epoch: targetEpoch, previousEpoch, state, assigned, pendingRevocation: new Map() });
 }
 
 function mayOwn(report: OwnershipReport, key: PartitionKey): boolean {
@@ -91,7 +97,7 @@ function mayOwn(report: OwnershipReport, key: PartitionKey): boolean {
 }
 
 /** Bumps the assignment version if ownership has changed. Returns `member` itself if nothing has changed. */
-function versioned(member: Reconciled, to: Omit<CurrentAssignment, 'assignmentVersion'>): CurrentAssignment {
+function withVersion(member: Reconciled, to: Omit<CurrentAssignment, 'assignmentVersion'>): CurrentAssignment {
   const isSameOwned =
     sameOwned(member.assigned, to.assigned) && sameOwned(member.pendingRevocation, to.pendingRevocation);
   const isSame = isSameOwned && member.epoch === to.epoch && member.state === to.state;

@@ -37,7 +37,7 @@ export class PatternTable {
       entry = { pattern: storedPattern(source), topics: NOTHING_RESOLVED };
       this.#patterns.set(source, entry);
     }
-    entry.topics = resolved(entry.pattern, entry.topics, image);
+    entry.topics = resolveTopics(entry.pattern, entry.topics, image);
     return entry.topics.matched;
   }
 
@@ -71,7 +71,7 @@ interface ResolvedTopics {
 const NOTHING_RESOLVED: ResolvedTopics = { idsByName: undefined, verdicts: new Map(), matched: new Set() };
 
 /** Tests only new names. `idsByName` changes only when a topic is created or deleted. */
-function resolved(pattern: NameMatcher, before: ResolvedTopics, { topics }: MetadataImage): ResolvedTopics {
+function resolveTopics(pattern: NameMatcher, before: ResolvedTopics, { topics }: MetadataImage): ResolvedTopics {
   if (before.idsByName === topics.idsByName) return before;
   const verdicts = new Map<string, boolean>();
   const matched = new Set<string>();

@@ -101,7 +101,7 @@ class AssignmentBuilder {
   }
 
   place(): void {
-    for (const unplaced of this.#unplaced()) {
+    for (const unplaced of this.#unassignedPartitions()) {
       const subscribers = this.#subscribers.get(unplaced.topic.id) ?? [];
       const emptiest = leastLoaded(subscribers);
       const local = leastLoaded(unplaced.local);
@@ -139,7 +139,7 @@ class AssignmentBuilder {
   }
 
   /** The unassigned partitions, those with the fewest rack-local members first, and otherwise in order. */
-  #unplaced(): UnassignedPartition[] {
+  #unassignedPartitions(): UnassignedPartition[] {
     const unassignedPartitions: UnassignedPartition[] = [];
     for (const topic of this.#topics) {
       const subscribers = this.#subscribers.get(topic.id) ?? [];

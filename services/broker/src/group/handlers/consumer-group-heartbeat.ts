@@ -77,8 +77,8 @@ function toHeartbeat(
     ...(assignor === undefined ? {} : { serverAssignor: assignor }),
     ...(subscription === undefined || request.sameTopics === true ? {} : { topicNames: subscription.topics }),
     ...(subscription === undefined || request.samePattern === true ? {} : { topicPattern: subscription.pattern }),
-    ...(owned === undefined ? {} : { owned: existing(owned, image) }),
-    ...(ready === undefined ? {} : { ready: existing(ready, image) }),
+    ...(owned === undefined ? {} : { owned: existingPartitions(owned, image) }),
+    ...(ready === undefined ? {} : { ready: existingPartitions(ready, image) }),
     ...(owned === undefined || (isUnversioned && owned.appliedVersion === 0)
       ? {}
       : { appliedVersion: owned.appliedVersion }),
@@ -86,7 +86,10 @@ function toHeartbeat(
 }
 
 /** Leaves out partitions of deleted topics, which no member can own. */
-function existing({ partitions }: Pick<v1.OwnedPartitions, 'partitions'>, image: MetadataImage): TopicPartitionId[] {
+function existingPartitions(
+  { partitions }: Pick<v1.OwnedPartitions, 'partitions'>,
+  image: MetadataImage,
+): TopicPartitionId[] {
   checkPartitionCount(partitions.length, 0);
   return partitions.flatMap((partition) => {
     try {

@@ -212,7 +212,7 @@ class RandomizedRun {
         this.#whenCommitted(() => {
           if (!member.held.has(entry) || entry.deliveries !== deliveries) return;
           entry.partition.sent(entry, this.#now.monotonicMs + LOCK_MS);
-          this.#delivered({ memberId: member.memberId, offset, deliveries }, keyHash);
+          this.#onDelivered({ memberId: member.memberId, offset, deliveries }, keyHash);
         });
       }
     }
@@ -242,7 +242,7 @@ class RandomizedRun {
     return low;
   }
 
-  #delivered(held: HeldRecord, keyHash: number): void {
+  #onDelivered(held: HeldRecord, keyHash: number): void {
     const { offset, deliveries } = held;
     const record = this.#records[this.#indexOf(offset)] as ReadRecord;
     if (this.accepted.has(offset)) throw new Error(`${offset} was accepted, and is delivered again`);

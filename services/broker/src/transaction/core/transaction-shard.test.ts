@@ -193,7 +193,7 @@ describe('a prepared transaction', () => {
   const prepare = (producer: ProducerIdentity): string =>
     write(core.prepare({ transactionalId: ID, ...producer, hasWritten: true }, { wallMs, monotonicMs }));
   const complete = (state: string) => write(core.complete(ID, state, { wallMs, monotonicMs }));
-  const rejected = (errorName: string) => expect.objectContaining({ errorName });
+  const rejectionOf = (errorName: string) => expect.objectContaining({ errorName });
   let producer: ProducerIdentity;
   let state: string;
 
@@ -207,8 +207,8 @@ describe('a prepared transaction', () => {
     takeOver();
     advance(SETTINGS.maxTimeoutMs * 100);
     expect(stateNow()).toBe(State.ONGOING);
-    expect(() => init()).toThrow(rejected('INVALID_TXN_STATE'));
-    expect(() => add(producer)).toThrow(rejected('INVALID_TXN_STATE'));
+    expect(() => init()).toThrow(rejectionOf('INVALID_TXN_STATE'));
+    expect(() => add(producer)).toThrow(rejectionOf('INVALID_TXN_STATE'));
     expect(prepare(producer)).toBe(state);
   });
 
@@ -225,7 +225,7 @@ describe('a prepared transaction', () => {
   test.each(['', '7:99', '8:0'])('aborts a prepared transaction when given a different state token: "%s"', (kept) => {
     expect(complete(kept)).toBe(false);
     expect(stateNow()).toBe(State.PREPARE_ABORT);
-    expect(() => end(producer, true)).toThrow(rejected('INVALID_TXN_STATE'));
+    expect(() => end(producer, true)).toThrow(rejectionOf('INVALID_TXN_STATE'));
   });
 
   test('a producer can commit its own prepared transaction', () => {
@@ -249,7 +249,7 @@ describe('a prepared transaction', () => {
     const next = init();
     add(next);
     expect(complete(`${next.producerId}:${next.producerEpoch}`)).toBe(false);
-    expect(() => complete('what?')).toThrow(rejected('INVALID_REQUEST'));
+    expect(() => complete('what?')).toThrow(rejectionOf('INVALID_REQUEST'));
   });
 });
 

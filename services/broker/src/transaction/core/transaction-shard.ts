@@ -259,7 +259,7 @@ export class TransactionShard {
     const entry = this.#ids.get(transactionalId);
     if (entry?.keptProducer?.producerId !== request.producerId)
       throw unknownMapping(transactionalId, request.producerId);
-    if (!mayContinue(entry, request)) throw fenced(request, entry);
+    if (!mayContinue(entry, request)) throw fencedError(request, entry);
     // T3. Until its marker is written, a partition would add new records to the previous transaction.
     if (isPreparing(entry)) return { records: [], response: { kind: 'wait' } };
     let current: Value = { ...entry, continuesSequences: true };
@@ -373,7 +373,7 @@ export class TransactionShard {
     if (producerEpoch === current.endedEpoch && current.state !== State.ONGOING && current.state !== State.EMPTY) {
       const committed = current.state === State.PREPARE_COMMIT || current.state === State.COMPLETE_COMMIT;
       if (committed === commit) return { records: [], response: next };
-      if (!committed) throw aborted(transactionalId, current);
+      if (!committed) throw abortedError(transactionalId, current);
       throw new BarnabasError('INVALID_TXN_STATE', `The transaction of ${transactionalId} has already been committed`, {
         transactionalId,
       });
@@ -439,11 +439,11 @@ export class TransactionShard {
     for (const [transactionalId, value] of this.#ids) {
       const one = requested.get(value.producerId);
       if (one === undefined || one.producerEpoch !== value.producerEpoch) continue;
-      const leftMs = value.timeoutMs - one.openMs;
+      const remainingMs = value.timeoutMs - one.openMs;
       const isLeaderManaged = value.directPartitions.length + value.directGroups.length > 0 && !value.prepared;
-      if (leftMs <= 0 && isLeaderManaged) records.push(preparing(transactionalId, value, false, now));
+      if (remainingMs <= 0 && isLeaderManaged) records.push(preparing(transactionalId, value, false, now));
       // This shard tracks the timeout itself, unless the transaction is open only at leaders.
-      else response.push({ producerId: value.producerId, leftMs: isLeaderManaged ? leftMs : value.timeoutMs });
+      else response.push({ producerId: value.producerId, leftMs: isLeaderManaged ? remainingMs : value.timeoutMs });
     }
     return { records, response };
   }
@@ -525,7 +525,7 @@ export class TransactionShard {
     const ended = this.#ids.get(transactionalId);
     // No other producer has taken over the id, so this one may continue with its next transaction.
     if (ended?.producerId === producerId && ended.endedEpoch === producerEpoch && isAborted(ended)) {
-      throw aborted(transactionalId, ended);
+      throw abortedError(transactionalId, ended);
     }
   }
 
@@ -535,7 +535,7 @@ export class TransactionShard {
     const current = this.#ids.get(transactionalId);
     if (current?.producerId !== producerId) throw unknownMapping(transactionalId, producerId);
     if (producerEpoch === current.producerEpoch && producerEpoch < EXHAUSTED_EPOCH) return current;
-    throw fenced(request, current);
+    throw fencedError(request, current);
   }
 }
 
@@ -653,7 +653,7 @@ function checkClaim(transactionalId: string, current: Value, claim: ProducerIden
   // A producer with an open transaction knows its epoch, so a claim to the previous epoch is stale.
   const mayBeUnaware = current.state !== State.ONGOING && producerEpoch >= 0;
   const isSameEpoch = producerEpoch === current.producerEpoch || (mayBeUnaware && producerEpoch === current.endedEpoch);
-  if (producerId !== current.producerId || !isSameEpoch) throw fenced({ transactionalId, ...claim }, current);
+  if (producerId !== current.producerId || !isSameEpoch) throw fencedError({ transactionalId, ...claim }, current);
 }
 
 function checkExists(key: PartitionKey, image: MetadataImage): void {
@@ -666,7 +666,7 @@ function checkExists(key: PartitionKey, image: MetadataImage): void {
   );
 }
 
-function fenced({ transactionalId, producerEpoch }: TransactionOf, current: Value): BarnabasError {
+function fencedError({ transactionalId, producerEpoch }: TransactionOf, current: Value): BarnabasError {
   return new BarnabasError(
     'PRODUCER_FENCED',
     `Stale producer epoch ${producerEpoch} for ${transactionalId}; the current epoch is ${current.producerEpoch}. The transaction has ended, or another producer has started with this id.`,
@@ -681,7 +681,7 @@ function concurrentTransactions(transactionalId: string): BarnabasError {
   );
 }
 
-function aborted(transactionalId: string, { timeoutMs }: Value): BarnabasError {
+function abortedError(transactionalId: string, { timeoutMs }: Value): BarnabasError {
   return new BarnabasError(
     'INVALID_TXN_STATE',
     `The transaction of ${transactionalId} was aborted, either because it exceeded its timeout (${timeoutMs} ms) or by an operator`,

@@ -59,7 +59,7 @@ const withUnit =
     return make(given, at, zone);
   };
 
-function truncated(unit: string, time: number): number | undefined {
+function truncateTime(unit: string, time: number): number | undefined {
   const name = unitOf(unit);
   const date = new Date(time);
   if (name === 'month') return Date.UTC(date.getUTCFullYear(), date.getUTCMonth());
@@ -75,7 +75,7 @@ const DAY_MS = 86_400_000;
 
 /** The ISO 8601 week number. Week 1 contains the year's first Thursday. */
 function weekOf(date: Date): number {
-  const monday = truncated('week', date.getTime()) ?? 0;
+  const monday = truncateTime('week', date.getTime()) ?? 0;
   const thursday = new Date(monday + 3 * DAY_MS);
   return Math.floor((thursday.getTime() - Date.UTC(thursday.getUTCFullYear(), 0)) / (7 * DAY_MS)) + 1;
 }
@@ -100,7 +100,7 @@ const PARTS: Readonly<Record<string, (date: Date) => number>> = {
   dow: (date) => date.getUTCDay(),
   isodow: (date) => date.getUTCDay() || 7,
   doy: (date) => Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0)) / DAY_MS) + 1,
-  isoyear: (date) => new Date((truncated('week', date.getTime()) ?? 0) + 3 * DAY_MS).getUTCFullYear(),
+  isoyear: (date) => new Date((truncateTime('week', date.getTime()) ?? 0) + 3 * DAY_MS).getUTCFullYear(),
   decade: (date) => Math.floor(date.getUTCFullYear() / 10),
   century: (date) => Math.ceil(date.getUTCFullYear() / 100),
 };
@@ -146,7 +146,7 @@ const truncate: FunctionFactory = (given, at, zone) => {
   const operands = [as(unit, VARCHAR, at), as(time, type, at), ...(name === undefined ? [] : [zoneArgument(name, at)])];
   return strict(operands, type, (values) => {
     const [text, value, own = isLocal(type) ? undefined : zone] = values as [string, number, string?];
-    const start = truncated(text, toLocal(value, own));
+    const start = truncateTime(text, toLocal(value, own));
     if (start === undefined || Number.isNaN(start)) return undefined;
     // Units within a day keep the offset, so that a repeated hour stays two hours.
     return (UNIT_MS[unitOf(text)] ?? DAY_MS) < DAY_MS ? start - offsetAt(value, own) : toInstant(start, own);

@@ -101,17 +101,17 @@ const pairs: FunctionFactory = (given, at) => {
   });
 };
 
-const listed = (value: unknown): List | undefined => (Array.isArray(value) ? (value as List) : undefined);
+const asList = (value: unknown): List | undefined => (Array.isArray(value) ? (value as List) : undefined);
 
 export const SETS: readonly FunctionDefinition[] = [
   define('UNNEST', 'array', 'A row for each element.', elements),
   define('GENERATE_SERIES', 'from, to[, step]', 'A row for each number or timestamp in the series.', series),
-  define('JSONB_ARRAY_ELEMENTS', 'json', 'A row for each element.', jsonSetFunction(JSON_TYPE, listed)),
+  define('JSONB_ARRAY_ELEMENTS', 'json', 'A row for each element.', jsonSetFunction(JSON_TYPE, asList)),
   define(
     'JSONB_ARRAY_ELEMENTS_TEXT',
     'json',
     'A row for each element, as text.',
-    jsonSetFunction(VARCHAR, (value) => listed(value)?.map((item) => cast(item, JSON_TYPE, VARCHAR))),
+    jsonSetFunction(VARCHAR, (value) => asList(value)?.map((item) => cast(item, JSON_TYPE, VARCHAR))),
   ),
   define(
     'JSONB_OBJECT_KEYS',

@@ -67,7 +67,7 @@ const pad = (isLeft: boolean): FunctionFactory =>
     1,
   );
 
-function replaced(text: string, what: string, by: string): string {
+function replaceText(text: string, what: string, by: string): string {
   if (what === '') return text;
   const parts = text.split(what);
   checkLength(text.length + parts.length * by.length);
@@ -124,7 +124,9 @@ export const TEXTS: readonly FunctionDefinition[] = [
     'REPLACE',
     'text, substring, replacement',
     'Replaces every occurrence of a substring.',
-    fixed([VARCHAR, VARCHAR, VARCHAR], VARCHAR, (text: string, what: string, by: string) => replaced(text, what, by)),
+    fixed([VARCHAR, VARCHAR, VARCHAR], VARCHAR, (text: string, what: string, by: string) =>
+      replaceText(text, what, by),
+    ),
   ),
   define('CONCAT', 'value, …', 'Concatenates the arguments, skipping NULLs.', concat),
   define(

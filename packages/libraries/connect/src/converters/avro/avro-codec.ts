@@ -229,22 +229,22 @@ function primitiveCodec(object: AvroObject): Codec {
   const schemaType =
     object['connect.type'] === 'int8' || object['connect.type'] === 'int16' ? object['connect.type'] : TYPES[type];
   const schema: Schema = { type: schemaType ?? 'string', ...own(object) };
-  const timed = (name: string, unitMs: number): Codec => ({
+  const timeCodec = (name: string, unitMs: number): Codec => ({
     schema: { ...schema, name, version: 1 },
     read: (value) => new Date(Number(value) * unitMs),
     write: (value) => {
-      if (!(value instanceof Date)) return checked(type, value);
+      if (!(value instanceof Date)) return checkValue(type, value);
       const time = Math.floor(value.getTime() / unitMs);
       return type === 'long' ? BigInt(time) : time;
     },
   });
   switch (object.logicalType) {
     case 'timestamp-millis':
-      return timed(LOGICAL.timestamp, 1);
+      return timeCodec(LOGICAL.timestamp, 1);
     case 'date':
-      return timed(LOGICAL.date, DAY_MS);
+      return timeCodec(LOGICAL.date, DAY_MS);
     case 'time-millis':
-      return timed(LOGICAL.time, 1);
+      return timeCodec(LOGICAL.time, 1);
     case 'decimal':
       if (type === 'bytes') return decimal(object, schema);
       break;
@@ -253,7 +253,7 @@ function primitiveCodec(object: AvroObject): Codec {
   return {
     schema,
     read: type === 'long' ? shorten : type === 'float' ? (value) => numberOfFloat(Number(value)) : (value) => value,
-    write: (value) => checked(type, value, object),
+    write: (value) => checkValue(type, value, object),
   };
 }
 
@@ -276,7 +276,7 @@ function decimal({ scale = 0, precision }: AvroObject, schema: Schema): Codec {
 const shorten = (value: unknown): unknown => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
 /** Validates values that avsc would silently alter, or reject with a less helpful error. */
-function checked(type: string, value: unknown, { symbols, size }: Partial<AvroObject> = {}): unknown {
+function checkValue(type: string, value: unknown, { symbols, size }: Partial<AvroObject> = {}): unknown {
   if (NUMBERS.includes(type)) {
     const isInteger = typeof value === 'bigint' || Number.isInteger(value);
     if (type === 'long' && isInteger) return BigInt(value as number | bigint);

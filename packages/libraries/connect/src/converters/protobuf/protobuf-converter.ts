@@ -42,7 +42,7 @@ export class ProtobufConverter implements Converter {
   toBytes(topic: string, schema: Schema | undefined, value: unknown): Uint8Array | null {
     if (value === null || value === undefined) return null;
     if (this.#configured !== undefined) return encode(this.#configured, value);
-    const registered = this.#registered().forWriting(topic, schema?.name, this.#textFor(schema));
+    const registered = this.#requireRegistry().forWriting(topic, schema?.name, this.#textFor(schema));
     return withHeader(registered.id, writeIndexes([0]), encode(this.#file(registered).at([0]), value));
   }
 
@@ -51,10 +51,10 @@ export class ProtobufConverter implements Converter {
     if (this.#configured !== undefined) return decode(this.#configured, bytes);
     const { id, payload } = readHeader(bytes);
     const { indexes, end } = readIndexes(payload);
-    return decode(this.#file(this.#registered().byId(id)).at(indexes), payload.subarray(end));
+    return decode(this.#file(this.#requireRegistry().byId(id)).at(indexes), payload.subarray(end));
   }
 
-  #registered(): SchemaRegistry {
+  #requireRegistry(): SchemaRegistry {
     if (this.#registry === undefined) throw new Error('No schema registry is configured');
     return this.#registry;
   }

@@ -304,14 +304,14 @@ test('applies partial JSON updates', () => {
     const length = operation === 2 ? [] : [content.length];
     return Buffer.concat([Buffer.from([operation, path.length]), Buffer.from(path), Buffer.from(length), content]);
   };
-  const changed = (...changes: readonly Buffer[]) => changedJsonText(before, Buffer.concat(changes));
-  expect([changed(), changed(change(0, '$.a', '050200')), changed(change(2, '$.a'))]).toEqual([
+  const applyChanges = (...changes: readonly Buffer[]) => changedJsonText(before, Buffer.concat(changes));
+  expect([applyChanges(), applyChanges(change(0, '$.a', '050200')), applyChanges(change(2, '$.a'))]).toEqual([
     ...['{"a": 1}', '{"a": 2}', '{}'],
   ]);
-  expect(changed(change(1, '$."b c"', '0200000400'), change(1, '$."b c"[0]', '0401'), change(1, '$.B', '0400'))).toBe(
-    '{"B": null, "a": 1, "b c": [true]}',
-  );
-  expect(changed(change(0, '$', '0401'))).toBe('true');
+  expect(
+    applyChanges(change(1, '$."b c"', '0200000400'), change(1, '$."b c"[0]', '0401'), change(1, '$.B', '0400')),
+  ).toBe('{"B": null, "a": 1, "b c": [true]}');
+  expect(applyChanges(change(0, '$', '0401'))).toBe('true');
 });
 
 test('corrupt binlog events cause no failure other than a BinlogError', () => {

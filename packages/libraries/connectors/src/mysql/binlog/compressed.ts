@@ -6,7 +6,7 @@ import { BinlogError, Bytes } from './bytes.js';
 /** Servers limit an event or a value to 1 GB. */
 const MAX_BYTES = 2 ** 30;
 
-function inflated(data: Buffer, isRaw: boolean): Buffer {
+function inflateData(data: Buffer, isRaw: boolean): Buffer {
   const options = { maxOutputLength: MAX_BYTES };
   try {
     return isRaw ? zlib.inflateRawSync(data, options) : zlib.inflateSync(data, options);
@@ -21,7 +21,7 @@ export function eventContent(data: Buffer): Buffer {
   const head = bytes.uint(1);
   if ((head & 0xe0) !== 0x80) throw new BinlogError(`A binary log event has unknown compression header ${head}`);
   bytes.take(head & 7);
-  return inflated(bytes.rest(), false);
+  return inflateData(bytes.rest(), false);
 }
 
 /**
@@ -35,7 +35,7 @@ export function columnContent(data: Buffer): Buffer {
   if (head === 0) return bytes.rest();
   if (head >> 4 !== 8) throw new BinlogError(`A column value has unknown compression header ${head}`);
   bytes.take(head & 7);
-  return inflated(bytes.rest(), (head & 8) !== 0);
+  return inflateData(bytes.rest(), (head & 8) !== 0);
 }
 
 const PAYLOAD = { end: 0, compression: 2 } as const;
@@ -52,13 +52,13 @@ export function payloadEvents(data: Buffer): Buffer[] {
   if (compression !== COMPRESSION.zstd && compression !== COMPRESSION.none) {
     throw new BinlogError(`A transaction has unknown compression type ${compression}`);
   }
-  const events = new Bytes(compression === COMPRESSION.none ? bytes.rest() : unpacked(bytes.rest()));
+  const events = new Bytes(compression === COMPRESSION.none ? bytes.rest() : decompressBlock(bytes.rest()));
   const results: Buffer[] = [];
   while (events.left > 0) results.push(events.event());
   return results;
 }
 
-function unpacked(data: Buffer): Buffer {
+function decompressBlock(data: Buffer): Buffer {
   try {
     return decompress('zstd', data, MAX_BYTES);
   } catch (error) {

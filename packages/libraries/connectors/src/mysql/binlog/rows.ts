@@ -128,11 +128,11 @@ function readValue(bytes: Bytes, { type, size, scale, isUnsigned, values }: Logg
     case TYPE.enum: {
       const number = bytes.uint(size);
       // 0 represents an invalid value.
-      return number === 0 ? Buffer.alloc(0) : (values[number - 1] ?? missing('ENUM'));
+      return number === 0 ? Buffer.alloc(0) : (values[number - 1] ?? throwMissing('ENUM'));
     }
     case TYPE.set: {
       const bits = bytes.bits(size * 8);
-      const chosen = bits.flatMap((isSet, index) => (isSet ? [values[index] ?? missing('SET')] : []));
+      const chosen = bits.flatMap((isSet, index) => (isSet ? [values[index] ?? throwMissing('SET')] : []));
       return Buffer.concat(chosen.flatMap((item, index) => (index === 0 ? [item] : [Buffer.from(','), item])));
     }
     case TYPE.string:
@@ -152,7 +152,7 @@ function readValue(bytes: Bytes, { type, size, scale, isUnsigned, values }: Logg
   }
 }
 
-function missing(type: string): never {
+function throwMissing(type: string): never {
   throw new BinlogError(
     `The binary log lacks the value names for a column of type ${type}. Set binlog_row_metadata=FULL.`,
   );

@@ -52,7 +52,7 @@ class FakeLog implements LogReads {
       this.#readers.delete(reader);
       reader.sink(endedMessage(partition, { error: errorToProto(error) }));
     }
-    this.#changed();
+    this.#notifyChanged();
   }
 
   /** Occupies an offset without a record. */
@@ -64,13 +64,13 @@ class FakeLog implements LogReads {
 
   addPartition(): void {
     this.#batches.push([]);
-    this.#changed();
+    this.#notifyChanged();
   }
 
   makeAvailable(partition: number): void {
     this.#outages.delete(partition);
     for (const request of this.#waiting.splice(0)) request();
-    this.#changed();
+    this.#notifyChanged();
   }
 
   open(sink: ReadSink) {
@@ -154,7 +154,7 @@ class FakeLog implements LogReads {
     return this.#batches[partition]?.length ?? 0;
   }
 
-  #changed(): void {
+  #notifyChanged(): void {
     for (const listener of [...this.#listeners]) listener();
   }
 }
@@ -216,7 +216,7 @@ class Client {
 const nameOf = (error: v1.Error | undefined): string =>
   error === undefined ? 'is back' : (Object.entries(ERRORS).find(([, { code }]) => code === error.code)?.[0] ?? '?');
 
-const settled = () => new Promise((resolve) => setImmediate(resolve));
+const flushEvents = () => new Promise((resolve) => setImmediate(resolve));
 const earliest: v1.StartPosition = { position: { $case: 'earliest', earliest: true } };
 
 describe.each([
@@ -233,22 +233,22 @@ describe.each([
   test('reports a partition without a leader, reads the others, and delivers its records later', async () => {
     log.makeUnavailable(2);
     const client = new Client(log, { start: earliest });
-    await settled();
+    await flushEvents();
     expect(client.received.sort()).toEqual(['0:old', '1:old', '2 LEADER_NOT_AVAILABLE']);
     log.makeAvailable(2);
-    await settled();
+    await flushEvents();
     expect(client.received.slice(3)).toEqual(expect.arrayContaining(['2 is back', '2:old']));
     expect(client.closed).toBeUndefined();
   });
 
   test('resumes a partition at the same position after it loses its leader', async () => {
     const client = new Client(log, { start: earliest });
-    await settled();
+    await flushEvents();
     log.makeUnavailable(1);
     log.write(0, 'beside');
     log.makeAvailable(1);
     log.write(1, 'new');
-    await settled();
+    await flushEvents();
     expect(client.received.slice(3)).toEqual(['1 LEADER_NOT_AVAILABLE', '0:beside', '1 is back', '1:new']);
   });
 
@@ -256,24 +256,24 @@ describe.each([
     log.makeUnavailable(2);
     log.time.advance(5);
     const client = new Client(log, {});
-    await settled();
+    await flushEvents();
     log.time.advance(5);
     log.write(2, 'first');
     log.makeAvailable(2);
-    await settled();
+    await flushEvents();
     expect(client.received.sort()).toEqual(['2 LEADER_NOT_AVAILABLE', '2 is back', '2:first']);
   });
 
   test('fails the call instead of reporting the end while a partition stays unreadable', async () => {
     log.makeUnavailable(2);
     const client = new Client(log, { start: earliest, stopAtEnd: true });
-    await settled();
+    await flushEvents();
     expect(client.received.sort()).toEqual(['0:old', '1:old', '2 LEADER_NOT_AVAILABLE']);
     log.time.advance(29_000);
-    await settled();
+    await flushEvents();
     expect(client.closed).toBeUndefined();
     log.time.advance(2_000);
-    await settled();
+    await flushEvents();
     expect(client.closed).toBe('LEADER_NOT_AVAILABLE');
     expect(log.failures).toEqual(['LEADER_NOT_AVAILABLE']);
   });
@@ -281,20 +281,20 @@ describe.each([
   test('reaches the end if an unreadable partition recovers in time', async () => {
     log.makeUnavailable(2);
     const client = new Client(log, { start: earliest, stopAtEnd: true });
-    await settled();
+    await flushEvents();
     log.time.advance(29_000);
     log.makeAvailable(2);
-    await settled();
+    await flushEvents();
     expect(client.closed).toBe('OK');
     expect(client.received).toContain('2:old');
   });
 
   test('a failed log stops only its partition, and fails a call that reads no other partition', async () => {
     const [all, client] = [new Client(log, {}), new Client(log, { partitions: [1] })];
-    await settled();
+    await flushEvents();
     log.makeUnavailable(1, 'KAFKA_STORAGE_ERROR');
     log.write(0, 'beside');
-    await settled();
+    await flushEvents();
     expect(all.received).toEqual(['1 KAFKA_STORAGE_ERROR', '0:beside']);
     expect([all.closed, client.closed]).toEqual([undefined, 'KAFKA_STORAGE_ERROR']);
   });
@@ -306,7 +306,7 @@ test('a broker fails the call if no partition is readable, whereas a gateway wai
     const log = new FakeLog(1, isRouted);
     log.makeUnavailable(0);
     const client = new Client(log, {});
-    await settled();
+    await flushEvents();
     outcomes.push(client.closed);
   }
   expect(outcomes).toEqual([undefined, 'LEADER_NOT_AVAILABLE']);
@@ -316,7 +316,7 @@ describe('resuming', () => {
   let log: FakeLog;
   const connect = async (request: Partial<v1.ConsumeRequest>): Promise<Client> => {
     const client = new Client(log, request);
-    await settled();
+    await flushEvents();
     log.time.advance(1);
     return client;
   };
@@ -331,7 +331,7 @@ describe('resuming', () => {
     const first = await connect({});
     expect(Object.fromEntries(first.offsets)).toEqual({ 0: 2, 1: 1 });
     log.write(0, 'seen');
-    await settled();
+    await flushEvents();
     const positions = first.disconnect();
     for (const partition of [0, 1]) log.write(partition, 'gap');
     expect((await connect({ positions })).received).toEqual(['0:gap', '1:gap']);
@@ -341,7 +341,7 @@ describe('resuming', () => {
     const first = await connect({});
     const before = first.messages;
     for (const partition of [0, 1]) log.write(partition, 'together');
-    await settled();
+    await flushEvents();
     expect([first.received, first.messages - before]).toEqual([['0:together', '1:together'], 1]);
     log.write(0, 'unsent');
     expect((await connect({ positions: first.disconnect() })).received).toEqual(['0:unsent']);
@@ -361,7 +361,7 @@ describe('resuming', () => {
     const first = await connect({});
     log.addPartition();
     log.write(2, 'during');
-    await settled();
+    await flushEvents();
     expect(first.received).toEqual(['2:during']);
     const positions = first.disconnect();
     log.addPartition();

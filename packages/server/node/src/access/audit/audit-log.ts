@@ -91,8 +91,8 @@ export class AuditLog {
     if (!this.options.isEnabled || !definition.fullName.startsWith('barnabas.v1.')) return registration;
     const guarded = Object.entries(definition.methods).map(([key, { name, requestStream }]) => {
       const handler = handlers[key] as Handler;
-      if (name in CHANGES) return [key, this.#recording(name, handler)];
-      return [key, name in AUTO_CREATING ? this.#watching(name, requestStream, handler) : handler];
+      if (name in CHANGES) return [key, this.#withRecording(name, handler)];
+      return [key, name in AUTO_CREATING ? this.#withAutoCreationAudit(name, requestStream, handler) : handler];
     });
     return { ...registration, handlers: Object.fromEntries(guarded) as ServiceRegistration['handlers'] };
   }
@@ -179,7 +179,7 @@ export class AuditLog {
     return this.#queue.close(timeoutMs);
   }
 
-  #recording(method: string, handler: Handler): Handler {
+  #withRecording(method: string, handler: Handler): Handler {
     const describe = CHANGES[method] as Describe;
     return async (request, context) => {
       if (isFromNode(context.caller)) return handler(request, context);
@@ -205,7 +205,7 @@ export class AuditLog {
   }
 
   /** Remembers who names a missing topic, in case it is then created automatically. */
-  #watching(method: string, isStream: boolean, handler: Handler): Handler {
+  #withAutoCreationAudit(method: string, isStream: boolean, handler: Handler): Handler {
     const topicsOf = AUTO_CREATING[method] as (message: unknown) => readonly { readonly topic: string }[];
     const record = (message: unknown, context: CallContext): undefined => {
       const known = this.options.image()?.topics;

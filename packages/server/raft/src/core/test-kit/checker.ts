@@ -59,7 +59,7 @@ export class Checker {
   /** Checks a node's outgoing messages. */
   sent(node: TestNode, messages: readonly Message[]): void {
     for (const message of messages) {
-      if (message.type === 'voteResponse' && message.granted) this.#voted(message, message.to);
+      if (message.type === 'voteResponse' && message.granted) this.#onVote(message, message.to);
       else if (message.type === 'preVote' || message.type === 'vote') this.#checkCampaign(node);
     }
   }
@@ -68,7 +68,7 @@ export class Checker {
   stored(node: TestNode, group: PersistGroup): void {
     const { hardState } = group;
     if (hardState?.votedFor !== node.id) return;
-    this.#voted({ from: node.id, fromDirectory: node.member.directoryId, term: hardState.term }, node.id);
+    this.#onVote({ from: node.id, fromDirectory: node.member.directoryId, term: hardState.term }, node.id);
   }
 
   ready(node: TestNode, ready: Ready): void {
@@ -92,7 +92,7 @@ export class Checker {
     this.#checkCommit(node, this.#leaderCounts.get(node.id) === term);
   }
 
-  #voted(
+  #onVote(
     { from, fromDirectory, term }: { readonly from: NodeId; readonly fromDirectory: string; readonly term: number },
     candidate: NodeId,
   ): void {

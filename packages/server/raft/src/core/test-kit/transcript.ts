@@ -93,9 +93,9 @@ export class TranscriptRun {
       this.#network = this.#network.filter(({ message }) => !this.#isCut(message));
       return [];
     }
-    if (verb === 'settle') return this.#settle(words.length === 0 ? this.#running() : words.map(Number));
+    if (verb === 'settle') return this.#settle(words.length === 0 ? this.#runningNodeIds() : words.map(Number));
     if (verb === 'log' || verb === 'status' || verb === 'members') {
-      const ids = words.length === 0 ? this.#running() : words.map(Number);
+      const ids = words.length === 0 ? this.#runningNodeIds() : words.map(Number);
       const show = { log: this.#log, status: this.#status, members: this.#members }[verb];
       return ids.flatMap((id) => show.call(this, this.#node(id)));
     }
@@ -203,7 +203,7 @@ export class TranscriptRun {
     return present(this.#nodes.get(id), 'node', { id });
   }
 
-  #running(): NodeId[] {
+  #runningNodeIds(): NodeId[] {
     return [...this.#nodes.values()].filter((node) => node.running).map(({ id }) => id);
   }
 

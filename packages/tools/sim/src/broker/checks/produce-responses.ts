@@ -20,12 +20,12 @@ export function checkProduceResponse(
   if (rejection !== undefined) world.trace.note(`  rejected as a whole: ${rejection.message}`);
   for (const { entry, error, baseOffset } of response?.results ?? []) {
     const batch = present(batches[entry], 'the batch of a result');
-    if (error === undefined) acknowledged(world, broker, batch, baseOffset);
+    if (error === undefined) onAcknowledged(world, broker, batch, baseOffset);
     else world.trace.note(`  rejected ${describeBatch(batch)}: ${error.message}`);
   }
 }
 
-function acknowledged(world: World, broker: BrokerProcess, batch: PendingBatch, baseOffset: number): void {
+function onAcknowledged(world: World, broker: BrokerProcess, batch: PendingBatch, baseOffset: number): void {
   const { writer, firstNumber, records } = batch;
   const replica = broker.node?.driver.find(writer.topic.name, writer.partition);
   if (replica === undefined)

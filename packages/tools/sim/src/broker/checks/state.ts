@@ -37,7 +37,7 @@ export class StateCheck {
       const partition = history.partition(replica.topicId, replica.partition);
       const log = driver.openedLog(replica);
       if (partition === undefined || log === undefined) continue;
-      if (this.#openedBy.get(partition) !== broker) this.#opened(broker, replica, log, partition);
+      if (this.#openedBy.get(partition) !== broker) this.#onLogOpened(broker, replica, log, partition);
       // A stopped driver no longer tracks its logs, and without a leader clients receive nothing.
       if (broker.isServing && replica.log.kind === 'online' && replica.isLeader) {
         this.#runChecks(broker, replica, log, partition);
@@ -55,7 +55,7 @@ export class StateCheck {
   }
 
   /** Checks a log when this broker process first opens it, even if the broker is not serving yet. */
-  #opened(broker: BrokerProcess, replica: ReplicaPartition, log: PartitionLog, partition: PartitionHistory): void {
+  #onLogOpened(broker: BrokerProcess, replica: ReplicaPartition, log: PartitionLog, partition: PartitionHistory): void {
     const isNew = !this.#openedBy.has(partition);
     this.#openedBy.set(partition, broker);
     // Records appended since, in the same event, are not on disk yet, so the recovery point is the recovered log end.

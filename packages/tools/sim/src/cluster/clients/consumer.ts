@@ -53,7 +53,7 @@ export class ClusterConsumer {
     scheduler.after(rng.between(1, 300), `${this.name} begins`, () => {
       const work = this.exists() ? this.#read() : Promise.resolve();
       work
-        .catch((error: unknown) => this.#failed(error))
+        .catch((error: unknown) => this.#onFailed(error))
         .finally(() => this.#beginSoon())
         .catch((error: unknown) => this.env.fail(error));
     });
@@ -103,7 +103,7 @@ export class ClusterConsumer {
     this.#positions.set(name, offset + 1);
   }
 
-  #failed(error: unknown): void {
+  #onFailed(error: unknown): void {
     const { trace, counters } = this.env;
     if (!(error instanceof BarnabasError)) return this.env.fail(error);
     trace.note(`  ${this.name} failed: ${error.errorName} ${error.message}`);

@@ -126,10 +126,10 @@ export class ClusterProducer {
     const value = `${tag} ${'x'.repeat(rng.between(0, this.#style.maxPaddingBytes))}`;
     this.#pending += 1;
     try {
-      this.#acknowledged(tag, await this.#producer.send({ topic, partition, value }));
+      this.#onAcknowledged(tag, await this.#producer.send({ topic, partition, value }));
       return true;
     } catch (error) {
-      this.#failed(tag, topic, error);
+      this.#onFailed(tag, topic, error);
       return false;
     } finally {
       this.#pending -= 1;
@@ -137,7 +137,7 @@ export class ClusterProducer {
     }
   }
 
-  #acknowledged(tag: string, { topic, partition, offset }: RecordMetadata): void {
+  #onAcknowledged(tag: string, { topic, partition, offset }: RecordMetadata): void {
     const { trace, counters, truth } = this.env;
     trace.note(`  ${this.name}: ${tag} at ${offset}`);
     counters.count(`records acknowledged`);
@@ -146,7 +146,7 @@ export class ClusterProducer {
     this.env.runCheck(() => truth.checkReported('acknowledged', `${topic}-${partition}`, offset, tag));
   }
 
-  #failed(tag: string, topic: string, error: unknown): void {
+  #onFailed(tag: string, topic: string, error: unknown): void {
     const { trace, counters, truth } = this.env;
     if (!(error instanceof BarnabasError)) return this.env.fail(error);
     trace.note(`  ${this.name}: ${tag} failed: ${error.errorName} ${error.message}`);

@@ -84,8 +84,8 @@ export const timersByTheWallClock: ClusterBug = {
       let timer: Timer;
       const wait = (ms: number): void => {
         timer = timers.after(ms, () => {
-          const leftMs = dueAt - clock.now();
-          if (leftMs > 1) wait(leftMs);
+          const remainingMs = dueAt - clock.now();
+          if (remainingMs > 1) wait(remainingMs);
           else callback();
         });
       };

@@ -130,7 +130,7 @@ export class PartitionTruth {
     // The follower still has a lost batch, because it has not learned of the loss yet.
     if (found !== undefined && this.#lost.has(found.fingerprint)) return;
     if (this.mayHaveLost) this.#forgetFrom(index);
-    else throw this.#lacking('committed-prefix', brokerId, log, divergence);
+    else throw this.#missingDataViolation('committed-prefix', brokerId, log, divergence);
   }
 
   #compareLeader({ id, log }: Leader, from: number, to: number): void {
@@ -139,7 +139,8 @@ export class PartitionTruth {
     const lacking = this.#batches.slice(divergence.index);
     const isPermittedLoss =
       this.parts.isLossPermitted(id) && lacking.every((batch) => log.wasLostInPowerFailure(batch));
-    if (!isPermittedLoss && !this.mayHaveLost) throw this.#lacking('leader-completeness', id, log, divergence);
+    if (!isPermittedLoss && !this.mayHaveLost)
+      throw this.#missingDataViolation('leader-completeness', id, log, divergence);
     this.#forgetFrom(divergence.index);
     for (const batch of lacking) this.#lost.set(batch.fingerprint, batch);
   }
@@ -176,7 +177,7 @@ export class PartitionTruth {
     return firstNotBefore(this.#batches, ({ endOffset }) => endOffset <= offset);
   }
 
-  #lacking(check: string, brokerId: number, log: ReplicaLog, { expected, found }: Divergence): Violation {
+  #missingDataViolation(check: string, brokerId: number, log: ReplicaLog, { expected, found }: Divergence): Violation {
     return this.#violation(check, 'a replica is missing committed records', brokerId, {
       expected: expected?.fingerprint,
       found: found?.fingerprint,

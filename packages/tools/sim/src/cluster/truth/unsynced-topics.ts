@@ -44,11 +44,11 @@ export class RelaxedTopics {
       if (this.#registrations.get(id) === epoch) continue;
       this.#registrations.set(id, epoch);
       this.#unregistered.delete(id);
-      this.#registered(id, image);
+      this.#onBrokerRegistered(id, image);
     }
   }
 
-  #registered(brokerId: number, image: MetadataImage): void {
+  #onBrokerRegistered(brokerId: number, image: MetadataImage): void {
     for (const topic of image.topics.values()) {
       if (!this.isRelaxed(topic.name)) continue;
       topic.partitions.forEach((partition, number) => this.#updateLastReplica(brokerId, topic, partition, number));

@@ -59,7 +59,7 @@ export class ConsumerMember implements GroupMember, Worker {
   subscribe(topicSubscription: TopicSubscription): void {
     const { ledger } = this.parts.world;
     this.#consumer.subscribe(topicSubscription, {
-      onAssigned: (partitions) => this.#assigned(partitions),
+      onAssigned: (partitions) => this.#onAssigned(partitions),
       onRevoked: (partitions) => ledger.released(this, partitions.map(nameOf)),
       onLost: (partitions) => ledger.released(this, partitions.map(nameOf)),
     });
@@ -98,7 +98,7 @@ export class ConsumerMember implements GroupMember, Worker {
     this.parts.world.ledger.lost(this);
   }
 
-  #assigned(partitions: readonly TopicPartition[]): void {
+  #onAssigned(partitions: readonly TopicPartition[]): void {
     const { world } = this.parts;
     const places = partitions.map((partition) => resolveTopicId(this.parts.world, this, partition));
     world.ledger.released(this, places.map(nameOf));

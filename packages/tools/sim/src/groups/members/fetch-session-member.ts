@@ -76,15 +76,15 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
         world.trace.note(`  ${this.name} is member ${memberId} at epoch ${memberEpoch}`);
         if (resume === undefined || memberId !== resume.memberId) world.runCheck(() => world.ledger.joinedGroup(this));
       },
-      onAssigned: (partitions, committed) => this.#assigned(partitions, committed),
-      onRevoked: (partitions, graceMs) => this.#revoked(partitions, graceMs),
-      onLost: (_, error) => this.#lost(error),
+      onAssigned: (partitions, committed) => this.#onAssigned(partitions, committed),
+      onRevoked: (partitions, graceMs) => this.#onRevoked(partitions, graceMs),
+      onLost: (_, error) => this.#onLost(error),
       onRefused: ({ message }) =>
         world.runCheck(() => {
           throw new Violation('refused', `a subscription was rejected: ${message}`, { member: this.name });
         }),
       onFatal: (error) => {
-        this.#lost(error);
+        this.#onLost(error);
         this.#onEnded();
         parts.onEnded(error.errorName);
       },
@@ -180,7 +180,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
 
   // --- membership events ---
 
-  #assigned(partitions: readonly GroupTopicPartition[], committed: readonly FetchedOffset[]): void {
+  #onAssigned(partitions: readonly GroupTopicPartition[], committed: readonly FetchedOffset[]): void {
     const { world } = this.parts;
     world.runCheck(() => world.ledger.assigned(this, partitions));
     for (const [index, partition] of partitions.entries()) {
@@ -202,7 +202,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
     }
   }
 
-  #revoked(partitions: readonly GroupTopicPartition[], graceMs: number): void {
+  #onRevoked(partitions: readonly GroupTopicPartition[], graceMs: number): void {
     const { world, process } = this.parts;
     const names = new Set(partitions.map(nameOf));
     const revoked = [...this.#cursors.values()].filter((reading) => names.has(nameOf(reading)));
@@ -228,7 +228,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
     release().catch((error: unknown) => world.fail(error));
   }
 
-  #lost(error: BarnabasError): void {
+  #onLost(error: BarnabasError): void {
     const { world } = this.parts;
     world.trace.note(`  ${this.name} lost all partitions: ${error.errorName}`);
     world.counters.count(`memberships lost: ${error.errorName}`);
@@ -252,15 +252,15 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
       try {
         await this.#router.view.ensureTopic(topic, { timeoutMs: 5000, allowAutoTopicCreation: false });
       } catch (error) {
-        return this.#failed(cursor, error);
+        return this.#onFailed(cursor, error);
       }
       if (!this.#isCurrent(cursor) || cursor.position !== position || cursor.subscription !== undefined) return;
       const subscription = this.#fetches.subscribe(
         { topic, topicId, partition },
         { offset: position },
         {
-          onData: (data) => this.#received(cursor, subscription, data),
-          onError: (error) => this.#failed(cursor, error),
+          onData: (data) => this.#onReceived(cursor, subscription, data),
+          onError: (error) => this.#onFailed(cursor, error),
         },
       );
       cursor.subscription = subscription;
@@ -273,7 +273,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
     return !this.#isFinished && !cursor.isRevoked && this.#cursors.get(nameOf(cursor)) === cursor;
   }
 
-  #received(cursor: PartitionCursor, subscription: FetchSubscription, data: FetchedData): void {
+  #onReceived(cursor: PartitionCursor, subscription: FetchSubscription, data: FetchedData): void {
     if (!this.#isCurrent(cursor) || cursor.subscription !== subscription) return data.release();
     // Buffered data comes first, even if the process was suspended when it was due to be processed.
     const isBusy = this.#busyUntilMs > this.parts.world.scheduler.elapsedMs;
@@ -301,7 +301,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
   }
 
   /** Most likely the topic was deleted, which the next assignment will reflect. */
-  #failed(cursor: PartitionCursor, error: unknown): void {
+  #onFailed(cursor: PartitionCursor, error: unknown): void {
     const { world, process } = this.parts;
     if (!(error instanceof BarnabasError)) return world.fail(error);
     world.trace.note(`  ${this.name} cannot read ${nameOf(cursor)}: ${error.errorName}`);

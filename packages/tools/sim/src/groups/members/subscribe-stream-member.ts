@@ -112,7 +112,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
       },
       onEnd: () => undefined,
       onDrain: () => undefined,
-      onClose: (error) => this.#closed(stream, error),
+      onClose: (error) => this.#onClosed(stream, error),
     });
     const owned = [...this.#positions.values()];
     this.#seeking.clear();
@@ -136,7 +136,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     });
   }
 
-  #closed(stream: Stream, error: BarnabasError | undefined): void {
+  #onClosed(stream: Stream, error: BarnabasError | undefined): void {
     const { world, process } = this.parts;
     if (this.#stream !== stream) return;
     this.#stream = undefined;
@@ -163,15 +163,15 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     const { world } = this.parts;
     switch (event.$case) {
       case 'joined':
-        return this.#joined(event.joined);
+        return this.#onJoined(event.joined);
       case 'assigned':
-        return this.#assigned(event.assigned);
+        return this.#onAssigned(event.assigned);
       case 'revoked':
-        return this.#revoked(event.revoked);
+        return this.#onRevoked(event.revoked);
       case 'lost':
         return this.#releaseAll();
       case 'records':
-        return this.#received(event.records);
+        return this.#onReceived(event.records);
       case 'sought':
         return this.#whenFree(() => this.#onSeekCompleted(event.sought));
       case 'partitionError':
@@ -181,7 +181,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     }
   }
 
-  #joined({ memberId, memberEpoch, incarnation }: v1.SubscribeJoined): void {
+  #onJoined({ memberId, memberEpoch, incarnation }: v1.SubscribeJoined): void {
     const { world } = this.parts;
     const isResumed = memberId === this.memberId;
     world.trace.note(`  ${this.name} is member ${memberId} at epoch ${memberEpoch}${isResumed ? ', resumed' : ''}`);
@@ -193,7 +193,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     if (!isResumed) world.runCheck(() => world.ledger.joinedGroup(this));
   }
 
-  #assigned({ memberEpoch, positions }: v1.SubscribeAssigned): void {
+  #onAssigned({ memberEpoch, positions }: v1.SubscribeAssigned): void {
     const { world } = this.parts;
     this.#epoch = memberEpoch;
     // A revoked partition that is assigned again is let go first: reading starts again at the committed offset.
@@ -208,7 +208,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     }
   }
 
-  #revoked({ partitions, graceMs }: v1.SubscribeRevoked): void {
+  #onRevoked({ partitions, graceMs }: v1.SubscribeRevoked): void {
     const { ledger } = this.parts.world;
     const names = partitions.map(nameOf);
     const stream = this.#stream;
@@ -229,7 +229,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
   }
 
   /** Records buffered for a busy application are discarded if the partition was revoked and reassigned meanwhile. */
-  #received(records: v1.SubscribeRecords): void {
+  #onReceived(records: v1.SubscribeRecords): void {
     const name = nameOf(records);
     const assignment = this.#assignmentCounts.get(name);
     this.#whenFree(() => {
@@ -273,11 +273,12 @@ export class SubscribeStreamMember implements GroupMember, Worker {
 
   #whenFree(work: () => void): void {
     const stream = this.#stream;
-    const guarded = (): void => {
+    const runIfCurrent = (): void => {
       if (this.#stream === stream && !this.#isFinished) work();
     };
-    if (this.#busyUntilMs > this.parts.world.scheduler.elapsedMs || this.#later.length > 0) this.#later.push(guarded);
-    else guarded();
+    if (this.#busyUntilMs > this.parts.world.scheduler.elapsedMs || this.#later.length > 0)
+      this.#later.push(runIfCurrent);
+    else runIfCurrent();
   }
 
   #processBacklog(): void {

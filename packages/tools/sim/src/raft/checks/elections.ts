@@ -48,9 +48,9 @@ export class ElectionChecks {
     this.#terms.set(from, term);
     if (message.type === 'vote') {
       this.#checkCandidacy(message);
-      this.#voted(from, term, from);
+      this.#onVote(from, term, from);
     }
-    if (message.type === 'voteResponse' && message.granted) this.#voted(from, term, recipientOf(message));
+    if (message.type === 'voteResponse' && message.granted) this.#onVote(from, term, recipientOf(message));
   }
 
   #recordPreVote(message: PreVoteResponse): void {
@@ -86,7 +86,7 @@ export class ElectionChecks {
     }
   }
 
-  #voted(voter: string, term: number, candidate: string): void {
+  #onVote(voter: string, term: number, candidate: string): void {
     const other = this.#votes.get(`${voter} in ${term}`) ?? candidate;
     this.#votes.set(`${voter} in ${term}`, other);
     if (other !== candidate) throw new Violation('votes', 'a node has voted twice', { voter, term, candidate, other });

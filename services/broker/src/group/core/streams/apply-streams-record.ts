@@ -13,11 +13,11 @@ export type StreamsRecord = Extract<
 
 /** Returns undefined if no streams state remains. */
 export function applyStreamsRecord(before: StreamsImage | undefined, record: StreamsRecord): StreamsImage | undefined {
-  const after = applied(before ?? NO_STREAMS, record);
+  const after = applyRecord(before ?? NO_STREAMS, record);
   return after.topology === undefined && after.members.size === 0 ? undefined : after;
 }
 
-function applied(image: StreamsImage, record: StreamsRecord): StreamsImage {
+function applyRecord(image: StreamsImage, record: StreamsRecord): StreamsImage {
   if (record.type === 'streamsTopology') {
     const { topology, shutdownBy = '' } = record.value ?? {};
     return { ...image, topology, shutdownBy };
@@ -27,7 +27,7 @@ function applied(image: StreamsImage, record: StreamsRecord): StreamsImage {
   const put = (change: Partial<StreamsMember>): StreamsImage => {
     return {
       ...image,
-      members: image.members.set(memberId, { ...(existingMember ?? unassigned(memberId)), ...change }),
+      members: image.members.set(memberId, { ...(existingMember ?? unassignedMember(memberId)), ...change }),
     };
   };
   switch (record.type) {
@@ -64,7 +64,7 @@ const NOTHING_ASSIGNED = {
 } as const;
 
 /** The initial state of a member before any of its records are applied. */
-function unassigned(id: string): StreamsMember {
+function unassignedMember(id: string): StreamsMember {
   const identity = { instanceId: '', rackId: '', clientId: '', clientHost: '', processId: '' };
   const defaults = { rebalanceTimeoutMs: 0, topologyEpoch: 0, userEndpoint: undefined, clientTags: {} };
   return { id, ...identity, ...defaults, target: new Set(), ...NOTHING_ASSIGNED };

@@ -168,7 +168,7 @@ export class StreamsGroups {
   checkCommitter(group: GroupImage, { offsets, ...claim }: CommitRequest, image: MetadataImage): void {
     // Stale producers are fenced through their transactional id instead.
     if (claim.memberId === '' && claim.transaction !== undefined) return;
-    const member = claimed(group, claim);
+    const member = claimedMember(group, claim);
     if (claim.memberEpoch === member.epoch) return;
     const subtopologies = topologyOf(group, image)?.subtopologies ?? [];
     const since = new Map(
@@ -191,7 +191,7 @@ export class StreamsGroups {
 
   /** Validates a member that is fetching its committed offsets. */
   checkReader(group: GroupImage, claim: MemberClaim): void {
-    const member = claimed(group, claim);
+    const member = claimedMember(group, claim);
     if (claim.memberEpoch !== member.epoch) throw staleEpoch(member, claim.memberEpoch);
   }
 
@@ -215,7 +215,7 @@ export class StreamsGroups {
 type ReportedOffsets = Pick<v1.DescribedStreamsMember, 'taskOffsets' | 'taskEndOffsets'>;
 const NO_REPORTED_OFFSETS: ReportedOffsets = { taskOffsets: [], taskEndOffsets: [] };
 
-function claimed({ id, streams }: GroupImage, { memberId }: MemberClaim): StreamsMember {
+function claimedMember({ id, streams }: GroupImage, { memberId }: MemberClaim): StreamsMember {
   const member = streams?.members.get(memberId);
   if (member !== undefined && member.epoch !== STATIC_LEAVING_EPOCH) return member;
   throw new BarnabasError(

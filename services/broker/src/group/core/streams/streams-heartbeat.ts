@@ -219,12 +219,16 @@ function settle(
   }
   refreshTasks(plan, groupId, isChanged, context);
   const member = memberOf(plan, { groupId, memberId });
-  const current = reconciled(plan.group(groupId), member, report);
+  const current = reconcileMember(plan.group(groupId), member, report);
   if (current !== member) plan.add(streamsAssignmentRecord(groupId, memberId, current));
   return buildStreamsResponse(request, plan.group(groupId), context);
 }
 
-function reconciled(group: GroupImage, member: StreamsMember, report: OwnershipReport): ReturnType<typeof reconcile> {
+function reconcileMember(
+  group: GroupImage,
+  member: StreamsMember,
+  report: OwnershipReport,
+): ReturnType<typeof reconcile> {
   const { target } = member;
   const { targetEpoch, streams = NO_STREAMS } = group;
   let find: ReturnType<typeof blockerOf> | undefined;
