@@ -12,7 +12,7 @@ beforeAll(async () => {
 }, 180_000);
 afterAll(() => nodes.close(), 180_000);
 
-test('concurrent orders never exceed the stock, and the report agrees', async () => {
+test('in the event sourcing example, concurrent orders never exceed the stock, and the report agrees', async () => {
   const [one, other] = [await Warehouse.open(client), await Warehouse.open(client)];
   await one.execute('bolt', receive(10));
   await other.execute('nut', receive(5));

@@ -94,7 +94,7 @@ test('a missing npm and a syntax error are reported, and neither counts as a bui
   }
 });
 
-test('a changed source with an old time, an empty output and a deleted output are compiled again', () => {
+test('recompiles a changed source with an old timestamp, and one whose output is empty or deleted', () => {
   barnabas();
   write(SOURCE, "console.log('two');");
   fs.utimesSync(path.join(clone, SOURCE), 0, 0);

@@ -7,25 +7,25 @@ import { runs } from './run-count.js';
 import { until } from './until.js';
 
 describe('until', () => {
-  test('returns the first value that is not false, undefined or null', async () => {
+  test('until() returns the first value that is not false, undefined or null', async () => {
     const values = [false, undefined, null, 0, 1] as const;
     let attempt = 0;
     expect(await until(() => values[attempt++])).toBe(0);
   });
 
-  test('names the condition and its last result at the deadline', async () => {
+  test('until() names the condition and its last result when it times out', async () => {
     const leaders: number[] = [];
     await expect(until(() => leaders.length > 0, { timeoutMs: 20 })).rejects.toThrow(
       /Timed out after 20 ms waiting for: .*leaders.length > 0\nAttempt \d+ returned false/,
     );
   });
 
-  test('times out while an attempt is pending', async () => {
+  test('until() times out even while an attempt is pending', async () => {
     const waiting = until(() => new Promise<boolean>(() => {}), { what: 'a response', timeoutMs: 1 });
     await expect(waiting).rejects.toThrow('a response\nThe first attempt has not returned.');
   });
 
-  test('propagates an error, unless retries are enabled', async () => {
+  test('until() propagates an error, unless retries are enabled', async () => {
     const failing = () => Promise.reject(new Error('not the leader'));
     await expect(until(failing)).rejects.toThrow(/^not the leader$/);
     await expect(until(failing, { retryErrors: true, timeoutMs: 20 })).rejects.toThrow('threw Error: not the leader');

@@ -15,7 +15,7 @@ onLinux('finds the children and grandchildren of a process', async () => {
   await exited;
 });
 
-it('skips processes that have exited', async () => {
+it('listing and signalling a process tree tolerate processes that have exited', async () => {
   const child = spawn(process.execPath, ['-e', ''], { stdio: 'ignore' });
   await once(child, 'exit');
   expect(processTree(child.pid ?? 0)).toEqual([child.pid]);

@@ -64,7 +64,7 @@ describe('broker startup', () => {
     await alone.role.stop(100);
   });
 
-  it('can be stopped during startup', async () => {
+  it('a broker can be stopped during startup', async () => {
     broker = new TestBroker();
     broker.controller.stop();
     const starting = broker.role.start(BOUND);
@@ -104,7 +104,7 @@ describe('a running broker', () => {
     expect(broker.controller.heartbeats.at(-1)).toMatchObject({ brokerId: 1, wantFence: false, wantShutDown: false });
   });
 
-  it('fails and stops serving when an invariant is violated', async () => {
+  it('a broker fails and stops serving when an invariant is violated', async () => {
     const topicId = await broker.topic('orders');
     // The leader is not in the ISR, which a real controller would never write.
     broker.controller.changePartition(topicId, 0, { isr: [2] });

@@ -2,7 +2,7 @@
 import { BarnabasClient } from '@barnabas/client';
 import { connect } from 'node:net';
 import { performance } from 'node:perf_hooks';
-import { platformatic } from './peers.js';
+import { platformatic } from './external-dependencies.js';
 import { sleep } from './processes.js';
 import type { Server } from './servers.js';
 

@@ -12,7 +12,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { CASES } from './cases.js';
-import { installPeers } from './peers.js';
+import { installPeers } from './external-dependencies.js';
 import { Results } from './results.js';
 
 async function main(): Promise<number> {

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import { median } from '../measure.js';
-import { versions } from './peers.js';
+import { versions } from './external-dependencies.js';
 import { KAFKA_HEAP } from './servers.js';
 
 export interface Variant {

@@ -6,8 +6,8 @@ import path from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { program } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';
-import { classPath, kafkajs, log4jFile } from './peers.js';
-import type { KafkaAdmin } from './peers.js';
+import { classPath, kafkajs, log4jFile } from './external-dependencies.js';
+import type { KafkaAdmin } from './external-dependencies.js';
 import { runClient, ServerProcess, sleep } from './processes.js';
 
 /** The heap of each broker, and the flags of Kafka's own start script. */

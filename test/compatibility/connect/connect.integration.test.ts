@@ -155,7 +155,7 @@ test('failed records go to the dead-letter topic with the reason, and the others
 }, 240_000);
 
 test.each(['retriable', 'final'])(
-  'records that the sink has accepted are not put again after a %s failure',
+  'records that the sink has accepted are not delivered again after a %s failure',
   async (failure) => {
     const { operations } = await start(createConnector(), false, { 'offset.flush.interval.ms': '3600000' });
     const topic = `narrow-${failure}`;

@@ -3,12 +3,12 @@
  * Records, offsets and committed group offsets must match on both sides for everything that Kafka's clients wrote:
  * every compression codec, transactions, tombstones, and compacted and deleted records.
  *
- * Needs Java, Maven and Go (test/bench/kafka/peers.ts). Exits with status 1 if the clusters differ.
+ * Needs Java, Maven and Go (test/bench/kafka/external-dependencies.ts). Exits with status 1 if the clusters differ.
  */
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { installPeers } from '../../bench/kafka/peers.js';
+import { installPeers } from '../../bench/kafka/external-dependencies.js';
 import { Move } from './migration.js';
 
 async function main(): Promise<number> {

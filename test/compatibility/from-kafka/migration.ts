@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { KafkaServer } from '../../bench/kafka/servers.js';
-import { classPath, kafkajs } from '../../bench/kafka/peers.js';
+import { classPath, kafkajs } from '../../bench/kafka/external-dependencies.js';
 import { runClient, sleep } from '../../bench/kafka/processes.js';
 import { NodeProcess, program } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';

@@ -38,7 +38,7 @@ async function call(address: string, place: string, init?: RequestInit): Promise
 }
 
 test(
-  'a value written to one node is read from the other',
+  'the commit log example reads a value from one node that was written to the other',
   async () => {
     if (unavailableReason('python') !== undefined) return;
     const node = await nodes.start({ name: 'one' });

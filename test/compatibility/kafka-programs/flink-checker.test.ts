@@ -1,6 +1,6 @@
 import { checkCounts } from './flink-checker.js';
 
-test('accepts interleaved keys', () => {
+test('the Flink checker accepts output with interleaved keys', () => {
   expect(checkCounts(['a:1:1', 'ab:1:1', 'ab:2:2', 'a:2:2'], ['a', 'ab'], 2)).toEqual([]);
 });
 

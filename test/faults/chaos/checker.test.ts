@@ -56,7 +56,7 @@ describe('chaos history checker', () => {
   it('reports lost-write for a consumed record that is missing', () =>
     expect(kinds(...sends, send([13]), ...reads, poll('r', [3, 13]), final)).toEqual(['lost-write']));
 
-  it('reports unseen for a record that no consumer received', () =>
+  it('reports "unseen" for a record that no consumer received', () =>
     expect(kinds(...sends, poll('r', [0, 10], [1, 11]), final)).toEqual(['unseen']));
 
   it('reports a duplicate record', () =>
@@ -85,7 +85,7 @@ describe('chaos history checker', () => {
   it('reports inconsistent-offsets when a record is not at its acknowledged offset', () =>
     expect(kinds(...sends.slice(0, 2), send([12], 7, a), ...reads, final)).toEqual(['inconsistent-offsets']));
 
-  it('reports unsent for a record that no producer sent', () => {
+  it('reports "unsent" for a record that no producer sent', () => {
     expect(kinds(...sends, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 99]))).toEqual(['unsent']);
     const elsewhere = send([13], undefined, { partition: 1 });
     expect(kinds(...sends, elsewhere, ...reads, poll('r', [3, 13]), final)).toContain('unsent');

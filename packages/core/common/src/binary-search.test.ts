@@ -10,7 +10,7 @@ test.each([
   expect(firstNotBefore(items, (item) => item < wanted)).toBe(index);
 });
 
-test('does not examine items before the start index', () => {
+test('binary search does not examine items before the start index', () => {
   const examined: number[] = [];
   const isBefore = (item: number) => examined.push(item) > 0 && item < 4;
   expect(firstNotBefore([1, 2, 3, 4, 5], isBefore, 2)).toBe(3);

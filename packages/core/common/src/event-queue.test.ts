@@ -22,7 +22,7 @@ describe('EventQueue', () => {
     expect(steps).toEqual(['first begins', 'first ends', 'second']);
   });
 
-  it('continues after a job fails', async () => {
+  it('the event queue continues after a job fails', async () => {
     const queue = new EventQueue();
     const bad = queue.push(() => {
       throw new Error('no');
@@ -32,7 +32,7 @@ describe('EventQueue', () => {
     await expect(good).resolves.toBe('yes');
   });
 
-  it('accepts jobs again after it has drained', async () => {
+  it('the event queue accepts jobs again after it has drained', async () => {
     const queue = new EventQueue();
     await queue.push(() => undefined);
     await expect(queue.push(() => 'again')).resolves.toBe('again');

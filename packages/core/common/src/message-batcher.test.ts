@@ -14,7 +14,7 @@ test('sends the items of one event loop turn together and in order, and a large 
   expect(messages).toEqual([[1, 2], [3], [4, 5]]);
 });
 
-test('flushed and cleared items are not sent again', async () => {
+test('the message batcher does not resend items that were flushed or cleared', async () => {
   const { buffer, messages } = createBuffer();
   buffer.add(1, 10);
   buffer.flush();

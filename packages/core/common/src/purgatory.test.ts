@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { Purgatory } from './purgatory.js';
 
-it('expires each entry at its deadline or shortly after, once, in order', () => {
+it('the purgatory expires each entry at its deadline or shortly after, once, in order', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(2000), { maxLength: 200 }), fc.array(fc.nat(300)), (deadlines, steps) => {
       const purgatory = new Purgatory<{ deadline: number }>();
@@ -29,7 +29,7 @@ it('expires each entry at its deadline or shortly after, once, in order', () => 
   );
 });
 
-it('ignores a duplicate add, and forgets a removed entry', () => {
+it('the purgatory ignores a duplicate add, and forgets a removed entry', () => {
   const purgatory = new Purgatory<{ deadline: number }>();
   const entry = { deadline: 10 };
   purgatory.add(entry);

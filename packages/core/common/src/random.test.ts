@@ -10,7 +10,7 @@ it('generates the same sequence for the same seed, and a different one for anoth
   expect(draw(42)).not.toEqual(draw(43));
 });
 
-it('generates every value within its bounds, and none outside', () => {
+it('the seeded random generator produces every value within its bounds, and none outside', () => {
   const random = new SeededRandom(7);
   const seen = new Set(Array.from({ length: 1000 }, () => random.below(6)));
   expect([...seen].sort()).toEqual([0, 1, 2, 3, 4, 5]);
@@ -19,7 +19,7 @@ it('generates every value within its bounds, and none outside', () => {
   expect(Math.max(...floats)).toBeLessThan(1);
 });
 
-it('generates evenly distributed first values for consecutive seeds', () => {
+it('the random generator produces evenly distributed first values for consecutive seeds', () => {
   const first = Array.from({ length: 1000 }, (_, seed) => new SeededRandom(seed).below(10));
   for (let digit = 0; digit < 10; digit++) expect(first.filter((draw) => draw === digit).length).toBeGreaterThan(60);
 });

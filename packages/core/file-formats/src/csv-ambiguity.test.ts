@@ -47,12 +47,12 @@ test.each([
   expect(load(text, { headerLine: 1 }).rows).toHaveLength(text.split('\n').length - 2);
 });
 
-test('accepts an unnamed text column, and a title separated from the table by a blank line', () => {
+test('accepts a CSV file with an unnamed text column, or a title separated from the table by a blank line', () => {
   expect(load('name,,city\nann,Lee,Oslo\nbob,Ray,Rome\n').rows).toHaveLength(2);
   expect(load('People\n\nname,city\nann,Oslo\nbob,Rome\n').rows).toHaveLength(2);
 });
 
-test('a malformed header line is not replaced by the next row', () => {
+test('a malformed CSV header is not silently replaced by the next row', () => {
   expect(load('a,"b\nann,Oslo\nbob,Rome\n', { headerLine: 1 }).error).toMatch(/line 1 is not valid CSV/);
 });
 

@@ -85,12 +85,15 @@ test.each([
   ['a,n\nx,"1,000"\ny,20\n', '"1,000"', '1000', '1.000'],
   ['a;n\nx;1.000\ny;20\n', '"1.000"', '1.000', '1000'],
   ['a\tn\nx\t1,000\ny\t20\n', '"1,000"', '1000', '1.000'],
-])('an ambiguous number stays text until the option decides: %j', (input, text, point, comma) => {
-  expect(read(input).records[0]).toBe(`{"a":"x","n":${text}}`);
-  expect(read(input).notes).toContain('<decimalSeparator>');
-  expect(read(input, { decimalSeparator: '.' }).records[0]).toBe(`{"a":"x","n":${point}}`);
-  expect(read(input, { decimalSeparator: ',' }).records[0]).toBe(`{"a":"x","n":${comma}}`);
-});
+])(
+  'an ambiguous number in a CSV file stays text unless an option specifies its format: %j',
+  (input, text, point, comma) => {
+    expect(read(input).records[0]).toBe(`{"a":"x","n":${text}}`);
+    expect(read(input).notes).toContain('<decimalSeparator>');
+    expect(read(input, { decimalSeparator: '.' }).records[0]).toBe(`{"a":"x","n":${point}}`);
+    expect(read(input, { decimalSeparator: ',' }).records[0]).toBe(`{"a":"x","n":${comma}}`);
+  },
+);
 
 test.each([
   ['id,tags\n1,a;b;c\n', '{"id":1,"tags":"a;b;c"}'],
@@ -138,7 +141,7 @@ test('loads a file whose rows routinely omit trailing empty fields, with a note'
   ]);
 });
 
-test('options override the detected layout', () => {
+test('explicit options override the detected CSV layout', () => {
   expect(read('007:x\n', { delimiter: ':', columns: ['id', 'v'], keyField: 'ID' })).toMatchObject({
     records: ['{"id":"007","v":"x"}'],
     keys: ['007'],

@@ -49,7 +49,7 @@ test('round-trips a consumer protocol subscription and assignment', () => {
   expect(readAssignment(new KafkaReader(assignment.build()))).toEqual(TOPICS);
 });
 
-test('builds a long message in pieces without copying large byte arrays', () => {
+test('encodes a long Kafka message in pieces without copying large byte arrays', () => {
   const writer = new KafkaWriter();
   const records = Buffer.alloc(10_000, 7);
   const text = 'ä'.repeat(200);

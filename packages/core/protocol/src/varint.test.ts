@@ -96,7 +96,7 @@ test('rejects values beyond 2^53, and unterminated encodings', () => {
   expect(() => reader(...new Array<number>(20).fill(0xff)).readVarlong()).toThrow(INVALID);
 });
 
-test('never reads past the end of its range', () => {
+test('the varint decoder never reads past the end of its range', () => {
   const bytes = Uint8Array.from([0x80, 0x01, 0x00]);
   expect(() => new VarintReader(bytes, 0, 1).readVarint()).toThrow(INVALID);
   expect(() => new VarintReader(bytes, 0, 1).readVarlong()).toThrow(INVALID);

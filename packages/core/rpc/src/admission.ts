@@ -10,7 +10,7 @@ import type { Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL, ConnectionCallers } from './caller.js';
 import type { Forwarding } from './caller.js';
-import type { StreamEnd } from './stream-end.js';
+import type { StreamEnd } from './stream-base.js';
 
 /** An authenticated identity. */
 export interface Identity {

@@ -64,7 +64,7 @@ describe.each<[string, Connect]>([
       expect(context?.signal.aborted).toBe(false);
     });
 
-    test('identifies the caller with one object per connection and client ID', async () => {
+    test('calls with the same connection and client ID share one caller object', async () => {
       const callers: Caller[] = [];
       const handlers: Partial<TestHandlers> = {
         unary: async (request, { caller }) => {
@@ -118,7 +118,7 @@ describe.each<[string, Connect]>([
       expect(lines[0]).toMatchObject({ method: 'barnabas.test.TestService/Unary', action: expect.any(String) });
     });
 
-    test('reports a violated invariant to onFault without revealing it to the caller', async () => {
+    test('reports a violated invariant to the server’s onFault callback without revealing it to the caller', async () => {
       const faults: [string, string][] = [];
       const { client } = await connect({
         handlers: {

@@ -12,7 +12,7 @@ import type { Logger } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { CallAdmission } from './admission.js';
 import type { ServiceRegistration } from './role.js';
-import type { StreamEnd } from './stream-end.js';
+import type { StreamEnd } from './stream-base.js';
 import type {
   BidiHandler,
   CallContext,

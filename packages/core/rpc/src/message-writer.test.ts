@@ -78,7 +78,7 @@ test('encodes a message whose small fields outgrow the scratch buffer, and leave
   expect(encoded.equals(v1.ConsumeResponse.encode(message).finish())).toBe(true);
 });
 
-test('falls back to protobufjs for values that only it converts', () => {
+test('the message encoder falls back to protobufjs for values that need type conversion', () => {
   const message = { headers: [], value: 'aGk=', timestampMs: '12' } as unknown as v1.Record;
   expect(v1.Record.decode(encodeMessage(v1.Record, message, Infinity))).toMatchObject({
     value: Buffer.from('hi'),

@@ -1,5 +1,5 @@
 /** A fully prepared call, independent of its transport. */
-import type { Classify, StreamEnd } from './stream-end.js';
+import type { Classify, StreamEnd } from './stream-base.js';
 import type { MethodDefinition } from './types.js';
 
 export interface OutgoingCall {

@@ -76,20 +76,20 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
     ]);
   });
 
-  test('describes a service together with all types that it references', async () => {
+  test('gRPC reflection describes a service together with all types that it references', async () => {
     const response = await send({ fileContainingSymbol: 'barnabas.v1.MetadataService' });
     const files = response.fileDescriptorResponse?.fileDescriptorProto ?? [];
     expect(files.some((file) => file.includes('WatchMetadata'))).toBe(true);
     expect(files.some((file) => file.includes('ErrorCode'))).toBe(true);
   });
 
-  test('finds a file by name, and returns each of its imports once', async () => {
+  test('gRPC reflection finds a .proto file by name, and returns each of its imports once', async () => {
     const response = await send({ fileByFilename: 'barnabas/v1/metadata_service.proto' });
     const names = (response.fileDescriptorResponse?.fileDescriptorProto ?? []).map(fileName);
     expect(names).toEqual(['barnabas/v1/metadata_service.proto', 'barnabas/v1/error.proto']);
   });
 
-  test('finds the file of a method, a field, an enum value or a nested type', async () => {
+  test('gRPC reflection finds the .proto file of a method, a field, an enum value or a nested type', async () => {
     for (const symbol of [
       'barnabas.v1.LogService.Produce',
       'barnabas.v1.ProduceEntry.partition',
@@ -102,7 +102,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
   });
 
   // protobufjs generates descriptors for these two that Go rejects or misreads.
-  test('names map entries and marks optional fields as protoc does', async () => {
+  test('gRPC reflection names map entries and marks optional fields as protoc does', async () => {
     const response = await send({ fileContainingSymbol: 'barnabas.v1.NewTopic' });
     const [bytes] = response.fileDescriptorResponse?.fileDescriptorProto ?? [];
     const file = FileDescriptorProto.decode(bytes ?? Buffer.alloc(0)) as IFileDescriptorProto;
@@ -119,7 +119,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
   });
 });
 
-test('starting a server loads neither the schema nor its loaders', async () => {
+test('starting a server does not load the reflection descriptors or their libraries', async () => {
   jest.resetModules();
   const { serve: serveAfterReset } = await import('./grpc/server.js');
   const server = await serveAfterReset({ listen: { host: '127.0.0.1', port: 0 }, services: [] });

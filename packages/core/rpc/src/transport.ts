@@ -11,5 +11,5 @@ export {
 export { routesOf } from './dispatch.js';
 export type { DispatchOptions, Route } from './dispatch.js';
 export type { OutgoingCall, Transport, TransportFinder } from './outgoing-call.js';
-export { StreamEnd } from './stream-end.js';
-export type { Classify } from './stream-end.js';
+export { StreamEnd } from './stream-base.js';
+export type { Classify } from './stream-base.js';

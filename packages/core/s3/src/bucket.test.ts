@@ -45,7 +45,7 @@ describe('Amazon S3', () => {
     expect(urls).toEqual([url]);
   });
 
-  test('adopts the region that a redirect reports', async () => {
+  test('switches to the AWS region that an S3 redirect reports', async () => {
     mock.reply = ({ headers }) =>
       headers.authorization?.includes('/ap-south-1/')
         ? undefined
@@ -81,7 +81,7 @@ test('uses path-style URLs, Content-MD5 and no Amazon-only headers for other S3 
   expect(Object.keys(headers).filter((name) => /checksum|trailer|content-encoding|expect/.test(name))).toEqual([]);
 });
 
-test('sends encryption, ACL, storage class and tags', async () => {
+test('an S3 upload sends its encryption, ACL, storage class and tags', async () => {
   const encryption = { algorithm: 'aws:kms', kmsKeyId: 'alias/logs' } as const;
   await open({ encryption, acl: 'private', storageClass: 'STANDARD_IA', tags: { team: 'a&b' } }).put('a', BODY);
   expect(mock.requests[0]?.headers).toMatchObject({
@@ -93,7 +93,7 @@ test('sends encryption, ACL, storage class and tags', async () => {
   });
 });
 
-test('sends a customer key with writes and reads', async () => {
+test('sends a customer-provided encryption key with writes and reads', async () => {
   const key = Buffer.alloc(32, 7);
   const bucket = open({ encryption: { customerKey: key.toString('base64') } });
   await bucket.put('a', BODY);
@@ -152,7 +152,7 @@ test.each([
   expect(mock.requests).toHaveLength(1);
 });
 
-test('an error page of a proxy is retriable', async () => {
+test('an S3 request that gets a proxy’s error page is retriable', async () => {
   mock.reply = () => [502, '<html><body>Bad Gateway<hr></html>'];
   await expect(open().put('a', BODY)).rejects.toMatchObject({
     isRetriable: true,
@@ -179,7 +179,7 @@ test('returns undefined for a missing object, and applies a range itself if the 
   expect(String(await open().get('a', { from: 2, to: 4 }))).toBe('34');
 });
 
-test('rejects a truncated listing that cannot be continued', async () => {
+test('rejects a partial S3 listing that has no continuation token', async () => {
   mock.reply = () => [200, '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>'];
   await expect(open().list('a')).rejects.toThrow('no new continuation token');
 });
@@ -190,7 +190,7 @@ test('rejects an object key that escapes the bucket, and an incomplete access ke
   expect(() => open({ secretAccessKey: undefined })).toThrow('must be given together');
 });
 
-test('send() forwards a query string, and returns the response body', async () => {
+test('an S3 request forwards a query string, and returns the response body', async () => {
   mock.reply = () => [200, '<ListBucketResult/>'];
   const query = new URLSearchParams({ 'list-type': '2', prefix: 'a b' });
   expect(String(await open().send({ method: 'GET', query }))).toBe('<ListBucketResult/>');
@@ -218,7 +218,7 @@ test.each<[string, Reply]>([
   for (const request of requests) await expect(request()).rejects.toMatchObject({ isRetriable: true, message });
 });
 
-test('rejects an empty response as a listing, but accepts a stored web page as an object', async () => {
+test('rejects an empty response to an S3 listing, but returns an object that contains HTML', async () => {
   await expect(open().list('a')).rejects.toThrow('is not from an S3 store');
   mock.reply = () => [200, '<html></html>', { 'content-type': 'text/html', 'x-amz-request-id': '1' }];
   expect(String(await open().get('a'))).toBe('<html></html>');

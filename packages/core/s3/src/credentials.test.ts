@@ -91,7 +91,7 @@ test.each<[string, () => Record<string, string>]>([
   expect(await keyOf(bucket)).toBe('role-2');
 });
 
-test('a profile is used, unless the environment has keys', async () => {
+test('AWS credentials come from a profile, unless the environment has keys', async () => {
   const profiles = file('profiles', '[logs]\naws_access_key_id = profile\naws_secret_access_key = s\n');
   expect(await keyOf(open({ AWS_SHARED_CREDENTIALS_FILE: profiles, AWS_PROFILE: 'logs' }))).toBe('profile');
   expect(await keyOf(open({ AWS_ACCESS_KEY_ID: 'variable', AWS_SECRET_ACCESS_KEY: 's' }))).toBe('variable');

@@ -93,7 +93,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await all(store, { gte: Buffer.from('x') })).toEqual([]);
   });
 
-  it('ends a chunk at the entry that reaches chunkBytes, and reports when the range is exhausted', async () => {
+  it('a range read ends a chunk at the entry that reaches chunkBytes, and reports when the range is exhausted', async () => {
     await store.write([put('a', '12345'), put('b', '1'), put('c', '1'), put('d', '123456789')], { sync: false });
     const read = async (options: Partial<ReadOptions>, chunkBytes: number) => {
       const { entries, done } = await store.readChunk({ ...options, chunkBytes });

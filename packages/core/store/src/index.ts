@@ -19,6 +19,6 @@ export { logStoreFactory, ValueFileStores } from './value-files/value-file-store
 export type { ValueFileOptions } from './value-files/value-file-stores.js';
 export { FolderObjects } from './objects/folder.js';
 export { MemoryObjects } from './objects/memory.js';
-export { openObjectStore } from './objects/open.js';
-export type { ObjectStoreSettings } from './objects/open.js';
+export { openObjectStore } from './objects/open-object-store.js';
+export type { ObjectStoreSettings } from './objects/open-object-store.js';
 export * from './objects/types.js';

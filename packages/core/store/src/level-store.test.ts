@@ -37,7 +37,7 @@ describe('LevelStore', () => {
     await store.close();
   });
 
-  it('reports not-a-directory if the location or one of its parents is a file', async () => {
+  it('reports "not a directory" if the store’s path or one of its parents is a file', async () => {
     await writeFile(join(root, 'file'), 'x');
     for (const location of [join(root, 'file'), join(root, 'file', 'below')]) {
       await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'not-a-directory' });
@@ -96,7 +96,7 @@ describe('LevelStore', () => {
     await store.close();
   });
 
-  it('drops a torn last write as a whole', async () => {
+  it('recovery drops a partially written last write as a whole', async () => {
     const location = join(root, 'a');
     const store = await levelStoreFactory.open(location);
     await store.write([put('a', '1')], { sync: true });

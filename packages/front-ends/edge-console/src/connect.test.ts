@@ -47,7 +47,7 @@ test.each([
   });
 });
 
-test('a worker at the default URL is used only if it belongs to this cluster', async () => {
+test('a Connect worker at the default URL is used only if it belongs to this cluster', async () => {
   expect(await connectors(LOGIN, 'ours')).toHaveProperty('connectors');
   expect(await connectors(LOGIN, 'another')).toEqual({
     absent: expect.stringMatching(/not a Connect worker of this cluster.*console\.connect\.url/),

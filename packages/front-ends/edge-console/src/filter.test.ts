@@ -76,7 +76,7 @@ test.each([
   expect(() => matchesWhere(text)).toThrow(/^line 1, column \d+/),
 );
 
-test('reports filter fields that appear in no record', () => {
+test('reports the fields of a search filter that appear in no record', () => {
   const { matches, missingFields } = matcher('citty = praha or total > 5 or other is null');
   matches(RECORD);
   expect(missingFields()).toEqual(['citty', 'other']);

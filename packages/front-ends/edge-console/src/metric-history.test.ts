@@ -12,7 +12,7 @@ test('merges the metric histories of brokers by timestamp, and preserves gaps', 
   expect(highest.series.get('a')?.get('in')).toEqual([5, 9]);
 });
 
-test('converts counts to rates, and includes a partial interval once it is long enough', () => {
+test('converts metric counts to rates, and includes a partial interval once it is long enough', () => {
   expect(ratesOf([10, 20, null, 40], 2_000, 7_999)).toEqual([5, 10, null]);
   expect(ratesOf([60, 30], 60_000, 75_000)).toEqual([1, 2]);
   expect(ratesOf([60, 30], 60_000, 69_000)).toEqual([1]);

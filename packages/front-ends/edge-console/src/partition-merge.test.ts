@@ -26,7 +26,7 @@ test('merges partitions newest-first, and alternates between partitions on equal
   expect(merged('newest', cursors, 8).taken).toEqual(['0@9', '1@9', '0@9', '2@9', '1@9', '0@9', '2@6', '1@5']);
 });
 
-test('holds back a record until no other partition can have one that sorts before it', () => {
+test('merging partitions holds back a record until no other partition can have one that sorts before it', () => {
   // Partition 1 was read down to 8 and had no match.
   const behind = [cursor(0, [9, 7, 3], 50), cursor(1, [], 40, 8)];
   expect(merged('newest', behind)).toEqual({

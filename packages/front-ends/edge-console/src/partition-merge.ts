@@ -102,7 +102,7 @@ export class Merge {
     });
   }
 
-  /** Positive if `oneMs` comes first in the search order. */
+  /** Positive if `aMs` comes first in the search order. */
   #compareTimes(aMs: number, bMs: number): number {
     return this.order === 'newest' ? aMs - bMs : bMs - aMs;
   }

@@ -66,7 +66,7 @@ test('lists topic and topic config changes newest-first, and omits the initial s
   expect(changes.all.at(-1)?.atMs).toBe(time.epochMs);
 });
 
-test('combines topics created together into one entry, and keeps only the latest 100 entries', () => {
+test('the activity list combines topics created together into one entry, and keeps only the latest 100 entries', () => {
   write(...['a', 'b', 'c', 'd', 'e'].flatMap((name) => topic(name)));
   expect(descriptions()).toEqual(['a,b,c 2 created with 1 partition']);
   for (let index = 0; index < 200; index += 1) write(...topic(`t${index}`));

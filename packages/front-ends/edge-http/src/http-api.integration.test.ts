@@ -164,7 +164,7 @@ test('a compressed body is decompressed or rejected, and never stored compressed
   expect((await callApi('packed/records')).results.map(({ value }) => value)).toEqual(['one', 'two']);
 });
 
-test('the key in the URL applies to lines without one, and parameters without an effect are reported', async () => {
+test('the key in the URL applies to JSON lines without a key, and unused parameters are reported', async () => {
   await callApi('keyed/records?partition=0&key=a?b', {
     body: '{"value":"1"}\n{"key":"own","value":"2"}',
     headers: LINES,

@@ -27,7 +27,7 @@ function streamOf(messages: readonly v1.ConsumeResponse[], error?: Error): unkno
   };
 }
 
-test('a body is the value of one record, written with acks=all under the idempotency key', async () => {
+test('a POST body is the value of one record, written with acks=all under the idempotency key', async () => {
   produce.mockResolvedValue(v1.ProduceResponse.create({ results: [{ entry: 0, partition: 2, baseOffset: 7 }] }));
   const response = await site.request('POST', `${RECORDS}?key=k&partition=2`, 'hello', { 'idempotency-key': 'one' });
   expect([response.status, JSON.parse(response.text)]).toEqual([200, { topic: 'orders', partition: 2, offset: 7 }]);

@@ -78,7 +78,7 @@ test('registers, looks up and deletes schemas through the REST API', async () =>
   expect(await callApi(`GET ${subjectPath}/versions`)).toEqual([200, [1]]);
 });
 
-test('gets and sets compatibility levels and modes', async () => {
+test('gets and sets the schema registry’s compatibility levels and modes', async () => {
   const [first, second] = [{ schema: text() }, { schema: text('count') }];
   await callApi('POST /subjects/c-value/versions', first);
   const verdict = { is_compatible: false, messages: [expect.stringContaining('field count of the new schema')] };

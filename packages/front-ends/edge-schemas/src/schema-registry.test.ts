@@ -49,7 +49,7 @@ test.each([
   expect(await call('GET', `/subjects${query}`)).toEqual([200, names]);
 });
 
-test('a version names its schema type unless it is Avro, and /schema returns the bare text', async () => {
+test('a schema version’s response names its type unless it is Avro, and /schema returns the bare text', async () => {
   const version = { subject: 's', version: 3, id: 4 };
   const schemaVersion = (type: v1.SchemaType) => ({ version, schema: v1.Schema.create({ type, text: '{"a":1}' }) });
   service.getSchemaVersion.mockResolvedValue(schemaVersion(v1.SchemaType.AVRO));

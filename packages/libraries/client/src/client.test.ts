@@ -24,7 +24,7 @@ test('close closes all producers and consumers once, and prevents new ones', asy
   cluster.close();
 });
 
-test('drops its references to closed producers and consumers', async () => {
+test('the client drops its references to closed producers and consumers', async () => {
   const harness = new Harness({ topics: { t: 1 } });
   const producer = harness.client.producer();
   await harness.run(producer.send({ topic: 't', value: 'v' }));

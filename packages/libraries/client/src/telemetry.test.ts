@@ -40,7 +40,7 @@ const subscriptionResponse = (requestedMetrics: string[], pushIntervalMs = 1_000
   pushIntervalMs,
 });
 
-test('requests its metric subscription after ten seconds, and then pushes the subscribed metrics', async () => {
+test('the client requests its telemetry subscription after ten seconds, and then pushes the subscribed metrics', async () => {
   const { telemetry, pushed, pass } = client([subscriptionResponse(['producer.record.', 'consumer.'])]);
   await pass(9_999);
   expect(pushed).toEqual([]);

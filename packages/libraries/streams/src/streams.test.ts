@@ -22,7 +22,7 @@ async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 const longSerdes = { key: text, value: Serdes.long };
 
-test('counts words', () => {
+test('a word count topology counts words', () => {
   const builder = new StreamsBuilder();
   builder
     .stream('lines')
@@ -533,7 +533,7 @@ test('the default timestamp extractor applies to source topics, but not to inter
   expect(times).toEqual([7, 101]);
 });
 
-test('prints a stream, with windows in Kafka’s format', () => {
+test('print() writes a stream’s records, with windows in Kafka’s format', () => {
   const builder = new StreamsBuilder();
   const lines: string[] = [];
   const write = (line: string) => void lines.push(line);

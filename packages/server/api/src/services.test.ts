@@ -317,7 +317,7 @@ describe('forwarding to the controller', () => {
   });
 });
 
-test('lets a topic follow a mirror link only after the other cluster has promoted it', async () => {
+test('lets a topic become a mirror only after the other cluster has promoted its copy', async () => {
   const config = { resourceName: 'to-west', key: 'bootstrap.servers', value: 'west:7600' };
   source.write({ $case: 'config', config: { resourceType: internal.ConfigRecordResourceType.MIRROR, ...config } });
   const changed: string[][] = [];

@@ -68,7 +68,7 @@ test('applying a delta never modifies the base image (DEL1)', () => {
   );
 });
 
-test('an image round-trips through encoded snapshot chunks of any size', () => {
+test('a metadata image round-trips through encoded snapshot chunks of any size', () => {
   fc.assert(
     fc.property(runs, fc.integer({ min: 1, max: 2000 }), (records, pieceBytes) => {
       const image = applyInPieces(records, []);

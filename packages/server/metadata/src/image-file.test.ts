@@ -13,7 +13,7 @@ for (let index = 0; index < 30; index++) delta.replay(stateRecord(`key-${index}`
 const image = delta.apply({ offset: 31, term: 9 });
 const file = Buffer.concat([...encodeImageFile(image)]);
 
-test('an image round-trips through its file format', () => {
+test('a metadata image round-trips through its file format', () => {
   const read = decodeImageFile(file);
   expect(read).toMatchObject({ offset: 31, term: 9, recovery });
   expect(new Set(snapshotRecords(read))).toEqual(new Set(snapshotRecords(image)));

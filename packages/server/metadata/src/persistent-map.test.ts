@@ -10,7 +10,7 @@ const steps = fc.array(
   { maxLength: 200, size: 'max' },
 );
 
-test('behaves like a Map, and never modifies earlier versions', () => {
+test('the persistent map behaves like a Map, and never modifies earlier versions', () => {
   fc.assert(
     fc.property(steps, (run) => {
       let map = PersistentMap.empty<number, number>();
@@ -32,7 +32,7 @@ test('behaves like a Map, and never modifies earlier versions', () => {
   );
 });
 
-test('iteration order depends only on the keys, not on the history of updates', () => {
+test('the persistent map’s iteration order depends only on the keys, not on the history of updates', () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.string(), { maxLength: 60, size: 'max' }), fc.string(), (names, other) => {
       const add = (map: PersistentMap<string, number>, list: readonly string[]) =>

@@ -14,7 +14,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const identity = { clusterId: 'c1', nodeId: 3 };
 
-test('a new directory has no identity, and keeps the one that it is first given', () => {
+test('a new data directory has no node or cluster id, and keeps the first ones that it is given', () => {
   const directory = openDataDirectory(path.join(root, 'deep', 'data'));
   expect(directory.identity).toBeUndefined();
   directory.claim(identity);

@@ -7,7 +7,7 @@ export { NodeLogLevel } from './log-level.js';
 export { readNodeConfig } from './node-config.js';
 export { layersOf } from './node-flags.js';
 export type { NodeFlags } from './node-flags.js';
-export { readyReport } from './ready-report.js';
+export { readyReport } from './startup-report.js';
 export { chooseRoles, ROLES } from './role-set.js';
 export type { RoleName } from './role-set.js';
 export { runNode } from './run-node.js';

@@ -21,7 +21,7 @@ test('waits for the process that holds a directory lock to exit, up to a timeout
   }
 });
 
-test('without start times, takes over a lock from before the last boot even if its pid is in use', async () => {
+test('where process start times are unavailable, takes over a lock from before the last boot even if its pid is in use', async () => {
   const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-lock-'));
   try {
     writeFileSync(path.join(directory, '.lock'), JSON.stringify({ pid: process.ppid, startTime: null }));

@@ -39,7 +39,7 @@ async function healthOf(port: number): Promise<unknown> {
   }
 }
 
-test('binds all roles first, starts them in order, and stops them in reverse', async () => {
+test('binds the ports of all roles first, starts them in order, and stops them in reverse', async () => {
   const journal: string[] = [];
   const node: RoleRunner = runner([
     setup(journal, 'controller', { start: async () => void journal.push(`bound ${node.addresses.size}`) }),

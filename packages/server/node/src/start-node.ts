@@ -50,7 +50,7 @@ import { openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
 import { NodeSecurity } from './node-security.js';
-import { protectedMetrics } from './protected-metrics.js';
+import { protectedMetrics } from './metrics-authorization.js';
 import { releaseReservedSpace, reserveSpace } from './reserved-space.js';
 import { openRemoteStore } from './remote-store.js';
 import { RoleRunner } from './role-runner.js';

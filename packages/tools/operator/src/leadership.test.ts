@@ -45,16 +45,19 @@ async function endOfTerm(delayMs: (method: string) => number): Promise<number | 
 
 const HUNG_MS = 1e9;
 
-test.each(['GET', 'PUT'])('work ends within the renew deadline when every %s hangs', async (hung) => {
-  const endedAt = await endOfTerm((method) => (method === hung && Date.now() > 1000 ? HUNG_MS : 10));
-  expect(endedAt).toBe(10_000);
-});
+test.each(['GET', 'PUT'])(
+  'the operator stops working within the lease’s renew deadline when every %s hangs',
+  async (hung) => {
+    const endedAt = await endOfTerm((method) => (method === hung && Date.now() > 1000 ? HUNG_MS : 10));
+    expect(endedAt).toBe(10_000);
+  },
+);
 
-test('the deadline counts from the start of the last renewal, not from its response', async () => {
+test('the lease deadline counts from the start of the last renewal, not from its response', async () => {
   expect(await endOfTerm((method) => (Date.now() > 1000 ? HUNG_MS : method === 'PUT' ? 4000 : 0))).toBe(10_000);
 });
 
-test('one hanging request does not lose the lease', async () => {
+test('the operator keeps its lease despite one hanging request', async () => {
   let requests = 0;
   expect(await endOfTerm(() => (++requests === 3 ? HUNG_MS : 10))).toBeUndefined();
 });

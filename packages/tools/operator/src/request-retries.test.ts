@@ -21,7 +21,7 @@ test.each<[string, string, Error, number[]]>([
   expect(pauses).toEqual(expected);
 });
 
-test('an abort stops the retries', async () => {
+test('an abort signal stops the retries of a Kubernetes request', async () => {
   const stop = new AbortController();
   const attempt = jest.fn(() => Promise.reject(new KubernetesError(429, '', 1000)));
   await expect(withRetries('GET', attempt, stop.signal, async () => stop.abort('stop'))).rejects.toBe('stop');

@@ -42,7 +42,7 @@ async function advance(ms: number): Promise<void> {
 
 const done = async (): Promise<Outcome> => 'done';
 
-test('a hung job does not block the others, is not started twice, and is reported until it ends', async () => {
+test('a hung cleanup job does not block the others, is not started twice, and is reported until it ends', async () => {
   const hung = deferred<Outcome>();
   const task = taskOf({ hung: () => hung.promise, other: done });
   await advance(2 * INTERVAL_MS);
@@ -54,7 +54,7 @@ test('a hung job does not block the others, is not started twice, and is reporte
   expect(task.stalls()).toEqual([]);
 });
 
-test('a long job that makes progress is not reported as stalled', async () => {
+test('a long cleanup job that makes progress is not reported as stalled', async () => {
   let running: Job | undefined;
   const task = taskOf({ long: (job) => ((running = job), deferred<Outcome>().promise) });
   await advance(STALL_MS);
@@ -63,7 +63,7 @@ test('a long job that makes progress is not reported as stalled', async () => {
   expect(task.stalls()).toEqual([]);
 });
 
-test('three consecutive failures are reported as a stall, until the job succeeds', async () => {
+test('three consecutive cleanup failures are reported as a stall, until the job succeeds', async () => {
   const jobs: Parameters<typeof taskOf>[0] = { failing: () => Promise.reject(new Error('no access')), other: done };
   const task = taskOf(jobs);
   await advance(2 * INTERVAL_MS);
@@ -76,7 +76,7 @@ test('three consecutive failures are reported as a stall, until the job succeeds
   expect(task.stalls()).toEqual([]);
 });
 
-test('a blocked partition is reported at once, logged once, and no longer reported after its removal', async () => {
+test('a partition whose cleanup is blocked is reported at once, logged once, and no longer reported after its removal', async () => {
   const jobs: Parameters<typeof taskOf>[0] = { blocked: async () => ({ blockedBy: 'why' }) };
   const task = taskOf(jobs);
   await advance(2 * INTERVAL_MS);
@@ -86,7 +86,7 @@ test('a blocked partition is reported at once, logged once, and no longer report
   expect(task.stalls()).toEqual([]);
 });
 
-test('a partition with a backlog continues after the others, without waiting for the next interval', async () => {
+test('a partition with a cleanup backlog continues after the others, without waiting for the next interval', async () => {
   let turns = 3;
   taskOf({ backlog: async () => (--turns > 0 ? 'more' : 'done'), other: done });
   await advance(INTERVAL_MS);

@@ -68,7 +68,7 @@ describe('replica assignment changes derived from a metadata update', () => {
     expect(changesOf(base)).toEqual(['assign A-0 leader 1', 'assign A-2 leader 2']);
   });
 
-  it('omits partitions that have not changed', () => {
+  it('a metadata update does not reassign partitions that have not changed', () => {
     expect(changesOf(after(base.image, partitionChange('A', 2, [1, 2], 1)))).toEqual(['assign A-2 leader 1']);
   });
 

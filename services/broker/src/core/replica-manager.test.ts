@@ -428,7 +428,7 @@ it('keeps the log of a topic that is missing from the metadata, and deletes the 
   }
 });
 
-it('ignores late link events for a follower replica that has been removed', () => {
+it('ignores late replication connection events for a follower replica that has been removed', () => {
   const harness = new Harness();
   harness.send({ type: 'started' });
   const follower = harness.online({ leader: 2, isr: [2] });

@@ -7,7 +7,7 @@
  *   produce-control    responses to produce entries
  *   leader-control     followers, high watermark, ISR
  *   follower-control   replication from a leader
- *   offline-control    failed logs
+ *   offline-replicas   failed logs
  * Does not own: storage (log), batch contents (validated on arrival), consumer subscriptions (fetch/), or inter-broker
  * streams (replication/).
  *
@@ -24,7 +24,7 @@ import { LeaderControl, superseded } from './leader-control.js';
 import type { BrokerView } from './leader-state.js';
 import { Partition } from './partition.js';
 import { ProduceControl } from './produce-control.js';
-import { OfflineControl } from './offline-control.js';
+import { OfflineControl } from './offline-replicas.js';
 import * as replicaErrors from './errors.js';
 
 export interface ReplicaManagerOptions {

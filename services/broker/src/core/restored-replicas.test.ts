@@ -25,7 +25,7 @@ describe('a leader that has just opened a log of 10 records', () => {
     expect(open({ eligibleLeaderReplicas: [2] }).partition.isOutdatedBy(follow, 10)).toBe(true);
   });
 
-  it('truncates a follower that cannot be elected, or whose records are of an earlier epoch than its own', () => {
+  it('a leader truncates a follower that cannot be elected, or whose extra records are from an earlier epoch', () => {
     expect(open({ isr: [1] }).partition.isOutdatedBy(follow, 10)).toBe(false);
     expect(open({ isr: [1, 2] }).partition.isOutdatedBy(follow, 6)).toBe(false);
   });

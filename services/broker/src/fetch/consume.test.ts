@@ -95,7 +95,7 @@ describe('Consume', () => {
     expect(values).toEqual([values[0], (values[0] ?? 0) + 1, (values[0] ?? 0) + 2]);
   });
 
-  it('starts at an offset within a batch, or at a timestamp', async () => {
+  it('Consume starts at an offset within a batch, or at a timestamp', async () => {
     await broker.topic('orders');
     const records = [10, 20, 30, 40].map((timestampMs) =>
       v1.Record.create({ value: Buffer.from(String(timestampMs)), timestampMs }),

@@ -137,7 +137,7 @@ describe('Fetch', () => {
     late.stream.cancel();
   });
 
-  it('exceeds the client’s credit by at most one message', async () => {
+  it('a fetch exceeds the client’s flow-control credit by at most one message', async () => {
     await produce(
       'orders',
       Array.from({ length: 6 }, () => batchOf([Buffer.alloc(KiB)])),

@@ -142,7 +142,7 @@ describe('coordinator responses', () => {
     expect(await committedOffset()).toBe(6);
   });
 
-  test('an error response also waits, because it may depend on uncommitted records', async () => {
+  test('an error response waits for earlier writes to commit, because it may depend on them', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     cluster.partition.commits = false;
     const leaving = watch(heartbeatAfter('one', firstMember, { memberEpoch: -1 }));
@@ -411,7 +411,7 @@ describe('metadata changes', () => {
     expect(numbers(heldHeartbeat.value?.assignment?.partitions)).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
-  test('retries the effects of a topic deletion if the append fails', async () => {
+  test('retries deleting a deleted topic’s offsets if the append fails', async () => {
     await commit(5);
     const { shard } = await cluster.coordinator().runnerFor('g');
     cluster.partition.appendError = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');

@@ -7,7 +7,7 @@ const valuesOf = (values: IntervalValues, now: number, since = 0, names: readonl
   return [startMs, Object.fromEntries(series.map((item) => [`${item.name} ${item.metric}`, item.values]))];
 };
 
-test('sums values per interval, and reports zero for intervals without values', () => {
+test('metric history sums values per interval, and reports zero for intervals without values', () => {
   const values = new IntervalValues(OPTIONS, 1_005);
   values.add('a', 1_006, [1, 10]);
   values.add('a', 1_009, [2, 0]);
@@ -16,7 +16,7 @@ test('sums values per interval, and reports zero for intervals without values', 
   expect(valuesOf(values, 1_035, 1_021)).toEqual([1_020, { 'a in': [5, 0], 'a out': [0, 0] }]);
 });
 
-test('discards intervals outside the window, even if no new value has arrived', () => {
+test('metric history discards intervals outside its window, even if no new value has arrived', () => {
   const values = new IntervalValues(OPTIONS, 0);
   for (const timeMs of [0, 10, 20, 30, 40]) values.add('a', timeMs, [timeMs, 1]);
   expect(valuesOf(values, 40)).toEqual([10, { 'a in': [10, 20, 30, 40], 'a out': [1, 1, 1, 1] }]);
@@ -25,7 +25,7 @@ test('discards intervals outside the window, even if no new value has arrived', 
   expect(valuesOf(values, 1_000)).toEqual([970, { 'a in': [0, 0, 0, 7], 'a out': [0, 0, 0, 7] }]);
 });
 
-test('evicts the least recently updated name beyond maxNames', () => {
+test('metric history evicts the least recently updated series beyond maxNames', () => {
   const values = new IntervalValues(OPTIONS, 0);
   values.add('a', 0, [1, 0]);
   values.add('b', 0, [2, 0]);

@@ -1,6 +1,6 @@
 import { EndOffsetHistory } from './end-offset-history.js';
 
-test('a mirror is complete up to the latest time at which it has the source’s end offset', () => {
+test('a mirror is up to date as of the latest source end offset that it has reached', () => {
   const marks = new EndOffsetHistory();
   expect(marks.completeUntil(100)).toBeUndefined();
   marks.record(1_000, 10, 0);

@@ -72,7 +72,7 @@ describe('producer ids from a source cluster', () => {
     );
   });
 
-  test('maps a producer id to the same value regardless of intermediate clusters', () => {
+  test('a mirrored producer id is the same whether it is mirrored directly or through another cluster', () => {
     for (const id of [0, 4711, 2 ** 52 + 5, Number.MAX_SAFE_INTEGER]) {
       const over = mappedProducerId(
         mappedProducerId(id, producerNamespace(west, east)),

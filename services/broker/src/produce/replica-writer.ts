@@ -4,7 +4,7 @@
  * once, while it reads their headers.
  *
  * Errors: INVALID_REQUEST (no partition), UNKNOWN_LEADER_EPOCH (the client knows a later epoch), those of
- * leader-lookup.ts, POLICY_VIOLATION (the tenant is over its storage limit) and INVALID_RECORD (schema-gate.ts). For
+ * leader-lookup.ts, POLICY_VIOLATION (the tenant is over its storage limit) and INVALID_RECORD (schema-validation.ts). For
  * individual records, MESSAGE_TOO_LARGE and INVALID_TIMESTAMP reject the whole entry.
  */
 import type { Clock } from '@barnabas/common';
@@ -22,8 +22,8 @@ import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import type { ProduceToken, ReplicaPartition } from '../runtime/replica-partition.js';
 import type { TenantMeter } from '../runtime/tenant-meter.js';
 import type { TopicConfigs } from '../runtime/topic-configs.js';
-import type { SchemaGate } from './schema-gate.js';
-import type { TransactionGate } from '../transaction/transaction-gate.js';
+import type { SchemaGate } from './schema-validation.js';
+import type { TransactionGate } from '../transaction/transaction-verifier.js';
 
 export interface ReplicaWriterParts {
   readonly driver: Pick<ReplicaDriver, 'produce'>;

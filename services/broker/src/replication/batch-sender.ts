@@ -17,7 +17,7 @@ import { replicaErrors } from '../core/index.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
 import { alignBatchTo } from './batch-offsets.js';
 import { markToProto, response } from './messages.js';
-import type { SendGate } from './send-gate.js';
+import type { SendGate } from './follower-channel.js';
 import type { ServedPartition } from './served-partition.js';
 import type { LeaderThrottle, Throttled } from './throttle.js';
 

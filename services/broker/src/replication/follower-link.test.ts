@@ -8,7 +8,7 @@ import type { InboundBatches } from '../runtime/replication-port.js';
 import { FollowerLink } from './follower-link.js';
 import { response } from './messages.js';
 import { TokenBucket } from './throttle.js';
-import { ThrottledCredit } from './throttled-credit.js';
+import { ThrottledCredit } from './follower-throttle.js';
 
 const TIMEOUT_MS = 9_000;
 const WINDOW = 800;
@@ -140,7 +140,7 @@ afterEach(() => fixture.link.stop());
 const nextTick = () => Promise.resolve();
 
 describe('a follower’s stream to its leader', () => {
-  it('opens the stream with a handshake for the first partition, and fetches after the leader’s reply', () => {
+  it('a follower sends a handshake for its first partition, and grants credit after the leader’s reply', () => {
     fixture.link.attach(fixture.partition);
     expect(fixture.leader.received).toEqual([
       {
@@ -161,7 +161,7 @@ describe('a follower’s stream to its leader', () => {
     expect(fixture.calls).toEqual(['linked', 'linked']);
   });
 
-  it('reconnects with exponential backoff and a new session number after the stream breaks', () => {
+  it('a follower reconnects with exponential backoff and a new session after its stream breaks', () => {
     fixture.startFollowing();
     fixture.leader.listener?.onClose(undefined);
     expect(fixture.calls).toEqual(['linked', 'unlinked 1']);
@@ -183,7 +183,7 @@ describe('a follower’s stream to its leader', () => {
     expect(sessions).toEqual(sessions.map((_, index) => index + 1));
   });
 
-  it('connects only once the leader’s address and its own broker epoch are known', () => {
+  it('a follower connects only once the leader’s address and its own broker epoch are known', () => {
     fixture.isKnown = false;
     fixture.link.attach(fixture.partition);
     fixture.time.advance(100);
@@ -210,7 +210,7 @@ describe('a follower’s stream to its leader', () => {
     expect(fixture.leaders.length).toBeGreaterThan(1);
   });
 
-  it('reconnects when the broker registers again, and closes with its last partition', () => {
+  it('a follower reconnects when its broker registers again, and disconnects with its last partition', () => {
     fixture.startFollowing();
     fixture.link.registeredAs(7);
     expect(fixture.leader.cancelled).toBe(false);
@@ -226,7 +226,7 @@ describe('a follower’s stream to its leader', () => {
     expect(fixture.leaders).toHaveLength(2);
   });
 
-  it('does not reconnect after the link has stopped, even if partitions attach again', () => {
+  it('a stopped follower connection does not reconnect, even if partitions are added again', () => {
     fixture.startFollowing();
     // Like the core, attach the partition again whenever it is unlinked.
     fixture.onUnlinked = () => fixture.link.attach(fixture.partition);
@@ -260,8 +260,8 @@ describe('a follower’s stream to its leader', () => {
   });
 });
 
-describe('a partition with an active follow request', () => {
-  it('ignores the leader’s messages for a partition’s earlier follow requests', () => {
+describe('a partition that is being replicated', () => {
+  it('a follower ignores the leader’s messages for its earlier replication requests', () => {
     fixture.startFollowing(4);
     const { leader } = fixture;
     const response = { $case: 'agreed', agreed: {} } as const;
@@ -274,7 +274,7 @@ describe('a partition with an active follow request', () => {
     expect(fixture.calls).toEqual(['linked', 'positioned 4', 'batches 4', 'marked 4', 'ended 4']);
   });
 
-  it('cancels the previous follow request before it sends a new one', () => {
+  it('a follower cancels its previous replication request for a partition before it sends a new one', () => {
     fixture.startFollowing(4);
     fixture.sendFollow(5);
     expect(fixture.leader.cases().filter((item) => item === 'follow' || item === 'unfollow')).toEqual([
@@ -295,7 +295,7 @@ describe('a partition with an active follow request', () => {
     expect(fixture.leader.received.slice(3)).toEqual([{ part: { $case: 'acknowledge', acknowledge: { partitions } } }]);
   });
 
-  it('reports a full disk in only one acknowledgement', async () => {
+  it('a follower reports a full disk in only one acknowledgement', async () => {
     fixture.startFollowing(4);
     fixture.link.acknowledge(fixture.partition, 4, true);
     fixture.link.acknowledge(fixture.partition, 4);
@@ -308,7 +308,7 @@ describe('a partition with an active follow request', () => {
     expect(fullFlags).toEqual([true, undefined]);
   });
 
-  it('holds acknowledgements while the stream is full, and sends them when it drains', async () => {
+  it('a follower holds acknowledgements while the stream is full, and sends them when it drains', async () => {
     fixture.startFollowing(4);
     fixture.leader.isFull = true;
     fixture.link.acknowledge(fixture.partition, 4);
@@ -322,7 +322,7 @@ describe('a partition with an active follow request', () => {
     expect(fixture.leader.cases().at(-1)).toBe('acknowledge');
   });
 
-  it('returns credit for written batches once it reaches a fraction of the window', () => {
+  it('a follower returns flow-control credit for written batches once it reaches a fraction of the window', () => {
     fixture.startFollowing(4);
     for (let n = 0; n < 2; n++) {
       fixture.leader.send({ $case: 'batches', batches: { handle: 4, batches: Buffer.alloc(60), mark: MARK } });

@@ -17,7 +17,7 @@ import type { FollowerLogState } from '../runtime/replication-port.js';
 import { LeaderConnection } from './leader-connection.js';
 import type { ConnectionUser, LeaderConnectionOptions } from './leader-connection.js';
 import { positionFromProto, request } from './messages.js';
-import type { ThrottledCredit } from './throttled-credit.js';
+import type { ThrottledCredit } from './follower-throttle.js';
 
 /** Options shared by all links. */
 export interface FollowerLinkOptions extends LeaderConnectionOptions {

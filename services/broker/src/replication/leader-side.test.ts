@@ -144,7 +144,7 @@ describe('follow requests', () => {
   it.each([
     ['an unknown topic', { topicId: 'nowhere' }, 'UNKNOWN_TOPIC_ID'],
     ['a future leader epoch', { leaderEpoch: 4 }, 'UNKNOWN_LEADER_EPOCH'],
-  ])('rejects a follow request for %s, and keeps the stream open', async (_, change, code) => {
+  ])('rejects a replication request for %s, and keeps the stream open', async (_, change, code) => {
     const follower = await startFollower();
     follower.stream.write(follow({ handle: 1, ...change }));
     expect(await endOf(follower, 1)).toBe(code);
@@ -152,7 +152,7 @@ describe('follow requests', () => {
     expect(await positionOf(follower, 2)).toMatchObject({ $case: 'agreed' });
   });
 
-  it('ends a follow request with FENCED_LEADER_EPOCH when the leader epoch changes', async () => {
+  it('ends a replication request with FENCED_LEADER_EPOCH when the leader epoch changes', async () => {
     const follower = await startFollower();
     follower.stream.write(follow());
     await positionOf(follower);

@@ -1,12 +1,12 @@
 import { VirtualTime } from '@barnabas/common';
 import { LeaderThrottle, TokenBucket } from './throttle.js';
-import { ThrottledCredit } from './throttled-credit.js';
+import { ThrottledCredit } from './follower-throttle.js';
 
 const time = () => new VirtualTime();
 const behind = { topic: 'orders', partition: 0, isr: [1] };
 
 describe('a token bucket', () => {
-  it('refills at its rate, holds at most one second of tokens, and can be overdrawn', () => {
+  it('a token bucket refills at its rate, holds at most one second of tokens, and can be overdrawn', () => {
     const clock = time();
     const bucket = new TokenBucket(() => 100, clock);
     expect(bucket.tokens).toBe(100);
@@ -18,7 +18,7 @@ describe('a token bucket', () => {
     expect(bucket.tokens).toBe(100);
   });
 
-  it('is unlimited without a rate, and applies a rate that is set later', () => {
+  it('a token bucket is unlimited without a rate, and applies a rate that is set later', () => {
     const clock = time();
     let rate = Infinity;
     const bucket = new TokenBucket(() => rate, clock);

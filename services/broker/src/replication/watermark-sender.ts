@@ -4,7 +4,7 @@
  */
 import type { internal } from '@barnabas/protocol';
 import { markToProto, response } from './messages.js';
-import type { SendGate } from './send-gate.js';
+import type { SendGate } from './follower-channel.js';
 import type { ServedPartition } from './served-partition.js';
 
 export class WatermarkSender {

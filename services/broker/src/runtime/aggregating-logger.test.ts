@@ -10,7 +10,7 @@ beforeEach(() => {
   log = new AggregatingLogger({ ...silentLogger, info: (message, facts = {}) => void lines.push([message, facts]) });
 });
 
-it('writes a few log lines unchanged when it flushes', () => {
+it('the aggregating logger writes lines unchanged if there are only a few', () => {
   log.info('changed', { topic: 'a', partition: 0 });
   log.info('cut', { topic: 'b' });
   log.info('changed', { topic: 'a', partition: 1 });

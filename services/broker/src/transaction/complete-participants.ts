@@ -10,7 +10,7 @@ import { replicaErrors } from '../core/index.js';
 import type { ProduceOutcome } from '../core/index.js';
 import type { GroupCoordinator } from '../group/group-coordinator.js';
 import type { ProduceToken, ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
-import type { TransactionGate } from './transaction-gate.js';
+import type { TransactionGate } from './transaction-verifier.js';
 
 export interface LocalParticipants {
   readonly driver: ReplicaDriver;

@@ -31,7 +31,7 @@ import {
   tracksKeptEpochs,
 } from './transaction-coordinator.js';
 import type { TransactionCoordinator } from './transaction-coordinator.js';
-import type { TransactionGate } from './transaction-gate.js';
+import type { TransactionGate } from './transaction-verifier.js';
 
 /** The handlers' dependencies. Available from when the broker has opened its logs until it stops. */
 export interface Transactions {

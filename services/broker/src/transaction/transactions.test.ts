@@ -309,7 +309,7 @@ describe('transactions that a partition leader may commit', () => {
     ]);
   });
 
-  test('a repeated end notification retains a partition with an open transaction, without ending it', async () => {
+  test('a repeated end-of-transaction request does not end the producer’s next transaction', async () => {
     await level(5);
     const producer = await new WireProducer('p').init();
     expect([await producer.send('a'), await producer.end(true)]).toEqual([undefined, undefined]);

@@ -11,7 +11,7 @@ beforeEach(() => {
   verified.add(partition, producer);
 });
 
-test('a verification applies only to the same producer id, producer epoch, partition and leader epoch', () => {
+test('a cached transaction verification applies only to the same producer id, producer epoch, partition and leader epoch', () => {
   expect(verified.has(partition, producer)).toBe(true);
   expect(verified.has(partition, { ...producer, producerEpoch: 2 })).toBe(false);
   expect(verified.has(partition, { ...producer, producerId: 8 })).toBe(false);

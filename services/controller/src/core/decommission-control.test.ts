@@ -74,7 +74,7 @@ test('reports a replica without a target broker as stuck, and moves it once a br
   expect(decommission(1)).toEqual({ remainingPartitions: 0, stuck: [] });
 });
 
-test('repeating the request replaces a target broker that has died', () => {
+test('repeating a decommission request replaces a target broker that has died', () => {
   core.createTopic('a', { partitions: 1, replicationFactor: 1 });
   const [holder = -1] = core.partition('a', 0).replicas;
   decommission(holder);

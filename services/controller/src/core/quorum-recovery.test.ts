@@ -21,7 +21,7 @@ test.each([
   expect(image.offset).toBeGreaterThan(1_000_000);
 });
 
-test('a broker with newer metadata objects to a recovery until its copy is used or the loss is accepted', () => {
+test('a broker with newer metadata blocks a quorum recovery until its copy is used or the loss is accepted', () => {
   const ahead = imageAt(3, 90);
   const first = recover([log(imageAt(3, 80))]).image;
   expect(fateInRecovery(ahead, first)).toBe('missing');

@@ -80,7 +80,7 @@ test('with replication factor 1, leader counts per broker differ by at most one'
   );
 });
 
-test('never prefers a fenced leader, and uses fenced brokers only if the others are too few (RPL3)', () => {
+test('never makes a fenced broker the preferred leader, and uses fenced brokers only if the others are too few (RPL3)', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 6 }),
@@ -107,7 +107,7 @@ test('places added partitions so that they balance the topic’s existing replic
   expect(counts).toEqual([2, 2, 2, 2]);
 });
 
-test('spreads the next-in-line replicas of one broker’s partitions over many brokers', () => {
+test('spreads the second replicas of one broker’s partitions over many brokers', () => {
   const brokers = brokersOf([10], false);
   const lists = placeReplicas({ brokers, partitions: 200, replicationFactor: 2, random: new SeededRandom(5) });
   const successors = new Set(lists.filter(([leader]) => leader === 1).map(([, next]) => next));

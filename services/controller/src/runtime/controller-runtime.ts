@@ -29,7 +29,7 @@ import {
   rebalanceLeaders,
 } from '../core/index.js';
 import type { CommittedBatch, ControllerSettings, Decision, FirstUser, Rebalance } from '../core/index.js';
-import { BrokerWatch } from './broker-watch.js';
+import { BrokerWatch } from './dead-broker-detector.js';
 import { decodeCommand, encodeSnapshot } from './raft-command.js';
 import { commitMetrics } from './commit-metrics.js';
 import type { CommitMetrics } from './commit-metrics.js';
@@ -40,7 +40,7 @@ import { LeaderBalance } from './leader-balance.js';
 import { MetadataFeeds } from './metadata-feeds.js';
 import type { QuorumView } from './metadata-feeds.js';
 import { quorumView } from './quorum-view.js';
-import { SessionWatch } from './session-watch.js';
+import { SessionWatch } from './broker-session-timer.js';
 import { WriteQueue } from './write-queue.js';
 
 export interface ControllerRuntimeOptions {

@@ -69,7 +69,7 @@ function applyMessages(messages: readonly Response[], base: MetadataImage = empt
 
 const kinds = (messages: readonly Response[]) => messages.map(({ part }) => part?.$case ?? 'leader');
 
-test('a new follower gets a chunked snapshot, then every batch', () => {
+test('a new metadata follower gets a chunked snapshot, then every batch', () => {
   commitTopics(0, 3);
   const stream = follow(0);
   const first = stream.take();
@@ -90,7 +90,7 @@ test('a reconnecting follower gets only the batches that it missed', () => {
   ]);
 });
 
-test('a reconnecting follower gets a snapshot if its offset is no longer in the tail', () => {
+test('a reconnecting metadata follower gets a snapshot if its offset is no longer in memory', () => {
   const stream = follow(1);
   stream.close();
   expect(feeds.size).toBe(0);

@@ -82,7 +82,7 @@ test('batches concurrent requests into one proposal, each seeing the previous on
   expect(await outcomes(...responses)).toEqual(['a', 'b', 'TOPIC_ALREADY_EXISTS']);
 });
 
-test('requests that arrive during a proposal form the next one', async () => {
+test('requests that arrive during a Raft proposal are batched into the next one', async () => {
   const first = submit('a');
   await outcomes(first);
   const laterSubmissions = [submit('b'), submit('c'), submit('a')];
@@ -125,7 +125,7 @@ test('responds without a Raft proposal if no request writes records', async () =
   expect(proposals).toEqual([]);
 });
 
-test('discards the staged state of a rejected proposal', async () => {
+test('discards the uncommitted metadata of a rejected Raft proposal', async () => {
   const responses = [submit('a'), submit('a')];
   await outcomes(...responses);
   proposals[0]?.done.reject(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'later'));
@@ -202,7 +202,7 @@ test('an invariant violation stops the queue and fails all waiting requests', as
   expect(await outcomes(submit('b'))).toEqual(['NOT_CONTROLLER']);
 });
 
-test('throws if a command that it did not propose is committed in its own term', async () => {
+test('the controller throws if a Raft command that it did not propose is committed in its own term', async () => {
   await outcomes(submit('a'));
   expect(() => queue.takeInFlight(Buffer.from('other'), 1)).toThrow(/the one that it proposed/);
   expect(queue.takeInFlight(Buffer.from('other'), 2)).toBe(false);

@@ -31,7 +31,7 @@ async function outcomesOf(...batches: { stream: number; delayMs: number; isLost?
   return outcomes;
 }
 
-test('a batch waits for its predecessor on the stream, however long that takes', async () => {
+test('a batch waits for the batch with the previous sequence number on its stream, however long that takes', async () => {
   const outcomes = await outcomesOf(
     { stream: 0, delayMs: 10_000 },
     { stream: 0, delayMs: 0 },
@@ -40,7 +40,7 @@ test('a batch waits for its predecessor on the stream, however long that takes',
   expect(outcomes).toEqual(['written', 'written', 'written']);
 });
 
-test('a batch waits for a predecessor that goes through another node', async () => {
+test('a batch waits for an earlier batch that was sent through another node', async () => {
   expect(await outcomesOf({ stream: 0, delayMs: 1_000 }, { stream: 1, delayMs: 0 })).toEqual(['written', 'written']);
 });
 

@@ -2,7 +2,7 @@
  * Sends the same requests to an Apache Kafka broker and a Barnabas broker, and compares every response field.
  * Each difference must be listed, with the reason why it does not affect clients.
  */
-import { installPeers } from '../../../bench/kafka/peers.js';
+import { installPeers } from '../../../bench/kafka/external-dependencies.js';
 import { KafkaServer } from '../../../bench/kafka/servers.js';
 import { reservePorts, Nodes } from '../../../support/nodes.js';
 import { sendAdminRequests } from './administration.js';

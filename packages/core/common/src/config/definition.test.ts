@@ -96,7 +96,7 @@ describe('parse', () => {
     );
   });
 
-  test('throws only ConfigError, whatever the input', () => {
+  test('parsing a configuration throws only ConfigError, whatever the input', () => {
     const names = [...definition.names];
     fc.assert(
       fc.property(fc.dictionary(fc.constantFrom(...names), fc.anything()), (values) => {
@@ -148,7 +148,7 @@ describe('parse', () => {
     expect(error.problems[0]).toMatchObject({ key: 'log.retention.ms', value: 'soon' });
   });
 
-  test('reports every problem at once', () => {
+  test('reports every configuration problem at once', () => {
     const error = failure(() => definition.parse({ 'log.retention.ms': 'soon', 'compression.type': 'rar' }));
     expect(error.problems.map((problem) => problem.key)).toEqual(['node.id', 'log.retention.ms', 'compression.type']);
   });
@@ -160,7 +160,7 @@ describe('parse', () => {
     );
   });
 
-  test('checks constraints between keys', () => {
+  test('checks constraints between configuration keys', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'fetch.min.bytes': 101 }));
     expect(error.message).toBe('Configuration key fetch.min.bytes must be at most fetch.max.bytes, not "101"');
   });

@@ -103,7 +103,7 @@ describe('YAML', () => {
     expect(() => parseYaml(text, '/etc/b.yaml')).toThrow('/etc/b.yaml');
   });
 
-  test('loads a file from disk, and names a missing file', () => {
+  test('loads a configuration file, and names it in the error if it is missing', () => {
     const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-config-'));
     try {
       const file = path.join(directory, 'node.yaml');

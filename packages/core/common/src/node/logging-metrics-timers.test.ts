@@ -85,7 +85,7 @@ describe('Prometheus metrics', () => {
     expect(() => metrics.histogram({ name: 'h', help: 'h', buckets: [1] }).observe(NaN)).toThrow('cannot observe');
   });
 
-  it('exposes only the current label sets of a sampled metric', async () => {
+  it('a metric that is sampled on each scrape exposes only its current label sets', async () => {
     const metrics = new PrometheusMetrics({ processMetrics: false });
     let groups = ['a', 'b'];
     const read = () => groups.map((group) => ({ labels: { group }, value: group.length }));
@@ -95,7 +95,7 @@ describe('Prometheus metrics', () => {
     expect(await metrics.expose()).not.toContain('group="a"');
   });
 
-  it('bounds the number of series of a metric', async () => {
+  it('limits the number of time series of a metric', async () => {
     const metrics = new PrometheusMetrics({ processMetrics: false });
     const counter = metrics.counter({ name: 'c_total', help: 'c', labels: ['topic'] });
     for (let topic = 0; topic < 2_500; topic++) counter.add(1, { topic });

@@ -19,7 +19,7 @@ test.each(['ann', '*', 'CN=ann', 'a+b@example.com', '2.5.4.5=#1305ff', 'CN=a\\0A
   },
 );
 
-test('separators inside a value never become attributes', () => {
+test('separators inside a value of a distinguished name never become attributes', () => {
   const value = fc.string({ unit: fc.constantFrom(...'ab,+=#\\"; '), minLength: 1, maxLength: 200 });
   const spelled = value.map((text) => text.replaceAll(/[,+;"\\]|^[ #]| $/g, '\\$&'));
   const check = fc.property(spelled, spelled, (title, name) => {

@@ -107,7 +107,7 @@ test.each(SIGNALS)('converts %s between JSON and bytes as protobufjs does', (sig
   expect(bytes.length).toBe(TYPES[signal].encode(TYPES[signal].decode(bytes)).finish().length);
 });
 
-test('accepts repeated numbers that are not packed', () => {
+test('decodes repeated Protobuf numbers that are not packed', () => {
   // ExportMetricsServiceRequest down to Buckets, whose counts are field 2.
   const inside = (bytes: readonly number[], ...path: readonly number[]): number[] =>
     path.reduceRight((inner: number[], number) => [(number << 3) | 2, inner.length, ...inner], [...bytes]);
@@ -174,7 +174,7 @@ test('rejects corrupted bytes unless protobufjs also accepts them', () => {
   );
 });
 
-test('splits a request into items and reassembles it, preserving unknown fields', () => {
+test('splits an OTLP request into items and reassembles it, preserving unknown fields', () => {
   const { resources } = otlp.requestFromJson('traces', JSON.stringify(EXAMPLES.traces));
   const later = Buffer.concat([resources[0] ?? Buffer.alloc(0), Buffer.from([0xfa, 0x06, 1, 7])]);
   const items = otlp.itemsOf([later, ...resources.slice(1)]);

@@ -34,7 +34,7 @@ test.each(COMPRESSION_TYPES)(
   },
 );
 
-test('marks only the batches that contain a delayed record', () => {
+test('extends the max timestamp only of batches that contain a delayed record', () => {
   const [plain, waiting] = [batch('none', undefined), batch('none', NOW + HOUR)];
   const marked = markWaiting(Buffer.concat([plain, waiting, plain]));
   expect(marked.subarray(0, plain.length)).toEqual(plain);
@@ -49,7 +49,7 @@ test('markCompressed marks a compressed batch, and leaves an uncompressed one to
   expect(latest(markCompressed(batch('lz4', NOW + HOUR)))).toBe(2 * HOUR);
 });
 
-test('leaves a corrupt batch unchanged', () => {
+test('marking delayed records leaves a corrupt batch unchanged', () => {
   const sent = batch('none', NOW + HOUR);
   sent[sent.length - 1] = 7;
   expect(markWaiting(sent)).toBe(sent);

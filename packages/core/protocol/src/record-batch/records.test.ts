@@ -242,7 +242,7 @@ describe('BatchBuilder', () => {
     expect(builder.recordCount).toBe(0);
   });
 
-  test('builds only one batch, and never an empty one', () => {
+  test('a BatchBuilder builds only one batch, and never an empty one', () => {
     const builder = new BatchBuilder({ maxBytes: 100 });
     expect(() => builder.build()).toThrow(/has records/);
     builder.tryAppend(record('x'));
@@ -278,7 +278,7 @@ describe('transaction markers', () => {
     expect(readControlRecord(marker as Record)).toEqual({ kind: outcome, coordinatorEpoch: 12 });
   });
 
-  test('distinguishes other control record types, and rejects malformed markers', () => {
+  test('distinguishes transaction markers from other control records, and rejects malformed markers', () => {
     const key = (hex: string) => Buffer.from(hex, 'hex');
     expect(readControlRecord({ key: key('00000002'), value: null })).toEqual({ kind: 'other', type: 2 });
     expect(readControlRecord({ key: key('0000000100'), value: key('0001000000070000') })).toEqual({

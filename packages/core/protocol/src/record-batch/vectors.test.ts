@@ -63,7 +63,7 @@ function asJava(record: StoredRecord, like: JavaRecord | undefined): JavaRecord 
   return { ...common, ...withValue, headers: namedHeaders, ...control };
 }
 
-test('there is a vector for each compression type and each kind of batch', () => {
+test('the reference batches from the Java client cover each compression type and each kind of batch', () => {
   expect(new Set(vectors.map((vector) => vector.header.compression))).toEqual(
     new Set(['none', 'gzip', 'snappy', 'lz4', 'zstd']),
   );

@@ -42,7 +42,7 @@ test('opens more connections so that long-lived streams do not block other calls
   await end(chats);
 });
 
-test('closes idle extra connections, but keeps a spare one while the first is full', async () => {
+test('closes idle pooled connections, but keeps a spare while the first is at its stream limit', async () => {
   const closed = jest.spyOn(GrpcChannel.prototype, 'close');
   const chats = await open(32);
   await end(chats.slice(8));

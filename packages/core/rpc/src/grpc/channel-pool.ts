@@ -8,7 +8,7 @@
  */
 import type { ClientLimits } from '../limits.js';
 import type { OutgoingCall } from '../outgoing-call.js';
-import type { StreamEnd } from '../stream-end.js';
+import type { StreamEnd } from '../stream-base.js';
 import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcChannel } from './channel.js';
 import type { ClientTls } from './channel.js';

@@ -11,7 +11,7 @@ import { cancelledByCaller } from '../call-errors.js';
 import { asBytes, decodeResponse, encodeMessage } from '../codec.js';
 import type { ClientLimits } from '../limits.js';
 import type { OutgoingCall } from '../outgoing-call.js';
-import type { StreamEnd } from '../stream-end.js';
+import type { StreamEnd } from '../stream-base.js';
 import { fromWireStatus } from '../wire-status.js';
 import { RenewableChannelCredentials } from '../tls/credentials.js';
 import type { ChannelTls } from '../tls/credentials.js';

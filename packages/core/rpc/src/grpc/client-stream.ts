@@ -8,7 +8,7 @@ import type { ClientDuplexStream, ClientReadableStream, Metadata, StatusObject }
 import { cancelledByCaller, resetByProxy } from '../call-errors.js';
 import { decodeResponse, encodeMessage } from '../codec.js';
 import type { ClientLimits } from '../limits.js';
-import type { Classify } from '../stream-end.js';
+import type { Classify } from '../stream-base.js';
 import type { MethodDefinition } from '../types.js';
 import { fromWireStatus, isProxyReset } from '../wire-status.js';
 import { GrpcStream } from './grpc-stream.js';

@@ -18,7 +18,7 @@ import type { ConnectorOptions } from '../channel-connector.js';
 import type { ConnectionAge } from '../limits.js';
 import { rejectAll, service } from '../role.js';
 import { StreamRecorder, record, TestDefinition, text } from '../test-kit/index.js';
-import type { StreamEnd } from '../stream-end.js';
+import type { StreamEnd } from '../stream-base.js';
 import type { Connector, MessageStream, RunningServer } from '../types.js';
 import { ConnectionLifetime } from './connection-lifetime.js';
 import { serve } from './server.js';

@@ -15,8 +15,8 @@ import type { BarnabasError } from '@barnabas/protocol';
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { heartbeatTimeout, sendBufferOverflow } from '../call-errors.js';
 import type { Limits } from '../limits.js';
-import { StreamEnd } from '../stream-end.js';
-import type { Classify } from '../stream-end.js';
+import { StreamEnd } from '../stream-base.js';
+import type { Classify } from '../stream-base.js';
 import { HeartbeatTimer, isHeartbeat } from './heartbeats.js';
 import type { HeartbeatSource } from './heartbeats.js';
 

@@ -11,7 +11,7 @@ test("assumes nginx's default body size limit from its Server header, and no lim
   expect(limits).toEqual([Infinity, MiB, Infinity]);
 });
 
-test('infers a size limit from the reset of a large stream, and forgets it later', () => {
+test('infers a proxy’s size limit when it resets a large stream, and forgets the limit later', () => {
   let nowMs = 0;
   const profile = new ServerProfile(() => nowMs);
   expect([profile.wasReset(1_000), profile.maxStreamBytes]).toEqual([false, Infinity]);

@@ -34,7 +34,7 @@ describe('a server', () => {
     server = undefined;
   });
 
-  test('fails with INVALID_CONFIG if its address is already in use', async () => {
+  test('a server fails with INVALID_CONFIG if its address is already in use', async () => {
     server = await serve({ listen, services });
     const secondServer = serve({ listen: { host: '127.0.0.1', port: server.port }, services });
     await expect(secondServer).rejects.toMatchObject({
@@ -121,7 +121,7 @@ describe('a server', () => {
     server = undefined;
   });
 
-  test('stops even if grpc-js never completes its graceful shutdown', async () => {
+  test('a server stops even if grpc-js never completes its graceful shutdown', async () => {
     server = await serve({ listen, services });
     const shutdown = jest.spyOn(Server.prototype, 'tryShutdown').mockImplementation(() => {});
     await server.stop(0);

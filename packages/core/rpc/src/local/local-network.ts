@@ -19,7 +19,7 @@ import { callLimits, maxResponseBytes } from '../limits.js';
 import type { Limits } from '../limits.js';
 import type { OutgoingCall } from '../outgoing-call.js';
 import type { ServiceRegistration } from '../role.js';
-import type { StreamEnd } from '../stream-end.js';
+import type { StreamEnd } from '../stream-base.js';
 import { LOCAL_PEER } from '../types.js';
 import type { FaultListener, ServerInterceptor } from '../types.js';
 import { DeliveryQueue, estimateBytes } from './delivery-queue.js';

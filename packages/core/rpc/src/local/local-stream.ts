@@ -16,8 +16,8 @@ import {
   tooLarge,
 } from '../call-errors.js';
 import type { Limits } from '../limits.js';
-import { StreamEnd } from '../stream-end.js';
-import type { Classify } from '../stream-end.js';
+import { StreamEnd } from '../stream-base.js';
+import type { Classify } from '../stream-base.js';
 import { estimateBytes } from './delivery-queue.js';
 import type { DeliveryQueue } from './delivery-queue.js';
 

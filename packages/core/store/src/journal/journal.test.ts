@@ -321,7 +321,7 @@ describe('a journal in memory, with simulated crashes', () => {
       expect(await contentOf(await stores.open(at(1)))).toEqual(expected(1));
     });
 
-    test('a write that starts a new key range gets its own value file', async () => {
+    test('a write that starts a new key range is flushed to a separate file', async () => {
       const { one, flush, expected, files } = await evicted();
       await flush(2);
       await flush(3, true);
@@ -419,7 +419,7 @@ describe('a journal in memory, with simulated crashes', () => {
     expect(await contentOf(await (await begin(memory, '/d')).stores.open(at(1)))).toEqual(['1=a', '2=b']);
   });
 
-  test('a journal without a ledger is not replayed after another program has opened the directory', async () => {
+  test('a journal without its list of stores is not replayed after another program has opened the directory', async () => {
     const memory = new MemoryStoreFactory();
     const { stores } = await begin(memory, '/d', LIMITS, { hasLedger: false });
     const one = await stores.open(at(1));
@@ -489,12 +489,12 @@ describe('a journal in memory, with simulated crashes', () => {
       expect(report?.damage.size).toBe(1);
     });
 
-    test('any store may be affected by journal corruption if there is no ledger', async () => {
+    test('journal corruption marks every store as suspect if the list of journaled stores is missing', async () => {
       const { reopen, overwritten } = await crashed({ hasLedger: false });
       expect((await reopen(overwritten('busy-second'))).report).toMatchObject({ isUnattributed: true });
     });
 
-    test('a journal with a ledger is replayed although another program has opened the directory', async () => {
+    test('a journal with its list of stores is replayed although another program has opened the directory', async () => {
       const { memory } = await crashed();
       await (await memory.open('/d/lock')).close();
       const { report, stores } = await begin(memory, '/d');

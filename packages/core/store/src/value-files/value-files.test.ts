@@ -357,7 +357,7 @@ describe('value files on disk', () => {
     expect(store.getSync(keyOf(3))?.toString()).toBe(large('v3'));
   });
 
-  test('a copy is complete once the store is closed', async () => {
+  test('a copy of an open store is complete once that store is closed', async () => {
     await append(0, 5);
     await stores.copy(join(root, 's'), join(root, 'copy'));
     await append(5, 8);

@@ -171,7 +171,7 @@ test('negotiates protocol version 3.0 with a client that requests a newer minor 
   ]);
 });
 
-test('a portal suspends after the requested number of rows, and resumes on the next Execute', async () => {
+test('a PostgreSQL portal suspends after the requested number of rows, and resumes on the next Execute', async () => {
   const client = await ready();
   results = () => list([1, 2, 3].map((ms) => ['ann', ms]));
   client.send('P', '', 'SELECT user, ms FROM clicks', int16(0));

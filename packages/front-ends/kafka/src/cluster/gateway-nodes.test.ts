@@ -52,7 +52,7 @@ test('each gateway gets an even share of partitions, and keeps them when another
   }
 });
 
-test('exactly one gateway lists each group and each broker’s log directories', () => {
+test('exactly one gateway reports each group and each broker’s log directories', () => {
   const alive = [gatewayAddress(1), gatewayAddress(2), gatewayAddress(3)];
   const clusters = alive.map((own) => seenAt(own, () => alive));
   for (let number = 0; number < 20; number++) {

@@ -193,7 +193,7 @@ test('reads all partitions of a connection over one stream, and closes it with t
   expect(open.count).toBe(OTHER_READERS);
 });
 
-test('keeps granting credit to the shared stream while the client keeps up', async () => {
+test('keeps granting flow-control credit to a connection’s shared fetch stream while the client keeps up', async () => {
   const { server, poll } = connect();
   await poll();
   for (let offset = 0; offset < 100; offset++) {
@@ -230,7 +230,7 @@ test('serves the other partitions while the client takes a backlog one batch at 
   }
 });
 
-test('returns a partition to the shared stream once the client has caught up', async () => {
+test('returns a partition to the shared fetch stream once the client has caught up', async () => {
   const { server, time, poll } = connect();
   await poll();
   server.append(1, 10, 8 * KiB);

@@ -39,7 +39,7 @@ test('returns the batches that fit the byte limit, but always at least one', () 
   expect(reader.bytes).toBe(0);
 });
 
-test('continues only from the offset after the last batch returned', () => {
+test('a partition reader is reused only for a fetch at the offset after its last batch', () => {
   const reader = readerOf(10, 50_000, 50);
   const place = { topic: 'clicks', topicId: '', partition: 0, leaderEpoch: -1, lastFetchedEpoch: -1, maxBytes: 1 };
   reader.take(4_000, true);

@@ -138,7 +138,7 @@ async function pass(ms: number): Promise<void> {
   time.advance(ms);
 }
 
-test('holds a connection briefly while the node starts, and closes it if startup takes longer', async () => {
+test('holds a Kafka connection briefly while the node starts, and closes it if startup takes longer', async () => {
   const serve = await listenEarly();
   const connectEarly = async () => {
     const pending = new Client().sendRequest({ ...API.apiVersions, version: 0 });

@@ -134,7 +134,7 @@ test.each([
   expect(String(error)).toContain(reason);
 });
 
-test('limits the expansion of WITH queries that reference each other', async () => {
+test('limits the size to which WITH queries that reference each other can expand', async () => {
   const named = Array.from({ length: 40 }, (_, index) => {
     const before = index === 0 ? 'clicks' : `n${index - 1}`;
     return `n${index} AS (SELECT * FROM ${before} UNION ALL SELECT * FROM ${before})`;

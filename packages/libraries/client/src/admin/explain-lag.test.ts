@@ -58,7 +58,7 @@ const explain = (
   partitions = [partition(0, 5), partition(1, 5)],
 ) => explainLag(group(members, partitions), given).map(({ text }) => text);
 
-test('explains the lag of a group', () => {
+test('explains why a consumer group is lagging', () => {
   expect(explain([], ratesOf(0), [])).toEqual(['The group has read nothing yet.']);
   expect(explain([], ratesOf(10), [partition(0, 10, { lagMs: 90_000 })])).toEqual([
     'No consumer is running, and 10 records are waiting, the oldest for about 2 minutes. A new consumer will resume from the committed offsets.',

@@ -117,7 +117,7 @@ describe('requests to partition leaders', () => {
     );
   }
 
-  test('splits a request by leader and returns the results in request order', async () => {
+  test('splits a request by partition leader, and returns the results in request order', async () => {
     start();
     const entries = [1, 0, 1].map((partition) => ({ topic: 't', partition }));
     expect(await offsetsOf(entries)).toMatchObject([

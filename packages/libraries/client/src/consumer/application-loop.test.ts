@@ -66,7 +66,7 @@ test.each([Number.NaN, -1, undefined as never])('poll rejects a timeout of %s', 
   expect(await harness.run(firstConsumer.poll(0))).toEqual([]);
 });
 
-test('an error that follows records is thrown by the next poll', async () => {
+test('poll returns the records before an error, and the next poll throws it', async () => {
   start();
   append(0, 3);
   const firstConsumer = consumer();

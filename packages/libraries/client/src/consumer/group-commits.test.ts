@@ -48,7 +48,7 @@ describe('auto-commit', () => {
     expect(texts(secondReader.records)).toEqual(['0/3', '0/4']);
   });
 
-  test('auto-commits the start position of a partition without records', async () => {
+  test('auto-commits the start position of a partition even if no record was consumed', async () => {
     start();
     appendToAll(3);
     const reader = new Reader(consumer({ autoOffsetReset: 'latest' }));

@@ -346,7 +346,7 @@ test('run rejects invalid or contradictory options', async () => {
   }
 });
 
-test('the low watermark is the first unfinished offset', () => {
+test('the committable offset is the first one whose handler has not finished', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1e9 }), (seed) => {
       const random = new SeededRandom(seed);

@@ -27,7 +27,7 @@ function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
   return harness.run(loop());
 }
 
-test('a second loop redelivers the last record of the first, unless it was committed', async () => {
+test('a second consume loop redelivers the last record of the first, unless it was committed', async () => {
   const consumer = member();
   expect(offsetsOf(await take(consumer, 3))).toEqual([0, 1, 2]);
   expect(offsetsOf(await take(consumer, 2))).toEqual([2, 3]);

@@ -12,7 +12,7 @@ class Stream {
   }
 }
 
-test('a single stream gets the whole window, and new credit for the bytes that it releases', () => {
+test('a single fetch stream gets the whole flow-control window, and new credit for the bytes that it releases', () => {
   const window = new CreditWindow<Stream>(1_000);
   const stream = new Stream();
   window.add(stream);
@@ -25,7 +25,7 @@ test('a single stream gets the whole window, and new credit for the bytes that i
   expect(stream.outstanding).toBe(1_000);
 });
 
-test('an idle stream that holds the window does not starve other streams', () => {
+test('an idle fetch stream that holds the flow-control window does not starve other streams', () => {
   const window = new CreditWindow<Stream>(1_000);
   const [idle, busy] = [new Stream(), new Stream()];
   window.add(idle);
@@ -41,7 +41,7 @@ test('an idle stream that holds the window does not starve other streams', () =>
   }
 });
 
-test('exceeds the window by at most one message per stream and starves no stream, in any event order', () => {
+test('exceeds the flow-control window by at most one message per stream and starves no stream, in any event order', () => {
   const message = 300;
   const action = fc.record({
     stream: fc.nat(3),

@@ -27,7 +27,7 @@ test('rejects an allocation that is larger than the total buffer memory', () => 
   expect(() => memory.exchange(memory.take() as Buffer, 17 * KIB)).toThrow('buffer.memory (16384 bytes)');
 });
 
-test('reuses a buffer only after it has been returned', () => {
+test('reuses a batch buffer only after it has been returned to the pool', () => {
   const memory = new BufferMemory(64 * KIB, 16 * KIB);
   const [first, second] = [memory.take() as Buffer, memory.take() as Buffer];
   memory.release(first.length, first);

@@ -55,7 +55,7 @@ test('assigns no sequence numbers before it has a producer id', () => {
   expect(sequences.assign(1).producerId).toBe(8);
 });
 
-test('assigns no sequence numbers after a failure until the state of the leader is known', () => {
+test('assigns no sequence numbers after a failure until it is known what the leader has written', () => {
   const { sequences } = createSequences();
   sequences.assign(2);
   sequences.assign(2);
@@ -108,7 +108,7 @@ test.each<[string, number, 'next-epoch' | 'new-id']>([
   expect(sequences.assign(1)).toEqual({ producerId: 9, producerEpoch: 0, baseSequence: 1 });
 });
 
-test('immediately uses a producer id that another partition has already renewed', () => {
+test('a partition immediately uses a new producer id that another partition has obtained', () => {
   const { ids, sequences } = createSequences();
   sequences.assign(1);
   ids.current = { producerId: 9, producerEpoch: 0 };

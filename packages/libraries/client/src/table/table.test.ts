@@ -38,7 +38,7 @@ test('opening a table on a missing topic fails within seconds, unless a timeout 
   expect((await harness.run(opening)).size).toBe(0);
 });
 
-test('two tables on one topic converge and report changes', async () => {
+test('two table views of one topic converge and report changes', async () => {
   const [one, other] = [await open(), await open()];
   const changes: string[] = [];
   const unlisten = other.onChange(({ key, value }: TableChange) => changes.push(`${String(key)}=${String(value)}`));

@@ -47,7 +47,7 @@ test('leaves values without secrets unchanged', () => {
   expect(withoutPasswords([], config)).toEqual(config);
 });
 
-test('does not restore a masked secret into an edited value', () => {
+test('does not substitute the stored secret into a masked value that the user has edited', () => {
   const before = { url: 'https://one/?token=pencil' };
   expect(() => withPasswordsOf(before, { url: `https://two/?token=${HIDDEN}` })).toThrow('Replace it with the secret');
 });

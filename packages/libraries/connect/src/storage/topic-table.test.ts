@@ -21,7 +21,7 @@ const open = () =>
     }),
   );
 
-test('an update completes after the topic reader fails and recovers', async () => {
+test('a write to a Connect storage topic completes after its reader fails and recovers', async () => {
   const table = await open();
   await harness.run(table.update(() => ({ one: 1 })));
   const seen: unknown[] = [];
@@ -51,7 +51,7 @@ test('an update completes after the topic reader fails and recovers', async () =
   await harness.run(table.close());
 });
 
-test('an update times out when its topic cannot be read', async () => {
+test('a write to a Connect storage topic times out when the topic cannot be read', async () => {
   const table = await open();
   harness.cluster.intercept(onMethod('Fetch', { kind: 'drop' }));
   harness.cluster.disconnect(1);

@@ -62,7 +62,7 @@ test('after a crash, recognizes an already written message by its id', () => {
   expect(deliveries.offset).toEqual(['c', 'b']);
 });
 
-test('distributes the queues among the tasks', async () => {
+test('distributes the AMQP queues among the connector’s tasks', async () => {
   const config = { 'amqp.queues': 'a, b' };
   expect(await amqpSource.taskConfigs(config, 5)).toHaveLength(2);
 });

@@ -196,7 +196,7 @@ test('skips only the offending document when a whole bulk request is rejected', 
   expect(reported).toEqual(['2 The request failed with status 413: {"error":"too large"}']);
 });
 
-test('fails the task when retries are exhausted, or when the error is not caused by a record', async () => {
+test('the sink task fails when retries are exhausted, or when the error is not caused by a record', async () => {
   const { server, task, reported } = await stage({ 'max.retries': '1', 'schema.ignore': 'true' });
   server.failures.push(500, 500);
   await expect(task.put([record(1, 'a', {})])).rejects.toThrow('status 500');

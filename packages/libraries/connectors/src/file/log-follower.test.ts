@@ -80,7 +80,7 @@ test('reads each line exactly once across random rotations and restarts', async 
   );
 }, 60_000);
 
-test('lists a directory once for all of its logs, and again after it changes', async () => {
+test('lists a directory once for all of its log files, and again after it changes', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-folders-'));
   const pathOf = (name: string) => path.join(folder, name);
   const listings = jest.spyOn(fs.promises, 'readdir');
@@ -106,7 +106,7 @@ test('lists a directory once for all of its logs, and again after it changes', a
   }
 });
 
-test('derives the possible log names from the name of a rotated file', () => {
+test('derives the possible names of a log file from the name of a rotated file', () => {
   expect(logsOf('a-2026-01.log.gz')).toEqual(['a.log', 'a-2026.log']);
   expect(logsOf('.1')).toEqual([]);
   const name = fc.string({ unit: fc.constantFrom('a', '1', '-', '.', 'old', 'gz'), maxLength: 8 });

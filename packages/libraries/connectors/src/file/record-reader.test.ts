@@ -88,7 +88,7 @@ test('preserves and flags text that is not valid in the configured encoding', ()
   expect(western.map((record) => [record.text, record.isMalformed])).toEqual([['€', false]]);
 });
 
-test('records cover the whole text for any chunking, and long ones split at character boundaries', () => {
+test('splitting a file into records loses no text, and long records split at character boundaries', () => {
   const texts = fc
     .array(fc.constantFrom('a', 'é', '€', '😀', '\n', ' '), { maxLength: 60 })
     .map((item) => item.join(''));

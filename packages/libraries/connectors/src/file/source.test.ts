@@ -211,7 +211,7 @@ test('after copytruncate, reads the remaining lines from the copy', async () => 
   await task.idle();
 });
 
-test('a large log does not block other logs', async () => {
+test('a large log file does not delay reading other log files', async () => {
   const runtime = new Runtime();
   fs.writeFileSync(pathOf('a.log'), 'long\n'.repeat(30_000));
   for (const name of ['b.log', 'c.log']) fs.writeFileSync(pathOf(name), 'short\n');
@@ -221,7 +221,7 @@ test('a large log does not block other logs', async () => {
   expect(values.length).toBeLessThan(20_000);
 });
 
-test('reports an unreadable log without blocking other logs', async () => {
+test('reports an unreadable log file without blocking other log files', async () => {
   const runtime = new Runtime();
   fs.writeFileSync(pathOf('a.log'), 'one\ntwo\n');
   fs.writeFileSync(pathOf('b.log.1.gz'), 'no gzip');
@@ -232,7 +232,7 @@ test('reports an unreadable log without blocking other logs', async () => {
   await expect(singleFile.take(1)).rejects.toThrow('incorrect header check');
 });
 
-test('warns once while no file matches', async () => {
+test('warns once while no file matches the configured path', async () => {
   const runtime = new Runtime();
   const task = await runtime.run({ files: pathOf('*.log') });
   await task.idle();

@@ -36,7 +36,7 @@ async function serve(reply: Reply): Promise<{ readonly url: string; readonly req
 
 const context = { signal: new AbortController().signal, log: () => undefined };
 
-test('emits new records once, ordered by the offset field, even if values are equal', () => {
+test('the HTTP source emits new records once, ordered by the offset field, even if values are equal', () => {
   const values = [
     { t: 3, n: 'c' },
     { t: 1, n: 'a' },
@@ -55,7 +55,7 @@ test('emits new records once, ordered by the offset field, even if values are eq
   expect([recordsAt({ a: { b: [1] } }, 'a.b'), recordsAt({}, 'a.b'), recordsAt(5, '')]).toEqual([[1], [], [5]]);
 });
 
-test('orders timestamp offsets chronologically, regardless of their format', () => {
+test('the HTTP source orders timestamp offsets chronologically, regardless of their format', () => {
   const times = [
     ...[
       '2024-10-27T02:30:00+02:00',
@@ -73,7 +73,7 @@ test('orders timestamp offsets chronologically, regardless of their format', () 
   expect(read.map(({ offset }) => offset.offset)).toEqual(times);
 });
 
-test('rejects a link to a different server', () => {
+test('rejects a pagination link to a different server', () => {
   expect(onSameServer('/a?page=2', 'http://h:1/a')).toBe('http://h:1/a?page=2');
   expect(() => onSameServer('http://other/a', 'http://h:1/a')).toThrow('different server');
 });
@@ -296,7 +296,7 @@ describe('a server that fails on one record', () => {
     expect((await sent(['cut', 'crash', 'a'], bad)).reported).toEqual(['cut', 'crash']);
   });
 
-  test('does not blame a record if the server fails on all records', async () => {
+  test('does not report a record as invalid if the server fails on all records', async () => {
     const { taken, reported, failure } = await sent(['crash', 'cut'], bad);
     expect([taken, reported, failure]).toEqual(['', [], 'POST URL failed with status 500 ']);
   });

@@ -274,13 +274,13 @@ test('creates a column for each record field, and adds columns for new fields', 
   ]);
 });
 
-test('fails on a missing table unless auto-creation is enabled', async () => {
+test('fails on a missing Iceberg table unless auto-creation is enabled', async () => {
   await expect(start(new FakeLakehouse(), { createsTables: false })).rejects.toThrow(
     'Table lake.t does not exist. Create it, or set iceberg.tables.auto-create-enabled=true',
   );
 });
 
-test('only one of two tasks with the same partition can commit', async () => {
+test('only one of two tasks with the same partition can commit to an Iceberg table', async () => {
   const lake = new FakeLakehouse();
   const { task: suspended } = await start(lake, { commitIntervalMs: 1 });
   await suspended.open(PARTITIONS);
@@ -322,7 +322,7 @@ test('does not repeat a table commit whose response was lost', async () => {
   expect(lake.tables.get('lake.t')?.metadata.snapshots).toHaveLength(3);
 });
 
-test('merges small manifests and preserves the sequence numbers of their files', async () => {
+test('merges small Iceberg manifests and preserves the sequence numbers of their files', async () => {
   const lake = new FakeLakehouse();
   const { task } = await start(lake, { maxManifests: 3 });
   await task.open(PARTITIONS);

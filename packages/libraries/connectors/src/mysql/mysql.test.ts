@@ -110,7 +110,7 @@ test('detects statements that change a table without row events in the binlog', 
   ]).toEqual([...[undefined, undefined, undefined]]);
 });
 
-test('after a restart, writes only the records that are missing from the topic', () => {
+test('after a restart, the MySQL source writes only the records that are missing from the topic', () => {
   const start = { file: 'log.000001', position: 100, gtids: '0-1-5' };
   const resumePoint = resumePointOf(
     JSON.parse(JSON.stringify(offsetOf({ position: start, step: { event: 2, index: 1 }, gtid: '0-1-6' }))),

@@ -241,7 +241,7 @@ async function started(
   return task;
 }
 
-test('reports records that do not fit the file format or name, and writes the others', async () => {
+test('reports records that cannot be encoded in the file format or in a file name, and writes the others', async () => {
   const store = Object.assign(new FailingStore(), {
     faultOf: (name: string) => (name.includes('long') ? 'the name is too long' : undefined),
   });
@@ -316,7 +316,7 @@ test('reads a topic that was recreated while no task ran from its start, into se
   expect(store.objects.get('topics/t/day=0/t+0+g1+0000000000-0000000000.json')).toBe('"c"\n');
 });
 
-test('a suspended task stops writing after another task has taken over its partition', async () => {
+test('a stalled sink task stops writing after another task has taken over its partition', async () => {
   const store = new FailingStore();
   const partitions = [{ topic: 't', partition: 0 }];
   const suspended = await started(store, 2, () => {});

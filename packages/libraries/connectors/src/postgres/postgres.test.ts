@@ -176,7 +176,7 @@ test('omits an unchanged TOAST value that is unavailable from both the row and i
   expect(namesOf(change?.valueSchema?.fields?.find(({ name }) => name === 'after')?.schema)).toEqual(['id']);
 });
 
-test('detects rows that later replication messages change again', () => {
+test('detects rows that are changed again by later replication messages', () => {
   const columns = [eventColumn('id', 23, 'integer', true), eventColumn('n', 25, 'text', false)];
   const table = { schema: 'public', name: 't', topic: 't', columns, sourceFields: SOURCE_FIELDS };
   const update = (id: string, before?: string) => ({
@@ -220,7 +220,7 @@ test('emits a tombstone and a new row when a primary key changes', () => {
   expect(tombstone).toEqual({ topic: 't', timestampMs: 5, key: { id: 2 }, keySchema: change?.keySchema });
 });
 
-test('compares keys without losing digits or bytes', () => {
+test('compares primary keys without losing digits or bytes', () => {
   expect(identityOf([9007199254740993n])).not.toBe(identityOf([9007199254740992n]));
   expect(identityOf([Buffer.from([0xff])])).not.toBe(identityOf([Buffer.from([0xfe])]));
   expect(identityOf([new Date(1)])).not.toBe(identityOf([new Date(2)]));

@@ -269,7 +269,7 @@ test('the Redis sink does not apply the offset of a deleted topic to a recreated
   expect([server.strings.get(OFFSET), (await start('two')).sought]).toEqual(['1', [1n]]);
 });
 
-test('reports a record that Redis rejects, or starts the next run at that record', async () => {
+test('reports a record that Redis rejects, or fails and restarts at that record', async () => {
   const { server, uri } = await serve();
   server.strings.set('jobs', 'no stream');
   const config = { 'redis.uri': uri };

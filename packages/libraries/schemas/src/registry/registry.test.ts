@@ -166,7 +166,7 @@ test('resolves schema references, and prevents deletion of a referenced schema',
   expect(applyRegistration(state, { ...user, subject: 'copy' }).id).toBe(2);
 });
 
-test('enforces the registry modes', () => {
+test('enforces the schema registry’s modes, such as READONLY and IMPORT', () => {
   const state = new RegistryState();
   apply(state, configure(state, undefined, { mode: 'READONLY' }));
   expect(codeOf(() => register(state, schema('"int"')))).toBe(42205);

@@ -63,7 +63,7 @@ test('aborting a transaction closes all tasks, including those whose partitions 
   expect([closed, tasks.all]).toEqual([['closed', 'aborted'], []]);
 });
 
-test('does not commit a transaction that began before the member rejoined the group', async () => {
+test('does not commit a transaction for tasks that were assigned before the member was removed', async () => {
   const consumer = new PartitionLosingConsumer();
   const committed: number[] = [];
   const tasks = new TaskSet({

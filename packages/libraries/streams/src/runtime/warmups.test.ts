@@ -3,7 +3,7 @@ import { Warmups } from './warmups.js';
 const SETTINGS = { maxWarmupReplicas: 2, acceptableRecoveryLag: 10, probingRebalanceIntervalMs: 60_000 };
 const tasks = (...lags: number[]) => lags.map((lag, index) => ({ taskId: `0_${index}`, lag }));
 
-test('limits concurrent warmup replicas, and claims the tasks that have caught up', () => {
+test('limits concurrent warmup replicas, and asks to take over the tasks that have caught up', () => {
   const warmups = new Warmups(SETTINGS);
   const incoming = tasks(500, 10, 400, 300, 0);
   // Task 1 keeps replicating until it migrates here. Task 4 has no state.

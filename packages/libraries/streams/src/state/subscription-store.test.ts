@@ -2,7 +2,7 @@ import { SeededRandom } from '@barnabas/common';
 import { StateBuffer } from './state-buffer.js';
 import { SubscriptionStore } from './subscription-store.js';
 
-test('tracks the subscriptions of each foreign key through many additions and removals', () => {
+test('a foreign-key join tracks the subscriptions of each key through many additions and removals', () => {
   const stored = new Map<string, Buffer>();
   const buffer = new StateBuffer({
     get: (key) => stored.get(Buffer.from(key).toString('latin1')),

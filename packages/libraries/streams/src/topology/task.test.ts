@@ -97,7 +97,7 @@ test('a session that closed before a restart accepts no more records', () => {
   expect(application.output).toEqual(['1', '1', 'null', '2']);
 });
 
-test('a join takes its stream time from its own state, not from a previous task', () => {
+test('a join restores its stream time from its own state store, not from a previous task', () => {
   const builder = new StreamsBuilder();
   const leftStream = builder.stream('left');
   leftStream

@@ -50,7 +50,7 @@ test.each([1, 10, 200, 5_000])('encodes %i records as one complete message', (co
   }
 });
 
-test('a message without records advances the position', () => {
+test('a fetch message without records advances the consumer’s position', () => {
   const records = fetchedBatches('t', ['a'], 6);
   const { payload, records: count } = records.take(NO_LIMITS);
   expect(count).toBe(0);

@@ -136,7 +136,7 @@ describe('a broken stream', () => {
     expect(nodes.memberCount()).toBe(1);
   });
 
-  test('rejects a resume with an incarnation that was already used', async () => {
+  test('rejects a member that resumes with an incarnation number that was already used', async () => {
     const firstMember = nodes.open();
     await nodes.joined(firstMember);
     firstMember.stream.cancel();

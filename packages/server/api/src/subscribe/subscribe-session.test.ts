@@ -59,7 +59,7 @@ test('reports a leaderless partition once, keeps reading the others, and resumes
   await nodes.leave(member);
 });
 
-test('commits acknowledged records periodically', async () => {
+test('periodically commits the offsets of records that the client has acknowledged', async () => {
   const member = nodes.open({ autoCommitIntervalMs: 1_000 });
   await nodes.joined(member);
   nodes.produce(2, numbers(0, 4));
@@ -153,7 +153,7 @@ describe('credit', () => {
     await nodes.leave(member);
   });
 
-  test('accepts repeated large credit grants', async () => {
+  test('accepts repeated large grants of flow-control credit', async () => {
     nodes.produce(0, numbers(0, 4));
     const member = nodes.open({ creditMode: v1.CreditMode.EXPLICIT });
     for (let given = 1; given <= 3; given += 1) {
@@ -440,7 +440,7 @@ describe('invalid input', () => {
       't-0 at offset -2',
     ],
     ['a resume with incarnation 1', start({ resume: { ...resume, incarnation: 1 } }), 'INVALID_REQUEST', 'incarnation'],
-  ])('rejects a start message with %s', async (_name, fields, errorName, text) => {
+  ])('rejects a Subscribe start message with %s', async (_name, fields, errorName, text) => {
     const member = nodes.open(fields);
     await nodes.until(() => member.isEnded, 1_000);
     expect(member.error?.errorName).toBe(errorName);
@@ -472,7 +472,7 @@ describe('invalid input', () => {
     expect(member.error?.message).toContain(text);
   });
 
-  test('rejects a position that was never pushed, and keeps the stream open', async () => {
+  test('rejects a position for a record that was never delivered, and keeps the stream open', async () => {
     nodes.produce(0, numbers(0, 2));
     const member = nodes.open();
     await nodes.until(() => member.values.length === 2);

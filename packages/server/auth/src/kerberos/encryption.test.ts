@@ -5,7 +5,7 @@ const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex
 
 // RFC 3961, appendix A.1.
 test.each([['kerberos', '6b65726265726f737b9b5b2b93132b93']])(
-  'computes the n-fold of "%s" as in RFC 3961',
+  'computes Kerberos’s n-fold function of "%s" as in RFC 3961',
   (text, expected) => {
     expect(fold(Buffer.from(text)).toString('hex')).toBe(expected);
   },
@@ -39,6 +39,6 @@ test.each([17, 18, 19, 20])(
   },
 );
 
-test('rejects a key of a legacy encryption type', () => {
+test('rejects a Kerberos key of a legacy encryption type', () => {
   expect(() => new KerberosKey(23, Buffer.alloc(16))).toThrow('unsupported key of encryption type 23');
 });

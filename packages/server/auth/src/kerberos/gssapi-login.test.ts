@@ -126,7 +126,7 @@ async function logIn(at: SaslMechanism, token: Buffer): Promise<string | undefin
   return (await exchange.evaluate(signToken(NO_LAYER))).identity?.principal;
 }
 
-test('authenticates the owner of a ticket, and rejects a replay', async () => {
+test('authenticates the owner of a Kerberos ticket, and rejects a replay', async () => {
   const at = server();
   const token = ticket();
   expect(await logIn(at, token)).toBe('User:ann');
@@ -161,7 +161,7 @@ test.each([
   await expect(server().begin().evaluate(ticket(facts))).rejects.toMatchObject(failure);
 });
 
-test('rejects a truncated ticket, and a message that is not a ticket', async () => {
+test('rejects a truncated Kerberos ticket, and a message that is not a ticket', async () => {
   const at = server();
   const token = ticket();
   const failure = { errorName: 'SASL_AUTHENTICATION_FAILED' };
@@ -171,7 +171,7 @@ test('rejects a truncated ticket, and a message that is not a ticket', async () 
   await expect(at.begin().evaluate(Buffer.from('\0ann\0secret'))).rejects.toMatchObject(failure);
 });
 
-test('requires the client to sign with the session key, and rejects a security layer', async () => {
+test('rejects a GSSAPI client that does not sign its last message, or that asks for SASL encryption', async () => {
   const startedExchange = async () => {
     const exchange = server().begin();
     await exchange.evaluate(ticket());

@@ -38,7 +38,7 @@ const service = (file: string, now = () => 0) =>
     names: new KerberosNames('CASTLE'),
   });
 
-test('exchanges a ticket for an expiring token that every node with the same keytab accepts', async () => {
+test('exchanges a Kerberos ticket for an expiring token that every node with the same keytab accepts', async () => {
   const file = keytab('shared', 'one');
   const { token, lifetimeMs } = await service(file).accept('ann@CASTLE');
   const identity = await service(file, () => lifetimeMs - 1).authenticate(token);
@@ -52,7 +52,7 @@ test('exchanges a ticket for an expiring token that every node with the same key
   await expect(service(file).accept('forged')).rejects.toMatchObject(AUTHENTICATION_FAILED);
 });
 
-test('keeps a foreign realm or an instance component in the principal name', async () => {
+test('keeps a foreign realm or an instance name in a Kerberos principal’s user name', async () => {
   const own = service(keytab('names', 'x'));
   const nameOf = async (principal: string) => (await own.authenticate((await own.accept(principal)).token)).principal;
   expect(await nameOf('ann@ABROAD')).toBe('User:ann@ABROAD');

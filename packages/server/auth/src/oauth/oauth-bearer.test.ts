@@ -48,7 +48,7 @@ describe('OAUTHBEARER', () => {
     writeKeys({ one: rsa.publicKey, two: ec.publicKey });
   });
 
-  test('a key that is replaced under the same kid is picked up at once, with one reload per interval', async () => {
+  test('a JWKS key that is replaced under the same key id is picked up at once, with one reload per interval', async () => {
     const bearer = mechanism();
     await bearer.authenticate(token(claims()));
     const rotated = token(claims(), { alg: 'ES256', key: ec.privateKey });
@@ -144,7 +144,7 @@ describe('OAUTHBEARER', () => {
     await expect(mechanism().authenticate(token(claims()))).rejects.toThrow('has 1024 bits');
   });
 
-  test('matches keys and tokens without a kid by signature, also after a rotation', async () => {
+  test('verifies an OAuth token against JWKS keys that have no key id, also after a key rotation', async () => {
     const [one, other] = [rsa, ec].map(({ publicKey }) => publicKey.export({ format: 'jwk' }));
     const second = generateKeyPairSync('rsa', { modulusLength: 2048 });
     writeSet(one ?? {}, other ?? {});
@@ -157,13 +157,13 @@ describe('OAUTHBEARER', () => {
     expect(await checked.authenticate(rotated)).toBeDefined();
   });
 
-  test('rejects a token with a critical header extension', async () => {
+  test('rejects a JWT with a critical header extension', async () => {
     const text = `${encode({ alg: 'RS256', kid: 'one', crit: ['b64'], b64: false })}.${encode(claims())}`;
     const signature = sign('sha256', Buffer.from(text), rsa.privateKey).toString('base64url');
     await expect(mechanism().authenticate(`${text}.${signature}`)).rejects.toMatchObject(AUTHENTICATION_FAILED);
   });
 
-  test('reloads the JWKS for an unknown kid, and keeps the old keys if the reload fails', async () => {
+  test('reloads the JWKS for an unknown key id, and keeps the old keys if the reload fails', async () => {
     const checked = mechanism();
     await checked.authenticate(token(claims()));
     writeKeys({ three: rsa.publicKey });

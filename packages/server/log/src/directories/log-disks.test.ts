@@ -171,7 +171,7 @@ test('fails to start if a log exists in two directories, names both, and release
   await (await open('/a')).close();
 });
 
-test.each(['/a', '/b'])('an empty second copy of a log in %s is moved aside', async (empty) => {
+test.each(['/a', '/b'])('an empty duplicate of a log in %s is moved aside', async (empty) => {
   const logs = await open(empty === '/a' ? '/b' : '/a');
   await write(logs, 0, 'real');
   await logs.close();

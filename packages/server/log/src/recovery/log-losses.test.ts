@@ -42,7 +42,7 @@ describe('after the journal is lost', () => {
     expect([await readAll(log), log.logEndOffset]).toEqual([['flushed', 'new'], SKIPPED_OFFSETS + 2]);
   });
 
-  test('a follower keeps the records that were already flushed', async () => {
+  test('after the journal is lost, a follower keeps the records that were already flushed', async () => {
     await expect(world.open()).rejects.toThrow('journal');
     await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
     expect(await readAll(await world.open())).toEqual(['flushed']);
@@ -82,7 +82,7 @@ describe('a log that ends below its high watermark', () => {
   });
 });
 
-test('after its disk is lost or restored from a copy, a log continues at a multiple of its leader epoch', async () => {
+test('after its disk is lost or restored, a log continues at an offset derived from its leader epoch', async () => {
   const world = new World();
   const log = await accept(world, 2);
   expect(world.append(log, ['a'], { leaderEpoch: 2 }).baseOffset).toBe(2 * OFFSETS_PER_EPOCH);

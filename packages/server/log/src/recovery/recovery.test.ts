@@ -97,7 +97,7 @@ describe('recovery after a crash', () => {
     expect(world.store().bytesWritten).toBe(0);
   });
 
-  it('goes offline for a corrupt last batch if every write is synced, because it was acknowledged', async () => {
+  it('a log goes offline for a corrupt last batch if every write is synced, because it was acknowledged', async () => {
     await fill(await world.open(), 5);
     world.crash();
     disk().corrupt(batchKey(4), flip);
@@ -138,7 +138,7 @@ describe('recovery after a crash', () => {
   it.each([
     ['every write synced', {}],
     ['no write synced', { flushMessages: UNLIMITED }],
-  ])('goes offline for a damaged batch in the middle, with %s', async (_how, config: Partial<LogConfig>) => {
+  ])('a log goes offline for a corrupt batch in the middle, with %s', async (_how, config: Partial<LogConfig>) => {
     const log = await world.open(config);
     await fill(log, 6);
     await log.flush();
@@ -150,7 +150,7 @@ describe('recovery after a crash', () => {
     await expectOfflineAt(world.open(config), 3);
   });
 
-  it('goes offline for a missing batch that was synced', async () => {
+  it('a log goes offline for a missing batch that was synced', async () => {
     const log = await world.open();
     await fill(log, 6);
     world.crash();
@@ -184,7 +184,7 @@ describe('recovery after a crash', () => {
     }
   });
 
-  it('goes offline for a gap below an offset that a later batch marks as synced', async () => {
+  it('a log goes offline for a gap below an offset that a later batch marks as synced', async () => {
     const log = await world.open({ flushMessages: UNLIMITED });
     await fill(log, 3);
     await log.flush();
@@ -196,7 +196,7 @@ describe('recovery after a crash', () => {
     await expectOfflineAt(world.open(), 1);
   });
 
-  it('goes offline for a batch stored under the wrong offset, or an unknown database key', async () => {
+  it('a log goes offline for a batch stored under the wrong offset, or an unknown database key', async () => {
     const log = await world.open();
     await fill(log, 4);
     world.crash();
@@ -209,7 +209,7 @@ describe('recovery after a crash', () => {
     });
   });
 
-  it('goes offline if leader epochs decrease', async () => {
+  it('a log goes offline if its leader epochs decrease', async () => {
     const log = await world.open();
     await world.append(log, ['a'], { leaderEpoch: 5 }).stable;
     await world.append(log, ['b'], { leaderEpoch: 5 }).stable;

@@ -121,7 +121,7 @@ test('does not mistake a truncation before a crash for lost files', async () => 
   expect(await readAll(await world.open())).toEqual(['a']);
 });
 
-test('creates a deleted log again without its old checkpoint', async () => {
+test('a recreated log does not use the checkpoint of the deleted one', async () => {
   const world = new World({ limits });
   await logWith(world, 'a');
   await flush(world);

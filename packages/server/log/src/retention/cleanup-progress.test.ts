@@ -201,7 +201,7 @@ describe('retention', () => {
 });
 
 describe('compaction', () => {
-  it('handles segments that begin with a batch of the maximum size', async () => {
+  it('compacts segments that begin with a batch of the maximum size', async () => {
     const replica = await new Replica().open({ ...COMPACT, segmentBytes: 1 << 20 });
     for (const value of ['1', '2', '3']) await replica.put('k', large(value, 1_000_000));
     await replica.cleanAfter(HOUR);
@@ -355,7 +355,7 @@ describe('a new replica of a tiered log', () => {
     return follower;
   }
 
-  it('replicates only the local segments, and adopts the leader’s state for the tiered ones', async () => {
+  it('a new replica copies only the local segments, and adopts the leader’s state for the tiered ones', async () => {
     const objects = new MemoryObjects();
     const leader = await tieredLeader(objects);
     const follower = await follow(leader, objects);

@@ -125,7 +125,7 @@ test('retries a call with an unknown outcome only if that is safe', async () => 
   expect((await allocate()).firstProducerId).toBe(2);
 });
 
-test('returns INVALID_REQUEST at once, and retries after THROTTLING_QUOTA_EXCEEDED', async () => {
+test('a controller call fails at once on INVALID_REQUEST, and is retried after THROTTLING_QUOTA_EXCEEDED', async () => {
   await create();
   failures.set(2, [new BarnabasError('INVALID_REQUEST', 'bad')]);
   calls = [];

@@ -101,7 +101,7 @@ test('follows the metadata log from offset 0, and notifies publishers of each ba
   expect(published[1]?.changes.changedTopics.map(({ topic }) => topic.name)).toEqual(['b']);
 });
 
-test('skips a duplicate batch, and fails on a gap', async () => {
+test('the metadata follower skips a duplicate batch, and fails on a gap', async () => {
   await send(records(0, clusterRecord, topicRecord('a')));
   await send(records(0, clusterRecord, topicRecord('a')));
   expect(published).toHaveLength(1);
@@ -125,7 +125,7 @@ test('resumes from its current offset after the stream breaks', async () => {
   expect(names()).toBe('a,b');
 });
 
-test('skips a controller that is down', async () => {
+test('the metadata follower skips a controller that is down', async () => {
   down = new Set([1, 2]);
   followed[0]?.stream.end(new BarnabasError('NETWORK_EXCEPTION', 'cut'));
   for (let n = 0; n < 10; n++) {
@@ -188,7 +188,7 @@ test('sends its known cluster id, and treats INCONSISTENT_CLUSTER_ID as fatal', 
   await expect(other.ready).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
 });
 
-test('fails if a publisher throws, without notifying later publishers', async () => {
+test('the metadata follower fails if a publisher throws, without notifying later publishers', async () => {
   const other = newFollower();
   other.addPublisher({
     name: 'bad',

@@ -67,7 +67,7 @@ async function setUp({ serving = true } = {}) {
   return { time, started, brokers, start, last };
 }
 
-test('is ready when all brokers are, and exports the metrics of all', async () => {
+test('a node is ready when all of its brokers are, and exports the metrics of all', async () => {
   const { brokers, start, last } = await setUp({ serving: false });
   expect(brokers.notReady).toBe('brokers 1, 1001 not ready');
   last(1).serve();

@@ -1,7 +1,7 @@
 import { PrometheusMetrics } from '@barnabas/common/node';
 import { mergePages } from './metrics.js';
 
-test('lists each metric once, with the samples of all processes', async () => {
+test('a node with several broker processes lists each metric once, with the samples of all', async () => {
   const pages = await Promise.all(
     [undefined, '1', '1001'].map((node) => {
       const metrics = new PrometheusMetrics({

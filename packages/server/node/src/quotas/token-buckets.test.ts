@@ -58,7 +58,7 @@ test('resolves each quota key independently, and finds none for an unmatched cal
   expect(findQuota(set, 'consumer_byte_rate', 'bob', 'web')).toBeUndefined();
 });
 
-test('an account allows a burst of one window, can be overdrawn, and refills at its rate', () => {
+test('a quota’s token bucket allows a burst of one window, can be overdrawn, and refills at its rate', () => {
   const account = new QuotaAccount(100, 10, 0);
   account.take(1_000, 0);
   expect(account.waitMs(0)).toBe(0);
@@ -96,7 +96,7 @@ test('users of a tenant share its quota, in addition to their own', () => {
   expect(accountsOf('carl')).toEqual([]);
 });
 
-test('evicts idle accounts, but keeps overdrawn ones', () => {
+test('evicts idle quota buckets, but keeps those that are over their quota', () => {
   const accounts = new QuotaAccounts('producer_byte_rate', 1);
   const all = { quotas: quotas([{ clientId: null }, { producer_byte_rate: '10' }]), tenants: NO_TENANTS };
   const debtor = caller('ann', 'debtor');

@@ -4,7 +4,7 @@ import { createPinoLogger } from '@barnabas/common/node';
 import { onStopSignal } from '@barnabas/common/stop-signals';
 import { NodeLogLevel } from '../log-level.js';
 import { layersOf } from '../node-flags.js';
-import { readyReport } from '../ready-report.js';
+import { readyReport } from '../startup-report.js';
 import type { RoleName } from '../role-set.js';
 import { runNode } from '../run-node.js';
 import { parseServiceArguments, usage } from './arguments.js';

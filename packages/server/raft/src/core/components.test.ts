@@ -19,7 +19,7 @@ describe('Voters', () => {
     expect(votersOf(...ids).majority).toBe(majority);
   });
 
-  it('returns the highest value that a majority has reached', () => {
+  it('returns the highest log index that a majority of voters has reached', () => {
     const values: Record<number, number> = { 1: 9, 2: 3, 3: 5, 4: 1, 5: 7 };
     expect(votersOf(1, 2, 3, 4, 5).reachedByMajority((id) => values[id] ?? 0)).toBe(5);
     expect(votersOf(1, 2, 3, 4).reachedByMajority((id) => values[id] ?? 0)).toBe(3);
@@ -76,7 +76,7 @@ describe('Progress', () => {
     expect([progress.nextIndex, progress.state.kind]).toEqual([10, 'replicate']);
   });
 
-  it('returns to probing from the match index after a rejection', () => {
+  it('returns to probing a follower from its match index after a rejection', () => {
     const progress = replicatingProgress(9);
     progress.sent(19, 10);
     expect(progress.onRejected(15, 9)).toBe(true);
@@ -133,7 +133,7 @@ describe('Progress', () => {
     expect([progress.state.kind, progress.nextIndex]).toEqual(['replicate', 15]);
   });
 
-  it('counts a learner as caught up once a round ends within an election timeout (dissertation 4.2.1)', () => {
+  it('counts a learner as caught up once a replication round ends within an election timeout (dissertation 4.2.1)', () => {
     const progress = new Progress(memberNamed(4), 101);
     const round = (ticks: number, matchIndex: number, lastIndex: number): boolean => {
       for (let tick = 0; tick < ticks; tick++) progress.tick();

@@ -21,7 +21,7 @@ import type { NodeState } from './node-state.js';
 import type { Progress } from './progress.js';
 import { ReadBarriers } from './read-barriers.js';
 import type { Role, Transition } from './role.js';
-import { Transfer } from './transfer.js';
+import { Transfer } from './leadership-transfer.js';
 import type { AppendResponse, EntryKind, MembershipChange, Message, NodeId, Ready } from './types.js';
 
 const NO_COMMAND = new Uint8Array(0);

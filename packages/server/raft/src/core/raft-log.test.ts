@@ -15,7 +15,7 @@ const entries = (...terms: number[]): Entry[] => terms.map((term, index) => entr
 const indexes = (list: readonly Entry[]): number[] => list.map(({ index }) => index);
 
 describe('RaftLog', () => {
-  it('treats recovered entries as stable, and the snapshot as committed and applied', () => {
+  it('treats recovered entries as persisted, and the snapshot as committed and applied', () => {
     const log = new RaftLog({ index: 5, term: 2 }, [entry(6, 2), entry(7, 3)]);
     expect([log.firstIndex, log.lastIndex, log.lastTerm]).toEqual([6, 7, 3]);
     expect([log.stableIndex, log.commitIndex, log.takenIndex]).toEqual([7, 5, 5]);
@@ -61,7 +61,7 @@ describe('RaftLog', () => {
     expect(() => log.accept(0, [entry(1, 2)])).toThrow('committed entry must not be replaced');
   });
 
-  it('does not mark entries as stable that were replaced while they were being written', () => {
+  it('does not mark entries as persisted that were replaced while they were being written', () => {
     const log = new RaftLog(START, []);
     log.accept(0, entries(1, 1, 1));
     expect(indexes(log.takeUnstable())).toEqual([1, 2, 3]);

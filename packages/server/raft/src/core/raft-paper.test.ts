@@ -484,7 +484,7 @@ describe('dissertation 4.1, safety of single-server changes', () => {
     expect(scenario.do('remove 1 4')).toContain('remove {1 2 3}');
   });
 
-  it('a membership change is rejected until the leader commits an entry of its own term (2015 bug)', () => {
+  it('a membership change is rejected until the leader commits an entry of its own term', () => {
     const scenario = new Scenario('3').electFirstLeader();
     scenario.do(
       'crash 1',

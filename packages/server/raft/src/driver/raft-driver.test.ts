@@ -7,7 +7,7 @@ const texts = (count: number, prefix = 'c'): string[] =>
   Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 
 describe('a quorum of one', () => {
-  it('elects itself, commits, confirms reads, and recovers its log after a crash', async () => {
+  it('a single voter elects itself, commits, confirms reads, and recovers its log after a crash', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, stateMachine } = await quorum.untilLeader();
     expect(node.nextIndex).toBe(2);
@@ -261,7 +261,7 @@ describe('a quorum of three', () => {
 });
 
 describe('restoring the state machine', () => {
-  it('delays applying entries that are committed during a restore', async () => {
+  it('delays applying entries that are committed while a snapshot is being restored', async () => {
     const config = { snapshotAfterBytes: 2_000, keepBehindSnapshotBytes: 0, snapshotChunkBytes: 200 };
     const quorum = await TestQuorum.started(3, config);
     const leader = await quorum.untilLeader();

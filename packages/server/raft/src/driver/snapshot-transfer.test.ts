@@ -105,7 +105,7 @@ class Transfer {
 const sequences = (chunks: readonly SnapshotChunk[]): number[] => chunks.map(({ sequence }) => sequence);
 
 describe('a snapshot transfer', () => {
-  it('sends a window of chunks, and one more for each response', async () => {
+  it('sends a window of snapshot chunks, and one more for each response', async () => {
     const transfer = await Transfer.begin();
     expect(sequences(transfer.chunks)).toEqual([0, 1, 2, 3]);
     transfer.receiver.onChunk(present(transfer.chunks.shift(), 'chunk'));
@@ -116,7 +116,7 @@ describe('a snapshot transfer', () => {
     await transfer.finish();
   });
 
-  it('completes when chunks arrive out of order', async () => {
+  it('a snapshot transfer completes when chunks arrive out of order', async () => {
     const transfer = await Transfer.begin();
     for (let round = 0; round < 50 && transfer.installed.length === 0; round++) {
       transfer.chunks.reverse();

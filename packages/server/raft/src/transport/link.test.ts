@@ -33,7 +33,7 @@ describe('Link', () => {
     return { time, received, link: new Link(SELF, PEER, time, (one) => received.push(one)) };
   };
 
-  it('sends on the newest stream, receives on all, and drops messages while it has none', () => {
+  it('a Raft peer link sends on the newest stream, receives on all, and drops messages while it has none', () => {
     const { link, received } = setUp();
     const [old, recent] = [new FakeStream(), new FakeStream()];
     const expected = { type: 'heartbeatResponse', ...inbound, round: 5 };

@@ -64,7 +64,7 @@ test.each([
   ['[\n{"a":1}\n]\n', '--format json'],
   ['{"a":1,"b":2}\n{"a":3,"b":4}\n', undefined],
   ['one\ntwo, three\nfour\n', undefined],
-])('produce sends %j line by line, with a hint: %s', async (text, hint) => {
+])('produce sends %j line by line, and suggests the option %s', async (text, hint) => {
   const { err } = await produce(text);
   expect(/^hint: .*add (--format \w+)/m.exec(err)?.[1]).toBe(hint);
   expect((await consume()).out).toBe(text);

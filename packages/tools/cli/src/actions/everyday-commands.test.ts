@@ -19,7 +19,7 @@ beforeEach(async () => {
 });
 afterEach(() => cli.close());
 
-test('prints only the last records of a topic', async () => {
+test('consume --last prints only the last records of a topic', async () => {
   const { code, out } = await cli.run(['consume', 'clicks', '--last', '3', '-e', '--format', '%k ']);
   expect([code, out]).toEqual([0, 'k27 k28 k29 ']);
 });
@@ -58,7 +58,7 @@ describe('find', () => {
     });
   });
 
-  test('shows progress on a terminal', async () => {
+  test('find shows its progress on a terminal', async () => {
     const { err } = await cli.run(['find', 'clicks', 'n'], { stderrIsTerminal: true, environment: { NO_COLOR: '1' } });
     expect(err).toContain('30 found in 30 records');
   });
@@ -67,7 +67,7 @@ describe('find', () => {
 describe('topics copy', () => {
   const copy = (...argv: string[]) => cli.run(['topics', 'copy', ...argv]);
 
-  test('creates an identical topic with the same records', async () => {
+  test('topics copy creates an identical topic with the same records', async () => {
     expect(await copy('clicks', 'copy')).toMatchObject({
       code: 0,
       out: 'created copy: 3 partitions, 30 records of clicks\n',
@@ -84,7 +84,7 @@ describe('topics copy', () => {
     expect(entries.map(({ key }) => key)).toEqual(['retention.ms']);
   });
 
-  test('does not copy into an existing topic', async () => {
+  test('topics copy does not copy into an existing topic', async () => {
     expect(await copy('clicks', 'empty')).toMatchObject({
       code: 1,
       err: expect.stringContaining('Topic empty already exists') as string,

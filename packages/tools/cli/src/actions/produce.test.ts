@@ -46,7 +46,7 @@ test('--encoding binary sends each line unchanged, however standard input is chu
   );
 });
 
-test('splits the key at the first separator, and sends equal keys to the same partition', async () => {
+test('produce splits key and value at the first separator, and sends equal keys to the same partition', async () => {
   const lines = Array.from({ length: 200 }, (_, index) => `key-${index % 20}::value:${index}`);
   const { code } = await produce(['eight', '--key-separator', '::'], [Buffer.from(lines.join('\n'))]);
   expect(code).toBe(0);
@@ -81,7 +81,7 @@ test('a line above the request size limit fails with the setting to raise', asyn
   expect(values('t')).toEqual(['ok']);
 });
 
-test('succeeds only if every record was acknowledged', async () => {
+test('produce succeeds only if every record was acknowledged', async () => {
   cluster.intercept(onMethod('ProduceStream', { kind: 'entries', error: () => 'INVALID_RECORD' }));
   const { code, err } = await produce(['t'], [Buffer.from('a\nb\n')]);
   expect(err).toContain('(0 of 2 records were acknowledged)');
@@ -172,12 +172,12 @@ describe('input formats', () => {
     expect(cluster.records('t')).toMatchObject([{ value: null, headers: [{ key: 'source' }] }]);
   });
 
-  test('empty input does not look up the topic', async () => {
+  test('produce does not look up the topic if its input is empty', async () => {
     const { code, err } = await produce(['nope'], []);
     expect([code, err.slice(0, 9)]).toEqual([0, '0 records']);
   });
 
-  test('does not draw the progress counter over typed input', async () => {
+  test('produce shows no progress counter while the user is typing its input', async () => {
     const options = { stdin: [Buffer.from('a\n')], stdinIsTerminal: true, stderrIsTerminal: true };
     const { err } = await run(['produce', 't', '--linger-ms', '0'], withCluster(options));
     expect(err).toMatch(/^each line becomes a record; press Ctrl-D to finish\n1 record acknowledged.*\n$/);
@@ -193,7 +193,7 @@ describe('input formats', () => {
   });
 });
 
-test('delivers several megabytes in order through a small buffer', async () => {
+test('produce delivers several megabytes in order through a small buffer', async () => {
   const line = Buffer.alloc(99, 'x');
   const input = Buffer.concat(
     Array.from({ length: runs(100_000, 25_000) }, () => Buffer.concat([line, Buffer.from('\n')])),

@@ -32,7 +32,7 @@ test('moves replicas and leaders in batches until the brokers are balanced', asy
   expect((await rebalance()).err).toContain('the brokers are balanced within 10 %');
 });
 
-test('a dry run and a plan change nothing', async () => {
+test('rebalance changes nothing in a dry run, or when it only prints a plan', async () => {
   const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-rebalance-'));
   try {
     const before = all();
@@ -52,7 +52,7 @@ test('a dry run and a plan change nothing', async () => {
   }
 });
 
-test('waits for other reassignments to finish first', async () => {
+test('rebalance waits for other reassignments to finish first', async () => {
   await cli
     .client()
     .admin()

@@ -182,7 +182,7 @@ test('merges streams with UNION ALL and with a query that inserts into a stream'
   await rowsOf(admin, ['visits', 'web', 'app', 'old'].map(drop).join(';'));
 });
 
-test('returns a result that is larger than the memory buffer of the gateway', async () => {
+test('sql streams a result that is larger than the memory buffer of the gateway', async () => {
   const producer = admin.producer();
   const line = 'x'.repeat(100_000);
   const sent = Array.from({ length: 30 }, (_, n) =>

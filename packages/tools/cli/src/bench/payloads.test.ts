@@ -10,7 +10,7 @@ test('a trailing newline in a payload file does not add an empty payload', () =>
   expect(split('')).toEqual([]);
 });
 
-test('picks every payload, and no other value', () => {
+test('the benchmark uses every payload from the file, and no other value', () => {
   const values = [Buffer.from('a'), Buffer.from('b')];
   const picked = [0, 0.49, 0.5, 0.999].map((at) => anyOf(values, () => at)(0).toString());
   expect(picked).toEqual(['a', 'a', 'b', 'b']);

@@ -1,6 +1,6 @@
 import { Progress, withReports } from './progress.js';
 
-test('reports statistics for each interval separately', () => {
+test('the benchmark reports statistics for each interval separately', () => {
   const progress = new Progress();
   progress.add(1_000, 100_000);
   progress.add(500, 50_000);

@@ -13,7 +13,7 @@ async function addressOf(server: Server): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('a probe returns the clock of a node, and distinguishes other servers from closed ports', async () => {
+test('a health probe returns the clock of a node, and distinguishes other servers from closed ports', async () => {
   const node = createServer((_, response) => response.end());
   // A socket that is never read does not see the end of its connection, and stays open.
   const other = createTcpServer((socket) => socket.resume().end('HTTP/1.1 400 Bad Request\r\n\r\n'));

@@ -45,7 +45,7 @@ test('a new broker gets its share of replicas, and nothing else moves', () => {
   expect(moved).toBeLessThanOrEqual(33);
 });
 
-test('balances busy leaders without copying data', () => {
+test('balances load by moving leaderships, without copying data', () => {
   const partitions = Array.from({ length: 12 }, (_, index) => partition(index, [1, 2, 3]));
   const { changes, after, copiedBytes } = balance(partitions, options([1, 2, 3].map((id) => broker(id))));
   expect(copiedBytes).toBe(0);
@@ -78,7 +78,7 @@ test('moves nothing to a nearly full disk, and leaves busy partitions in place',
   expect(changes.every(({ partition: at }) => at >= 5)).toBe(true);
 });
 
-test('respects the copy limit, and balances an idle cluster by replica count', () => {
+test('respects the limit on copied bytes, and balances an idle cluster by replica count', () => {
   const partitions = Array.from({ length: 10 }, (_, index) => partition(index, [1], 100, 0));
   const brokers = [broker(1), broker(2)];
   expect(balance(partitions, options(brokers, { maxBytes: 250 * MB })).copiedBytes).toBe(200 * MB);

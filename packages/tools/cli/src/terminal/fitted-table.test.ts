@@ -24,7 +24,7 @@ test.each([
   expect(fittingColumns(HEAD, [ROW], maxWidth).map((column) => HEAD[column])).toEqual(titles);
 });
 
-test('essential and unlisted columns are never omitted', () => {
+test('a narrow table never omits essential columns, or those without a priority', () => {
   const head = ['group', 'consumer-id', 'host', 'depth', 'result'];
   expect(fittingColumns(head, [head], 10, ['consumer-id'])).toEqual([0, 1, 3, 4]);
 });

@@ -7,7 +7,7 @@ function screen(rows: number, columns: number): { readonly drawn: string[]; read
   return { drawn, screen: new Screen(terminal, (text) => drawn.push(text)) };
 }
 
-test('each redraw replaces the previous one, even a longer one', () => {
+test('each redraw of the terminal replaces the previous output, even a longer one', () => {
   const { drawn, screen: on } = screen(24, 80);
   on.draw(['a', 'b', 'c']);
   on.draw(['d']);

@@ -26,7 +26,7 @@ const record: PrintedRecord = {
   ],
 };
 
-test('formats every field and escape sequence', () => {
+test('--format prints every record field and escape sequence', () => {
   expect(print(compileFormat('%t %p %o %T %k|%h%%\\t\\r\\0\\x41\\\\é\\n'), record).toString()).toBe(
     'clicks 3 42 1700000000000 k|a=1,b=%\t\r\0A\\é\n',
   );
@@ -43,7 +43,7 @@ test('prints arbitrary value bytes unchanged', () => {
   );
 });
 
-test('prints a format without fields or escapes literally', () => {
+test('prints a --format string without fields or escapes literally', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), (text) => {
       fc.pre(!/[%\\]/.test(text) && text !== 'json');
@@ -52,7 +52,7 @@ test('prints a format without fields or escapes literally', () => {
   );
 });
 
-test('any string can be printed by doubling percent signs and backslashes', () => {
+test('--format prints any literal text after doubling percent signs and backslashes', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), (text) => {
       fc.pre(text !== 'json');
@@ -68,7 +68,7 @@ test.each([
   ['\\q', '\\q is not a valid escape'],
   ['\\x4', '\\x is not a valid escape'],
   ['%constructor', '%c is not a record field'],
-])('rejects the format %j', (format, message) => {
+])('rejects the --format string %j', (format, message) => {
   expect(() => compileFormat(format)).toThrow(message);
 });
 

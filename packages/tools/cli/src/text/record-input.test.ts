@@ -69,7 +69,7 @@ test('any input line yields either a record or an error that explains the proble
   );
 });
 
-test('any format either compiles or throws a FormatError', () => {
+test('any --format string either compiles or throws a FormatError', () => {
   const format = fc.string({ unit: fc.constantFrom('%', '\\', 'k', 'v', 'x', 'T', '0', 'n', ' ', 'ü') });
   fc.assert(
     fc.property(format, (text) => {
@@ -83,7 +83,7 @@ test('any format either compiles or throws a FormatError', () => {
   );
 });
 
-test('parses fields that are separated by literal text', () => {
+test('parses input lines by a --format string with literal text between its fields', () => {
   const line = '1700000000000 2 [a=1,b=NULL] k=v=w';
   expect(read({ format: '%T %p [%h] %k=%v\\n', nullMarker: 'NULL' }, line)).toEqual({
     timestamp: 1_700_000_000_000,

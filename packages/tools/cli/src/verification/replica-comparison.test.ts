@@ -72,7 +72,7 @@ test('reports a difference only after both logs have been read past it', () => {
   expect(comparison.differences).toHaveLength(1);
 });
 
-test('ignores empty batches, but reports records that they replace', () => {
+test('replica comparison ignores empty batches, but reports records that one replica has emptied', () => {
   const empty = (baseOffset: number, lastOffset: number) =>
     fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch: 0 });
   expect(compare([empty(0, 3), C], [empty(0, 1), empty(2, 3), C], 6)).toEqual([]);
@@ -123,7 +123,7 @@ describe('replicas of a compacted topic', () => {
     expect(compare([A, B], [A, batch({ at: 2, keys: 'cx' })], 4, true)).toEqual(['3-3 their contents differ']);
   });
 
-  test('tolerates a value that is superseded during the comparison', async () => {
+  test('tolerates a compacted value that is overwritten during the comparison', async () => {
     const logs = [log('. b a'), log('a b')];
     async function* read(brokerId: number, offset: number) {
       const batches = (logs[brokerId] ?? []).filter((item) => readBatchHeader(item).baseOffset >= offset);

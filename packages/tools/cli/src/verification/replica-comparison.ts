@@ -1,14 +1,14 @@
 /**
  * Compares two replicas of one partition as they are read, without keeping either: batches by offsets, leader epoch and
  * checksum. Replicas of a compacted topic are compacted independently, so they must agree on the records that both have
- * and on the latest value of every key (unmatched-keys.ts). Does no I/O.
+ * and on the latest value of every key (compaction-differences.ts). Does no I/O.
  *
  * Invariant: an entry is checked once both sides have been read past its offset, and is then forgotten.
  */
 import { crc32c, iterateRecords, splitBatches, validateBatch } from '@barnabas/protocol';
 import type { BatchSlice, StoredRecord } from '@barnabas/protocol';
-import { UnmatchedKeys, keyEventOf } from './unmatched-keys.js';
-import type { KeyEvent, Side } from './unmatched-keys.js';
+import { UnmatchedKeys, keyEventOf } from './compaction-differences.js';
+import type { KeyEvent, Side } from './compaction-differences.js';
 
 /** A range of offsets in which the replicas differ. */
 export interface Difference {

@@ -43,7 +43,7 @@ describe('topic plan', () => {
     expect(blockers).toEqual([expect.stringContaining('Partitions cannot be removed, so declare 3 or more')]);
   });
 
-  test('changes the replication factor before adding partitions', () => {
+  test('a topic plan changes the replication factor before it adds partitions', () => {
     const brokers = [1, 2].map((id) => ({ id, rack: '' }));
     const planned = planTopic('t', { partitions: 4, replicationFactor: 2 }, { ...state, brokers });
     expect(changesOf(planned)).toEqual(['replication factor 1 → 2', 'partitions 3 → 4']);
@@ -157,7 +157,7 @@ describe('SQL statement plan', () => {
   const sqlOf = ({ steps }: ReturnType<typeof planSqlStatement>) =>
     steps.map((step) => step.do === 'runSql' && step.sql);
 
-  test('runs a statement once, regardless of its formatting', () => {
+  test('applies a declared SQL statement once, regardless of its formatting', () => {
     expect(sqlOf(planSqlStatement('totals', { statement: totals }, undefined))).toEqual([totals.slice(0, -2)]);
     expect(planSqlStatement('totals', { statement: totals }, state)).toMatchObject({ exists: true, steps: [] });
   });
@@ -190,7 +190,7 @@ describe('SQL statement plan', () => {
     expect(planSqlStatement('totals', { statement }, undefined).blockers).toEqual([expect.stringContaining(why)]);
   });
 
-  test('orders a statement after the statements that it reads from', () => {
+  test('applies a SQL statement after those that define its sources', () => {
     const declared = Object.entries({ b: 'CREATE STREAM b AS SELECT * FROM "A"', a: 'CREATE STREAM a (x BIGINT)' });
     const names = inOrder(declared.map(([name, statement]) => ({ kind: 'SqlStatement', name, spec: { statement } })));
     expect(names.map(({ name }) => name)).toEqual(['a', 'b']);

@@ -26,7 +26,7 @@ describe('leader lease', () => {
     expect(canAcquire(observeLease(undefined, { ...lease, holderIdentity: '' }, 0), 'b', 0)).toBe(true);
   });
 
-  test('a lease counts its transitions between holders', () => {
+  test('a Kubernetes lease counts its changes of holder', () => {
     const now = { seconds: 15, time: 't3' };
     expect(acquiredLease(lease, { ...now, identity: 'a' })).toMatchObject({ leaseTransitions: 4, renewTime: 't3' });
     expect(acquiredLease(lease, { ...now, identity: 'b' })).toMatchObject({ leaseTransitions: 5, acquireTime: 't3' });
@@ -37,7 +37,7 @@ describe('resource status', () => {
   const resource: Resource = { metadata: { name: 't', uid: '1', generation: 2 } };
   const good = { isReady: true, reason: 'AsDeclared', message: 'fine' };
 
-  test('a status is written only when it changes, and keeps its last transition time', () => {
+  test('a resource’s status is written only when it changes, and keeps its last transition time', () => {
     const status = nextStatus(resource, good, 'monday');
     expect(status).toMatchObject({
       observedGeneration: 2,
@@ -69,14 +69,14 @@ test('the older of two resources that declare the same object owns it', () => {
   expect(oldestOf([newer, old])).toBe(old);
 });
 
-test('custom resources do not accept file-only fields', () => {
+test('custom resources reject fields that are valid only in files', () => {
   const text = JSON.stringify(customResources());
   expect(text).toContain('"secretKeyRef"');
   expect(text).not.toContain('"env"');
   expect(text).toContain('[has(self.secretKeyRef), has(self.none)].filter(given, given).size() == 1');
 });
 
-test('a status drops outdated fields, but keeps them while the cluster is unreachable', () => {
+test('a resource’s status drops outdated fields, but keeps them while the cluster is unreachable', () => {
   const resource: Resource = { metadata: { name: 'c', generation: 1 }, status: { name: 'c' } };
   const ready = { isReady: true, reason: 'AsDeclared', message: 'fine' };
   const status = nextStatus(resource, { ...ready, statusFields: { lag: 1, topicId: 't' } }, 'monday');

@@ -4,7 +4,7 @@ import { NO_LEADER } from '@barnabas/metadata';
 import type { MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';
 import type { Rng } from '../kernel/rng.js';
 import { Simulation } from '../kernel/simulation.js';
-import { ElectableChecks } from './checks/electable.js';
+import { ElectableChecks } from './checks/electable-replicas.js';
 import { ImageChecks } from './checks/images.js';
 import { ReplicaChecks } from './checks/replicas.js';
 import type { Envelope } from './network/call.js';

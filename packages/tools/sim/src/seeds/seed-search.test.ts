@@ -15,7 +15,7 @@ async function search(candidates: Record<string, number[]>, catching: Record<str
   return { runs, caught, uncaught };
 }
 
-test('runs no other seed if the recorded seed catches the bug', async () => {
+test('runs no other simulation seed if the recorded seed catches the injected bug', async () => {
   const { runs, caught, uncaught } = await search({ a: [7, 1, 2] }, { a: [7, 1, 2] });
   expect(runs.map(({ seed }) => seed)).toEqual([7]);
   expect([caught, uncaught]).toEqual([[['a', 7]], []]);
@@ -28,7 +28,7 @@ test('replaces a stale seed by searching with all workers, and stops at the firs
   expect(runs.map(({ seed }) => seed)).not.toContain(5);
 });
 
-test('returns the bugs that no seed catches, and does not let them delay the others', async () => {
+test('returns the injected bugs that no seed catches, and does not let them delay the others', async () => {
   const seeds = [1, 2, 3, 4, 5, 6];
   const { runs, caught, uncaught } = await search({ a: seeds, b: seeds, c: seeds }, { c: [2] });
   expect([caught, uncaught]).toEqual([[['c', 2]], ['a', 'b']]);

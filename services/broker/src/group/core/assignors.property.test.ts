@@ -96,7 +96,7 @@ describe.each<[string, Assignor]>([
     );
   });
 
-  test('leaves its own previous assignment unchanged', () => {
+  test('an assignor does not change an assignment that it computed itself', () => {
     fc.assert(
       fc.property(shapes, (shape) => {
         const once = assignor.assign(inputOf(shape));
@@ -118,7 +118,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('leaves no imbalance of two that moving partitions between members could reduce', () => {
+  test('leaves no two members that differ by two partitions if moving partitions could reduce that', () => {
     fc.assert(
       fc.property(shapes, shapes, (first, second) => {
         const input = inputOf(second, uniformAssignor.assign(inputOf(first)));

@@ -15,7 +15,7 @@ import { groupTombstones } from './member-records.js';
 import type { Groups, Plan } from './decision-plan.js';
 import type { GroupSettings } from './settings.js';
 import { STREAMS } from './streams/streams-image.js';
-import { isReady } from './streams/streams-target.js';
+import { isReady } from './streams/streams-target-assignment.js';
 import { assignorOf } from './target-assignment.js';
 
 export interface ListedGroup {

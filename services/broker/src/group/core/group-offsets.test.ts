@@ -137,7 +137,7 @@ describe('committed offsets', () => {
       expect(commit(coordinator, firstMember, 0, 6, { rewinds })).toBe('INVALID_REQUEST');
   });
 
-  test('an offset reset counts as a rewind, which the next owner continues from', () => {
+  test('the next owner of a partition continues from an offset that was reset to a lower value', () => {
     const coordinator = createCoordinator();
     const [one, two] = [new TestMember(coordinator, 'one'), new TestMember(coordinator, 'two')];
     expect(commit(coordinator, one, 0, 9, nonMember)).toBeUndefined();

@@ -335,7 +335,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     expect(rejoined.partitions).toHaveLength(4);
   });
 
-  test('a client that rejoins after a broken stream gets the same partitions, like a static member', () => {
+  test('a static member that rejoins after a broken stream gets the same partitions, without a rebalance', () => {
     const coordinator = createCoordinator();
     const [old, other] = [relayedMember(coordinator, 'old', { instanceId: 'i' }), relayedMember(coordinator, 'other')];
     converge(old, other);

@@ -36,7 +36,7 @@ export interface HeartbeatRequest {
   readonly topicPattern?: string;
   /** Empty leaves the choice to the group. */
   readonly serverAssignor?: string;
-  /** Partitions that the member is ready to process, regardless of their current owner. See takeover.ts. */
+  /** Partitions that the member is ready to process, regardless of their current owner. See warmup-handover.ts. */
   readonly ready?: readonly TopicPartitionId[];
   /** The partitions that the member currently owns. */
   readonly owned?: readonly TopicPartitionId[];

@@ -4,7 +4,7 @@ import type { GroupRecord } from './record.js';
 const bytes = (hex: string) => Uint8Array.from(Buffer.from(hex, 'hex'));
 const hex = (buffer: Uint8Array | null) => (buffer === null ? null : Buffer.from(buffer).toString('hex'));
 
-test('encodes a key as a type number followed by its fields in order', () => {
+test('encodes a group record’s key as a type number followed by its fields in order', () => {
   const record: GroupRecord = {
     type: 'offsetCommit',
     key: { groupId: 'g', topicId: 't', partition: 2 },

@@ -16,8 +16,8 @@ import type { Plan } from './decision-plan.js';
 import type { GroupSettings } from './settings.js';
 import { resolveSubscriptions } from './subscription.js';
 import type { PatternTable } from './subscription.js';
-import { deferUnreadyMoves } from './takeover.js';
-import type { Ready } from './takeover.js';
+import { deferUnreadyMoves } from './warmup-handover.js';
+import type { Ready } from './warmup-handover.js';
 
 export interface AssignmentContext {
   readonly settings: GroupSettings;

@@ -93,7 +93,7 @@ test('a consumer that specifies partitions gets records only from those', () => 
   expect(dispatch()).toEqual({ m: ['t/0', 't/1'] });
 });
 
-test('a consumer gets runs of records from one partition, and a backlog starves no other partition', () => {
+test('a consumer gets consecutive records from one partition, and a backlog starves no other partition', () => {
   for (let index = 0; index < 20; index++) partition('t', 200, {}, index);
   member('m', ['t'], 4);
   const served: number[] = [];
@@ -268,7 +268,7 @@ describe('share group limits', () => {
   });
 });
 
-test('a retry that would outlast retention is appended again, and keeps its delivery count', () => {
+test('a record whose redelivery would come after its retention is appended again, and keeps its delivery count', () => {
   const retention = { retentionMs: 5_000, isUncertain: false };
   core = new ShareShard(DEFAULT_SHARE_SETTINGS, undefined, () => retention);
   const settings = v1.ShareGroupSettings.create({ recordLockDurationMs: 1_000, retryBackoffMs: 3_000 });

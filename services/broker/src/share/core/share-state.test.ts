@@ -93,7 +93,7 @@ test('a share group resumes from copied state with its delayed records and deliv
   expect(second.work(9_000)).toEqual(['1/1', '2/2', ...rest]);
 });
 
-test('writing an earlier state completely replaces a later one', () => {
+test('writing an older share group state completely replaces a newer one', () => {
   const cluster = new Cluster();
   cluster.work();
   cluster.acknowledge(ACCEPT, range(2, 300));

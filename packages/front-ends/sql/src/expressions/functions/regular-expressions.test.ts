@@ -46,7 +46,7 @@ test.each([
   expect(replacedByPattern(text, pattern, by, flags)).toBe(expected);
 });
 
-test('matches nested repetitions and long strings', () => {
+test('regular expressions match nested repetitions and long strings', () => {
   expect(matches(`${'a'.repeat(50_000)}!`, '(a+)+$')).toBe(false);
 });
 

@@ -71,7 +71,7 @@ test('a commit of a lower offset carries a higher rewind counter, so an earlier 
   ]);
 });
 
-test('does not commit a withdrawn offset unless another request still needs it', () => {
+test('does not commit the offset of a cancelled request, unless another request still needs it', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a'), partition('b')];
   commits.want(b, offsetAt(1));
@@ -116,7 +116,7 @@ test('does not commit a lost partition, and ignores a late response for a lost m
   ]);
 });
 
-test('a position needs a commit unless it is already committed with the same metadata, or was rejected', () => {
+test('commits a position unless it is already committed with the same metadata, or was rejected', () => {
   const { progress } = partition('a');
   progress.begin(offsetAt(5, 'half'));
   const rejected = offsetAt(9);

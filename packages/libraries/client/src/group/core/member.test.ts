@@ -174,7 +174,7 @@ test('reports a revoked partition as owned until the application releases it', (
   });
 });
 
-test('gives up an unreleased partition when the grace period expires', () => {
+test('gives up a revoked partition that the application has not released within the grace period', () => {
   const script = new Script();
   script.assign(script.joined([partition(0)]), 2, []);
   script.take();

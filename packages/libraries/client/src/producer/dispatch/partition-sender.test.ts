@@ -117,7 +117,7 @@ test('after a failure, waits for all in-flight batches and then resends them in 
   expect(send()).toBe('de');
 });
 
-test('attributes an error to a batch only if it is the oldest in flight', () => {
+test('blames a produce error on a batch only if it is the oldest in flight', () => {
   const { feed, send, settle } = createSender('abc');
   const oldest: string[] = [];
   feed.verdict = (batch, _, isOldest) => {
@@ -154,7 +154,7 @@ test('resends non-idempotent batches one by one after their request fails perman
   expect(batch('b').outcome).toBe(APPENDED);
 });
 
-test('the halves of a split batch take its place in the queue', () => {
+test('the halves of a split batch take its place in the send queue', () => {
   const { feed, send, settle } = createSender('abc', true, 3);
   const halves = [new Batch('1', true), new Batch('2', true)];
   send();
@@ -212,7 +212,7 @@ test('adds no backoff for a batch that was rejected because of an earlier sequen
   expect([sender.isPausing(499, LEADER), sender.isPausing(500, LEADER)]).toEqual([true, false]);
 });
 
-test('does not resend batches while the batch source is blocked', () => {
+test('does not resend batches while the producer has blocked the partition', () => {
   const { feed, send, settle } = createSender('a');
   send();
   settle('a', rejected);
@@ -222,7 +222,7 @@ test('does not resend batches while the batch source is blocked', () => {
   expect(send()).toBe('a');
 });
 
-test('notifies the batch source when nothing is in flight, with the batches to resend', () => {
+test('notifies the producer when nothing is in flight, with the batches to resend', () => {
   const { feed, send, settle } = createSender('abc');
   send();
   settle('a', APPENDED);

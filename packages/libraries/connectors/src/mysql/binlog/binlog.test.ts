@@ -194,7 +194,7 @@ describe('transactions without an ordinary commit', () => {
     expect(follow(gtid, statement('CREATE TABLE a (id int)')).transactions.current).toBeUndefined();
   });
 
-  test('omits rows that were rolled back', () => {
+  test('omits binlog rows that were rolled back', () => {
     expect(follow(gtid, begin, rows(1), statement('ROLLBACK')).found).toEqual([]);
     const rollbackEvents = [statement('SAVEPOINT `a`'), rows(2), statement('ROLLBACK TO `a`'), rows(3)];
     expect(follow(gtid, begin, rows(1), ...rollbackEvents, commit).found).toEqual([1, 3]);

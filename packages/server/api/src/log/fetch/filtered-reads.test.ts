@@ -38,7 +38,7 @@ function start(valueBytes: number, batches: number) {
   return { timers, state, received, reads };
 }
 
-test('a filter that matches nothing yields to the event loop, and uses credit only for sent data', () => {
+test('a fetch filter that matches nothing yields to the event loop, and uses flow-control credit only for sent data', () => {
   const { timers, state, received, reads } = start(100_000, 50);
   reads.grant(50_000_000);
   expect(state.delivered).toBe(3);

@@ -59,9 +59,9 @@ describe('retaining the request buffer', () => {
   }
 
   test.each([
-    ['retains a network buffer that consists mostly of batches', '127.0.0.1:5', 100, true],
-    ['does not retain a buffer that an in-process caller may still hold', 'local', 100, false],
-    ['does not retain a buffer that consists mostly of other data', '127.0.0.1:5', 5_000, false],
+    ['keeps a request’s network buffer without copying if it consists mostly of batches', '127.0.0.1:5', 100, true],
+    ['copies a request buffer that an in-process caller may still hold', 'local', 100, false],
+    ['copies batches out of a request buffer that consists mostly of other data', '127.0.0.1:5', 5_000, false],
   ])('%s', async (_when, peer, around, isHandedOver) => {
     const rig = new Rig();
     const response = rig.handler.produce(request(received(around)), { caller: CALLER, peer });
@@ -130,7 +130,7 @@ describe('memory accounting of entries', () => {
   const produce = (rig: Rig) =>
     rig.handler.produce(request([batchEntry(Buffer.alloc(100))]), { caller: CALLER, peer: 'local' });
 
-  it('releases the memory of an entry with its response', async () => {
+  it('releases the memory of a produce entry when its response is sent', async () => {
     const rig = new Rig();
     const response = produce(rig);
     expect(rig.budget.usedBytes).toBe(100);
@@ -139,7 +139,7 @@ describe('memory accounting of entries', () => {
     expect(rig.budget.usedBytes).toBe(0);
   });
 
-  it('releases the memory of an entry that outlives its response once it is written', async () => {
+  it('releases the memory of a produce entry that is still being written after its response, once written', async () => {
     const rig = new Rig();
     const response = produce(rig);
     rig.receipts[0]?.appended();
@@ -150,7 +150,7 @@ describe('memory accounting of entries', () => {
     expect(rig.budget.usedBytes).toBe(0);
   });
 
-  it('charges memory for empty records too', () => {
+  it('counts empty records toward the write memory limit too', () => {
     const rig = new Rig();
     const records = Array.from({ length: 10 }, () => v1.Record.create());
     const entry = { topic: 'orders', partition: 0, payload: { $case: 'records' as const, records: { records } } };
@@ -163,7 +163,7 @@ describe('a request that times out in the queue', () => {
   const large = (rig: Rig) =>
     rig.handler.produce(request([batchEntry(Buffer.alloc(600_000))]), { caller: CALLER, peer: 'local' });
 
-  it('rejects a queued request as soon as its timeout expires', async () => {
+  it('rejects a queued produce request as soon as its timeout expires', async () => {
     const rig = new Rig();
     const first = large(rig);
     const late = large(rig);

@@ -42,14 +42,14 @@ describe('per-caller limits', () => {
     expect(caller().admit(100)).toBeUndefined();
   });
 
-  it('a caller cannot exceed its own limit, however much memory is free', () => {
+  it('a caller cannot exceed its own write memory limit, however much memory is free', () => {
     const { caller } = createBudget({ callerBytes: 100 });
     const greedy = caller();
     greedy.take(95);
     expect(greedy.admit(10)).toBeDefined();
   });
 
-  it('queues the requests of each caller in order, and rejects them when the queue is full', async () => {
+  it('queues each caller’s produce requests in order, and rejects them when the queue is full', async () => {
     const { budget, caller } = createBudget();
     const [greedy, modest] = [caller(), caller()];
     greedy.take(700);
@@ -67,7 +67,7 @@ describe('per-caller limits', () => {
     expect(budget.usedBytes).toBe(0);
   });
 
-  it('admits a request larger than the budget when no other request is being written', () => {
+  it('admits a request larger than the write memory limit when no other request is being written', () => {
     const { caller } = createBudget();
     const [large, other] = [caller(), caller()];
     expect(large.admit(5_000)).toBeUndefined();
@@ -75,7 +75,7 @@ describe('per-caller limits', () => {
     expect(() => other.admit(5_000)).toThrow(throttled);
   });
 
-  it('a request that leaves the queue frees capacity for later requests', async () => {
+  it('a produce request that stops waiting for memory lets later requests proceed', async () => {
     const { budget, caller } = createBudget();
     const greedy = caller();
     greedy.take(600);
@@ -88,7 +88,7 @@ describe('per-caller limits', () => {
     expect(budget.usedBytes).toBe(610);
   });
 
-  it('fails queued requests when the node stops', async () => {
+  it('fails produce requests that wait for memory when the node stops', async () => {
     const { budget, caller } = createBudget();
     const greedy = caller();
     greedy.take(1_000);
@@ -99,7 +99,7 @@ describe('per-caller limits', () => {
 });
 
 describe('per-stream limits', () => {
-  it('pauses a stream that exceeds its share, and resumes it at half of the share', () => {
+  it('pauses a produce stream that exceeds its share of memory, and resumes it at half of the share', () => {
     const { caller } = createBudget({ streamBytes: 100 });
     const [greedy, modest] = [new Stream(), new Stream()];
     const owner = caller();
@@ -113,7 +113,7 @@ describe('per-stream limits', () => {
     expect(greedy.paused).toBe(false);
   });
 
-  it('pauses all streams of a caller that exceeds its share, including new ones, but no others', () => {
+  it('pauses all streams of a caller that exceeds its share of memory, including new ones, but no others', () => {
     const { caller } = createBudget();
     const [early, late, other] = [new Stream(), new Stream(), new Stream()];
     const greedy = caller();
@@ -159,7 +159,7 @@ describe('the total budget', () => {
     expect(notifications).toBe(2);
   });
 
-  it('does not notify a listener that has unsubscribed', () => {
+  it('the write memory budget does not notify a listener that has unsubscribed', () => {
     const { budget, caller } = createBudget();
     const account = caller();
     account.take(1);
@@ -181,7 +181,7 @@ describe('the total budget', () => {
     expect(() => weightless.give(0)).toThrow('B1');
   });
 
-  it('stays within the budget, and leaves no paused stream or queued call after all is released (B3)', async () => {
+  it('stays within the memory limit, and leaves no paused stream or queued call after all is released (B3)', async () => {
     const step = fc.record({
       caller: fc.nat(2),
       bytes: fc.integer({ min: 0, max: 400 }),

@@ -171,7 +171,7 @@ test('under random events, pushes only permitted records and commits partitions 
   );
 });
 
-test('commits acknowledged records in time', () => {
+test('commits the offsets of acknowledged records in time', () => {
   fc.assert(
     fc.property(actionSequences(150), (actions) => {
       const client = new ModelClient({ autoOffsetReset: 'earliest', autoCommitIntervalMs: 1_000 });

@@ -24,7 +24,7 @@ function atMostOnce(): ModelClient {
 }
 
 describe('seeks and concurrent commits', () => {
-  test('commits a seek as a rewind, and a concurrent commit does not lower the offset again', () => {
+  test('a backward seek lowers the committed offset, and a concurrent commit does not lower it again', () => {
     const client = atMostOnce();
     seek(client, 40);
     client.deliverTo(P, 2);
@@ -122,7 +122,7 @@ describe('seeks and concurrent commits', () => {
     expect(client.committed.get('t-0')).toBe(24);
   });
 
-  test('commits a rewind if the client resumes from a position below the committed offset', () => {
+  test('lowers the committed offset if the client resumes from a position below the committed offset', () => {
     const resumed = [{ ...P, topicId: 'id of t', offset: 5, leaderEpoch: -1, metadata: '' }];
     const client = new ModelClient({ autoCommitIntervalMs: 1_000, resumed });
     client.join();
@@ -227,7 +227,7 @@ test('a lost membership ends a seek that is waiting for another partition', () =
   expect(client.fetches.size).toBe(0);
 });
 
-test('pushes partitions in round-robin order', () => {
+test('delivers records from partitions in round-robin order', () => {
   const client = new ModelClient({ creditMode: 'explicit', credit: { records: 0, bytes: 0 } });
   client.join();
   for (const key of ['t-0', 't-1']) client.committed.set(key, 0);

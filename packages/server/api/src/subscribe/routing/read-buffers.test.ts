@@ -12,6 +12,6 @@ test('many streams share the read buffer memory, and each can make progress', ()
   expect(buffers.take()).toBe(4 * MiB);
 });
 
-test('does not enlarge a small configured stream buffer', () => {
+test('does not enlarge a stream’s read buffer if a small size is configured', () => {
   expect(new ReadBuffers({ streamBytes: MIN_BYTES, totalBytes: MiB }).take()).toBe(MIN_BYTES);
 });

@@ -7,7 +7,7 @@ import { membersOf, stateOf } from '../group-image.js';
 import type { GroupImage } from '../group-image.js';
 import { readByTasks } from './streams-response.js';
 import { NO_STREAMS, STREAMS, sortedStreamsMembers } from './streams-image.js';
-import { isReady, topologyOf } from './streams-target.js';
+import { isReady, topologyOf } from './streams-target-assignment.js';
 import { toTasks } from './tasks.js';
 import type { TaskKey } from './tasks.js';
 import { readBy } from './topology.js';

@@ -25,8 +25,8 @@ import { removeStreamsMember, streamsHeartbeat } from './streams-heartbeat.js';
 import { heldBy } from './streams-image.js';
 import type { StreamsMember } from './streams-image.js';
 import type { StreamsResponse, StreamsHeartbeat } from './streams-request.js';
-import { refreshTasks, topologyOf } from './streams-target.js';
-import type { StreamsContext } from './streams-target.js';
+import { refreshTasks, topologyOf } from './streams-target-assignment.js';
+import type { StreamsContext } from './streams-target-assignment.js';
 import { parseTaskKey, taskId } from './tasks.js';
 import { readBy } from './topology.js';
 

@@ -27,8 +27,8 @@ import {
 } from './streams-records.js';
 import { checkStreamsRequest, invalid } from './streams-request.js';
 import type { StreamsResponse, StreamsHeartbeat } from './streams-request.js';
-import { refreshTasks } from './streams-target.js';
-import type { StreamsContext } from './streams-target.js';
+import { refreshTasks } from './streams-target-assignment.js';
+import type { StreamsContext } from './streams-target-assignment.js';
 import { fromTasks } from './tasks.js';
 import { sameTopology } from './topology.js';
 

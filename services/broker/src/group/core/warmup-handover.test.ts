@@ -65,7 +65,7 @@ test('the partitions of a new topic go to the same members as their copartitione
   expect(b.partitions).toEqual([...keys(coordinator, 'orders', 1), ...keys(coordinator, 'payments', 1)].sort());
 });
 
-test('partitions that no member is ready for are reassigned at once', () => {
+test('partitions whose state no member has restored are reassigned at once', () => {
   const coordinator = createCoordinator(4);
   const [a, b] = [member(coordinator, 'a', 0), member(coordinator, 'b')];
   converge(a);

@@ -2,7 +2,7 @@
 import { BatchBuilder } from '@barnabas/protocol';
 import type { SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ReplicaPartition } from '../runtime/replica-partition.js';
-import { SchemaGate } from './schema-gate.js';
+import { SchemaGate } from './schema-validation.js';
 
 const schemas = [
   { id: 1, subject: 'orders-value', deleted: false },

@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 
 describe('the disk generation of a broker', () => {
-  test('returns the disk generation to later registrations with the same directory id only', () => {
+  test('returns a broker’s disk generation counter only to registrations with the same directory id', () => {
     core.heartbeat(1, { diskGeneration: 7 });
     expect([registerAgain(), registerAgain()]).toMatchObject([{ diskGeneration: 7 }, { diskGeneration: 7 }]);
     expect(registerAgain('two').diskGeneration).toBeUndefined();
@@ -52,7 +52,7 @@ describe('detection of a restored metadata log', () => {
   });
 
   test.each(['metadataOffset', 'brokerEpoch', 'nextProducerId'] as const)(
-    'skips leader epochs and producer ids if a broker has seen a higher %s than the log',
+    'a controller with restored metadata raises leader epochs and producer ids if a broker saw a higher %s',
     (field) => {
       const seen = seenNow();
       seen[field] += 1;
@@ -62,7 +62,7 @@ describe('detection of a restored metadata log', () => {
     },
   );
 
-  test('reports a rollback to a running broker only with a record, which a deposed controller cannot commit', () => {
+  test('reports a metadata rollback to a broker only after a commit, which a deposed controller cannot make', () => {
     const { offset } = core.image;
     expect(core.heartbeat(1, { diskGeneration: 1, metadataOffset: offset + 5 }).isMetadataOlder).toBe(true);
     expect(core.image.offset).toBe(offset + 1);

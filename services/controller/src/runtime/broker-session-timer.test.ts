@@ -1,7 +1,7 @@
 import { VirtualTime } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import { CoreCluster, SESSION_TIMEOUT_MS } from '../test-kit/core-cluster.js';
-import { SessionWatch } from './session-watch.js';
+import { SessionWatch } from './broker-session-timer.js';
 
 /** A SessionWatch whose timers fire `lateMs` late. Records when it expires sessions. */
 class WatchFixture {
@@ -55,7 +55,7 @@ test('a controller whose timers are always late extends sessions only once', () 
   expect(fixture.expiredAt).toEqual([3.5 * SESSION_TIMEOUT_MS]);
 });
 
-test('a check that runs on time allows the next stall to extend sessions again', () => {
+test('after a session check runs on time, the next controller stall extends sessions again', () => {
   const fixture = new WatchFixture();
   const stall = (sessions: number) => {
     fixture.watch.stop();

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { program, repository } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';
 import type { Run } from './cases.js';
-import { classPath, log4jFile } from './peers.js';
+import { classPath, log4jFile } from './external-dependencies.js';
 import { runClient, ServerProcess } from './processes.js';
 import type { Variant } from './results.js';
 import { KafkaServer } from './servers.js';

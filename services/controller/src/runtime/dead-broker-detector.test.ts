@@ -1,7 +1,7 @@
 /** When a broker counts as dead before its session expires. */
 import { VirtualTime } from '@barnabas/common';
 import type { BrokerImage } from '@barnabas/metadata';
-import { BrokerWatch } from './broker-watch.js';
+import { BrokerWatch } from './dead-broker-detector.js';
 
 type Result = 'accepted' | 'refused' | 'unknown';
 const BROKER = { id: 1, epoch: 7, endpoints: [{ name: 'INTERNAL', host: 'b1', port: 7700 }] } as unknown as BrokerImage;

@@ -179,7 +179,7 @@ class RandomizedRun {
   }
 }
 
-test('a partition stays with a ready owner until its new owner is ready, and the group ends up balanced', () => {
+test('a partition stays with its current owner until the new owner has restored its state, and the group ends up balanced', () => {
   let takenOver = 0;
   fc.assert(
     fc.property(steps, (all) => {

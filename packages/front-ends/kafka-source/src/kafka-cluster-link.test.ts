@@ -11,8 +11,8 @@ import { VirtualTime } from '@barnabas/common';
 import { systemTimers } from '@barnabas/common/node';
 import { ERRORS, v1 } from '@barnabas/protocol';
 import { KafkaCluster } from './cluster.js';
-import { kafkaLink } from './link.js';
-import type { KafkaLink } from './link.js';
+import { kafkaLink } from './kafka-cluster-link.js';
+import type { KafkaLink } from './kafka-cluster-link.js';
 import { LIST_GROUPS } from './requests.js';
 
 const RESPONSES = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/responses.json'), 'utf8')) as Record<
