@@ -21,7 +21,7 @@ const GOOD: History = {
 };
 
 describe('kill test checker', () => {
-  it('accepts an unacknowledged record, and a consumer that rewinds to its committed offset', () => {
+  it('the checker accepts an unacknowledged record, and a consumer that rewinds to its committed offset', () => {
     expect(checkKills({ ...GOOD, ...reading(read(0), commit(1), read(1), read(2), read(1), read(2)) })).toEqual([]);
   });
 

@@ -40,12 +40,12 @@ describe('chaos history checker', () => {
     expect(kinds(...sends, send([13]), ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 13]))).toEqual([]);
   });
 
-  it('accepts gaps in offsets', () =>
+  it('the checker accepts gaps in offsets', () =>
     expect(
       kinds(send([10], 0, a), send([11], 5, a), poll('r', [0, 10], [5, 11]), poll(FINAL, [0, 10], [5, 11])),
     ).toEqual([]));
 
-  it('accepts a consumer that restarts at another offset', () =>
+  it('the checker accepts a consumer that restarts at another offset', () =>
     expect(kinds(...sends, ...reads, { kind: 'assign', process: 'r' }, poll('r', [0, 10]), final)).toEqual([]));
 
   it('reports lost-write for an acknowledged record that is missing', () =>
@@ -106,7 +106,7 @@ describe('chaos history checker', () => {
       kinds(send([10], undefined, a), send([11], 0, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10])),
     ).toEqual(['nonmonotonic-send']));
 
-  it('allows reordering after a non-idempotent producer gave up on the first record', () => {
+  it('the checker allows reordering after a non-idempotent producer gave up on the first record', () => {
     const late = send([10], undefined, { ...a, mayDuplicate: true });
     expect(kinds(late, send([11], 0, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10]))).toEqual([]);
   });

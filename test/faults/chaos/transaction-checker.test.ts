@@ -31,7 +31,7 @@ const kinds = (...history: Operation[]) => checkTransactions(history).map(({ kin
 const first = [begin(1), send(1, 10, 0), send(1, 11, 1), request(1)];
 const second = [begin(2), send(2, 12, 0), request(2)];
 
-test('accepts transactions that are complete and in order, or entirely absent', () => {
+test('the checker accepts transactions that are complete and in order, or entirely absent', () => {
   const history = [...first, poll('r', 0, [0, 10]), ...second, begin(3), send(3, 13, 1, 'info'), request(3)];
   expect(kinds(...history, poll(FINAL, 0, [0, 10], [2, 12]), poll(FINAL, 1, [0, 11]))).toEqual([]);
 });

@@ -3,7 +3,8 @@ import { checkResults } from './checker';
 const kinds = (inputs: number[], outputs: number[], seen: number[] = outputs) =>
   checkResults({ inputs, outputs, seen }).map(({ kind }) => kind);
 
-test('accepts one output for each input, in any order', () => expect(kinds([1, 2, 3], [2, 1, 3], [1])).toEqual([]));
+test('the exactly-once checker accepts one output for each input, in any order', () =>
+  expect(kinds([1, 2, 3], [2, 1, 3], [1])).toEqual([]));
 
 test.each([
   ['missing', [1, 2], [1], [1]],

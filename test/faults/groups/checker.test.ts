@@ -99,7 +99,7 @@ class HistoryBuilder {
 const reading = () => new HistoryBuilder().assigned('a', 0, 0).given('a', 0, 0, 1, 2, 3, 4).committed(0, 3);
 
 describe('consumer group checker', () => {
-  it('accepts a graceful handover of a partition between members', () => {
+  it('the checker accepts a graceful handover of a partition between members', () => {
     const builder = reading().committed(0, 5).gone('revoked', 'a', 0).later(10).assigned('b', 0, 5).given('b', 0, 5, 6);
     expect(builder.anomalies()).toEqual([]);
     expect(builder.handovers()).toEqual([
@@ -144,7 +144,7 @@ describe('consumer group checker', () => {
     expect(builder.assigned('c', 0, 3).given('c', 0, 3, 4).anomalies()).toEqual(['needless-repeat']);
   });
 
-  it('allows redelivery after a member was notified that it lost the partition', () => {
+  it('the checker allows redelivery after a member was notified that it lost the partition', () => {
     const builder = reading().gone('lost', 'a', 0).assigned('a', 0, 3).given('a', 0, 3, 4);
     expect(builder.anomalies()).toEqual([]);
     expect(builder.handovers()).toMatchObject([{ ending: 'lost', repeated: 2 }]);
@@ -177,7 +177,7 @@ describe('consumer group checker', () => {
       expect(builder.handovers()).toMatchObject([{ ending: 'lost', repeated: 4, inFlight: 4 }]);
     });
 
-    it('allows redelivery if the fenced member is killed first, or reports the revocation late', () => {
+    it('the checker allows redelivery if the fenced member is killed first, or reports the revocation late', () => {
       const killed = woken().later(50).killed('a').given('b', 0, 4);
       expect(killed.anomalies()).toEqual([]);
       expect(killed.handovers()).toMatchObject([{ ending: 'hindered', repeated: 2 }]);
@@ -210,7 +210,7 @@ describe('consumer group checker', () => {
       expect(builder.committed(0, 6).committed(0, 6).anomalies()).toEqual([]);
     });
 
-    it('accepts a commit made before the owner changed, even if it is observed later', () => {
+    it('the checker accepts a commit made before the owner changed, even if it is observed later', () => {
       expect(reading().later(10).assigned('b', 0, 5).later(10).owners(0, 'b').committed(0, 5).anomalies()).toEqual([]);
     });
   });
@@ -238,7 +238,7 @@ describe('consumer group checker', () => {
     expect(builder.anomalies()).toEqual([kind]);
   });
 
-  it('accepts a record that was sent but not acknowledged', () => {
+  it('the checker accepts a record that was sent but not acknowledged', () => {
     expect(reading().sent(0, 7, undefined, false).anomalies()).toEqual([]);
   });
 });

@@ -19,7 +19,7 @@ const history: History = {
 const records = [record(1), record(2), record(3)];
 const served: Served = { topics: ['t'], records, keys: new Map([['kept', 10]]), committedOffset: 5 };
 
-test('accepts writes that were in flight, whether or not they survived', () => {
+test('the power loss checker accepts writes that were in flight, whether or not they survived', () => {
   expect(check(history, served)).toEqual([]);
   const later = { records: [...records, record(6), record(7)], keys: new Map([['kept', 12]]), committedOffset: 6 };
   expect(check(history, { ...served, ...later })).toEqual([]);

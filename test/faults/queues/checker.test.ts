@@ -27,7 +27,7 @@ test('accepts a correct queue history', () => {
   expect(kindsOf({ worked: [...GOOD.worked, workEvent(2, 6_000, 'python-1')] })).toEqual([]);
 });
 
-test('allows one reprocessing of a record for each failed delivery', () => {
+test('the checker allows one reprocessing of a record for each failed delivery', () => {
   const history = (failures: number) => ({
     worked: [...GOOD.worked, workEvent(1, 1_500, 'python-1'), workEvent(1, 2_500)],
     failuresOf: () => failures,
@@ -36,7 +36,7 @@ test('allows one reprocessing of a record for each failed delivery', () => {
   expect(kindsOf(history(1))).toEqual(['twice']);
 });
 
-test('allows one reprocessing of each record that an interrupted worker may have held', () => {
+test('the checker allows one reprocessing of each record that an interrupted worker may have held', () => {
   const interruption = { worker: 'go-1', fromMs: 0, untilMs: 1_200, maxRecords: 2 };
   const repeated = [...GOOD.worked, workEvent(1, 1_500, 'python-1'), workEvent(2, 1_600, 'python-1')];
   const kindsWith = (change: object, all = repeated) =>

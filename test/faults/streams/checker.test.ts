@@ -13,7 +13,7 @@ const right: Written = {
 
 const kinds = (written: Partial<Written>) => compare({ ...right, ...written }, 1_000).map(({ kind }) => kind);
 
-test('accepts results in which each record is counted once', () => {
+test('the streams checker accepts results in which each record is counted once', () => {
   expect(kinds({})).toEqual([]);
 });
 

@@ -47,11 +47,11 @@ test.each<[ClientAction, string, ErrorName[]]>([
   ['slow-down', 'RESOURCE_EXHAUSTED', ['THROTTLING_QUOTA_EXCEEDED']],
   ['report', 'DATA_LOSS', ['KAFKA_STORAGE_ERROR']],
   ['report', 'INTERNAL', ['UNKNOWN_SERVER_ERROR']],
-])('errors with client action %s have gRPC status %s', (action, status, examples) => {
+])('errors whose recommended client action is %s have gRPC status %s', (action, status, examples) => {
   for (const name of examples) expect(ERRORS[name]).toMatchObject({ action, status });
 });
 
-test('an error’s client action determines whether it is retriable, except for KAFKA_STORAGE_ERROR', () => {
+test('an error’s recommended client action determines whether it is retriable, except for KAFKA_STORAGE_ERROR', () => {
   const retried: ClientAction[] = [
     'refresh-metadata',
     'retry-elsewhere',

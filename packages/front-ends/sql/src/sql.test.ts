@@ -199,7 +199,7 @@ test('UNION is left-associative, and ORDER BY, LIMIT and EMIT apply to the whole
   expect(query(`(${a})`)).toMatchObject({ orderBy: [], from: { name: 'b' } });
 });
 
-test('accepts keywords and quoted names as property names', async () => {
+test('accepts SQL keywords and quoted names as property names', async () => {
   const [parsed] = parseStatements("INSERT INTO a WITH (from=latest, 'query_id'='b', \"topic\"=c) SELECT * FROM d");
   const given = parsed?.statement.kind === 'insert-select' ? [...parsed.statement.properties] : [];
   expect(given.map(([name, { value }]) => [name, value])).toEqual([

@@ -246,6 +246,6 @@ class RandomizedRun {
 
 // Each run is its own test with its own timeout, because all of them take minutes on a busy machine.
 test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
-  'keeps ownership exclusive and offsets durable under coordinator faults (seed %i)',
+  'no partition has two owners and no committed offset is lost under coordinator faults (seed %i)',
   (seed) => new RandomizedRun(seed).run(),
 );

@@ -284,7 +284,7 @@ describe('value files on disk', () => {
     expect(await filesOf()).toHaveLength(2);
   });
 
-  test('compaction moves the live values of a sparse file into the database', async () => {
+  test('compaction moves the remaining values of a mostly deleted file into LevelDB', async () => {
     await append(0, 5);
     await append(5, 10, true);
     await store.write([{ type: 'del', key: keyOf(2) }], { sync: true });
@@ -293,7 +293,7 @@ describe('value files on disk', () => {
     expect(await contentOf(store)).toEqual([...values(0, 2), ...values(3, 10)]);
   });
 
-  test('compaction moves sparse files into the database one at a time, and only with enough free space', async () => {
+  test('compaction rewrites mostly deleted files into LevelDB one at a time, and only with enough free space', async () => {
     await store.close();
     let usableBytes = 0;
     const fileCounts: number[] = [];

@@ -331,7 +331,7 @@ test('close stops waiting for a handler early enough to commit and leave the gro
   expect(await harness.run(ended)).toBeUndefined();
 });
 
-test('run rejects invalid or contradictory options', async () => {
+test('consumer.run() rejects invalid or contradictory options', async () => {
   start();
   const firstConsumer = consumer();
   const handle = (): void => undefined;

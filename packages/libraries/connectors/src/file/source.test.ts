@@ -134,7 +134,7 @@ test.each([1, 2, 3, 4, 5, 6])(
 );
 
 test.each(['beginning', 'end'])(
-  'reads a log without a stored offset from its %s, even while other files rotate',
+  'reads a log file that has no stored offset from its %s, even while other files rotate',
   async (start) => {
     const runtime = new Runtime();
     fs.writeFileSync(pathOf('a.log'), start === 'end' ? 'old\n' : '');

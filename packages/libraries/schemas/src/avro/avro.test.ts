@@ -202,7 +202,7 @@ test.each<[reader: unknown, writer: unknown, isCompatible: boolean]>([
   [longType('local-timestamp-millis'), longType('timestamp-millis'), true],
   [longType('timestamp-millis'), 'long', true],
   [longType('unknown'), longType('timestamp-millis'), true],
-])('logical type %j can read %j: %s', (reader, writer, isCompatible) => {
+])('checks whether the Avro logical type %j can read %j (%s)', (reader, writer, isCompatible) => {
   expect(avro.problems(parse(recordWith(reader)), parse(recordWith(writer)), names)).toHaveLength(isCompatible ? 0 : 1);
 });
 

@@ -14,7 +14,7 @@ beforeEach(() => {
   logged.length = 0;
 });
 
-test('logs a failure and sets a non-zero exit status', () => {
+test('a failed streams application logs the error and sets a non-zero exit status', () => {
   const before = process.exitCode;
   reportFailure(notices, 'shouts', new Error('a step threw'));
   const code = process.exitCode;
@@ -48,7 +48,7 @@ test('warns once of another program with the same application id and different t
   ]);
 });
 
-test('warns once of a deleted topic until it exists again', async () => {
+test('a streams application warns once of a deleted topic until it exists again', async () => {
   let topics: readonly string[] = ['apples'];
   const deletedInputs = new DeletedInputs('shop', () => Promise.resolve(topics), notices);
   for (const now of [['apples'], [], [], ['apples'], []]) {

@@ -177,7 +177,7 @@ describe('any node', () => {
     expect(core.status.role).toBe('candidate');
   });
 
-  it('sends no vote before it is persisted', () => {
+  it('a Raft node sends no vote before it has persisted it', () => {
     const core = makeCore();
     core.step(vote(3));
     const first = core.ready();

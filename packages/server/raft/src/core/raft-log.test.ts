@@ -73,7 +73,7 @@ describe('RaftLog', () => {
     expect(log.stableIndex).toBe(2);
   });
 
-  it('returns committed entries once, and only after they are on disk', () => {
+  it('the Raft log returns committed entries once, and only after they are on disk', () => {
     const log = new RaftLog(START, []);
     log.accept(0, entries(1, 1, 1));
     log.commitTo(2);

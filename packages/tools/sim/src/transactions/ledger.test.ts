@@ -24,7 +24,7 @@ function locationsOf(...places: string[]): Map<string, RecordLocation[]> {
 
 const violationOf = (check: string) => expect.objectContaining({ check });
 
-test('accepts committed transactions that are complete and in order', () => {
+test('the checker accepts committed transactions that are complete and in order', () => {
   commitTransaction(0, 'a', 'b');
   commitTransaction(0, 'c');
   expect(() => ledger.verify(locationsOf('a@0', 'b@1', 'c@3'))).not.toThrow();

@@ -8,7 +8,7 @@ const STEPS = 400;
 test.each([
   ['honest members', false],
   ['members that misreport their state', true],
-])('with %s, ownership is exclusive, commits are durable and the group stabilizes', (_name, dishonestMembers) => {
+])('with %s, no partition has two owners, commits are durable and the group stabilizes', (_name, dishonestMembers) => {
   const total = { heartbeats: 0, commits: 0, rejectedCommits: 0, moves: 0, removals: 0 };
   for (let seed = 1; seed <= SEEDS; seed++) {
     const report = new RandomizedGroupRun(seed, { dishonestMembers }).run(STEPS);

@@ -1,6 +1,6 @@
 import { UnsettledKeys } from './uncommitted-keys';
 
-test('a record key is pending until its state change is committed', () => {
+test('a change to a share group’s state counts as uncommitted until its record is committed', () => {
   const keys = new UnsettledKeys();
   keys.add(1);
   keys.settle(0, 10);
@@ -14,7 +14,7 @@ test('a record key is pending until its state change is committed', () => {
   expect(keys.has(2)).toBe(false);
 });
 
-test('a record key that changes again stays pending until the second change is committed', () => {
+test('share group state that changes twice counts as uncommitted until the second change is committed', () => {
   const keys = new UnsettledKeys();
   keys.add(1);
   keys.settle(0, 10);

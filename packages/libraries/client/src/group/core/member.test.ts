@@ -186,7 +186,7 @@ test('gives up a revoked partition that the application has not released within 
   expect(script.sent().heartbeat).toMatchObject({ kind: 'say', owned: { partitions: [] } });
 });
 
-test('ignores the release of a partition that is not being revoked', () => {
+test('a member ignores the application’s release of a partition that is not being revoked', () => {
   const script = new Script();
   script.joined([partition(0)]);
   script.member.released([{ topic: 't', partition: 0 }], 10);
@@ -232,7 +232,7 @@ test('backs off before rejoining when it is fenced repeatedly', () => {
   expect(script.sent().heartbeat).toMatchObject({ kind: 'join', incarnation: 3 });
 });
 
-test('ignores the response to an abandoned heartbeat', () => {
+test('a member ignores the response to a heartbeat that it has cancelled', () => {
   const script = new Script();
   const waiting = script.joined([partition(0)]);
   script.member.ask(1);
@@ -243,7 +243,7 @@ test('ignores the response to an abandoned heartbeat', () => {
   expect(script.member.owns(partition(0))).toBe(true);
 });
 
-test('reports every change of the member epoch', () => {
+test('a member reports every change of its epoch', () => {
   const script = new Script();
   const waiting = script.joined([partition(0)]);
   script.respond(waiting, { memberEpoch: 2 });
@@ -270,7 +270,7 @@ describe('static members', () => {
     expect(effects[1]).toMatchObject({ heartbeat: { kind: 'leave', memberEpoch: -2, owned: undefined } });
   });
 
-  test('waits a bounded time for the session of the member that holds its instance id to expire', () => {
+  test('a static member waits a limited time for another member to release its instance id', () => {
     const script = new Script({ instanceId: 'i' }).start();
     script.fail(script.sent().id, 'UNRELEASED_INSTANCE_ID');
     expect(script.kinds()).toEqual(['waiting']);
@@ -285,7 +285,7 @@ describe('static members', () => {
     expect(script.member.isOver).toBe(true);
   });
 
-  test('sends no leave heartbeat if it leaves while waiting for its instance id', () => {
+  test('a static member that closes while its instance id is still in use sends no leave heartbeat', () => {
     const script = new Script({ instanceId: 'i' }).start();
     script.fail(script.sent().id, 'UNRELEASED_INSTANCE_ID');
     script.take();
@@ -300,7 +300,7 @@ describe('static members', () => {
   });
 });
 
-test('a fatal error ends the membership and notifies the coordinator', () => {
+test('a fatal error ends the group membership and notifies the coordinator', () => {
   const script = new Script();
   script.fail(script.joined([partition(0)]), 'INVALID_REGULAR_EXPRESSION');
   const effects = script.take();
@@ -360,7 +360,7 @@ describe('rejected subscription changes', () => {
 });
 
 describe('leaving the group', () => {
-  test('completes a leave when the coordinator confirms it or does not know the member', () => {
+  test('leaving a group completes when the coordinator confirms it or does not know the member', () => {
     for (const end of [
       (script: Script, id: number) => script.respond(id),
       (script: Script, id: number) => script.fail(id, 'UNKNOWN_MEMBER_ID'),
@@ -375,7 +375,7 @@ describe('leaving the group', () => {
     }
   });
 
-  test('sends a leave heartbeat while a join is in flight, but not if it never tried to join', () => {
+  test('a member sends a leave heartbeat while its join is in flight, but not if it never tried to join', () => {
     const joining = new Script().start();
     joining.member.leave(1);
     expect(joining.kinds()).toEqual(['send', 'cancel', 'send']);

@@ -47,7 +47,7 @@ test('a fetch filter that matches nothing yields to the event loop, and uses flo
   expect(state.credit).toBe(50_000_000 - received.reduce((sum, { batches }) => sum + batches.length, 0));
 });
 
-test('coalesces the position updates for small filtered-out writes into one message', () => {
+test('sends one offset update, not many, when a fetch filter skips many small batches', () => {
   const { timers, received, reads } = start(10, 100);
   reads.grant(1_000_000);
   expect(received).toEqual([]);

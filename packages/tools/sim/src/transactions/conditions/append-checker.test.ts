@@ -32,7 +32,7 @@ function verify(created: readonly Attempt[], ...places: string[]): void {
   attempts.verify(found);
 }
 
-test('accepts conditional appends whose conditions held', () =>
+test('the checker accepts conditional appends whose conditions held', () =>
   expect(() => verify([onEnd('a', 0), onKey('b', 0), onKey('c', -1)], 'a@0', 'b@1')).not.toThrow());
 
 test.each([
