@@ -124,7 +124,7 @@ test('removes the build output and links of moved packages, and links them in th
   expect(installations()).toBe(1);
 });
 
-test('a built copy runs without write access and without development dependencies', () => {
+test('an already built checkout runs without write access and without development dependencies', () => {
   barnabas();
   const copy = path.join(work, 'copy');
   fs.cpSync(clone, copy, { recursive: true, filter: (file) => !file.includes('@swc') });

@@ -138,7 +138,7 @@ describe('partition assignment', () => {
     expect(secondReader.events).toHaveLength(eventCount);
   });
 
-  test('looks up the partition leaders when it starts from a committed offset', async () => {
+  test('a group consumer looks up the partition leaders when it starts from a committed offset', async () => {
     start();
     appendToAll(2);
     const firstReader = new Reader(consumer());

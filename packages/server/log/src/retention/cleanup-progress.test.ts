@@ -225,7 +225,7 @@ describe('compaction', () => {
     expect(replica.world.warnings).toEqual([expect.stringContaining('cannot be decoded')]);
   });
 
-  it('continues past a delayed record, and keeps its tombstone until the record is gone', async () => {
+  it('compaction continues past a delayed record, and keeps its key’s tombstone until the record is removed', async () => {
     const replica = await new Replica().open({});
     await replica.put('job', 'wait', { delayMs: 365 * DAY });
     replica.configure(COMPACT);

@@ -9,6 +9,6 @@ test.each([
   ['{"level":"error","msg":"The broker stops"}', 'The broker stops'],
   ['{"level":"error"}', '{"level":"error"}'],
   ['Segmentation fault', 'Segmentation fault'],
-])('formats the last output of a node as a readable message: %s', (line, text) => {
+])('formats the last log line of a node process as a readable message: %s', (line, text) => {
   expect(messageOf(line)).toBe(text);
 });

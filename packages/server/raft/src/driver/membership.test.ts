@@ -80,7 +80,7 @@ describe('adding a voter', () => {
     }
   });
 
-  it('rejects adding an existing voter or an unknown node, on a follower, or during another change', async () => {
+  it('adding a voter fails if it is a voter or unknown, on a follower, or during another membership change', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const other = quorum.get(leader.id === 1 ? 2 : 1);
