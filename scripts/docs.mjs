@@ -84,15 +84,15 @@ const CHART_MANAGED_KEYS = new Set([
 function chartSchema() {
   const schema = JSON.parse(fs.readFileSync(path.join(root, 'k8s/chart/values.schema.json'), 'utf8'));
   const node = load('packages/server/node');
-  const keys = (...definitions) => ({
+  const keysSchema = (...definitions) => ({
     enum: [...new Set(definitions.flatMap(({ names }) => [...names]))]
       .filter((key) => !CHART_MANAGED_KEYS.has(key))
       .sort(),
   });
-  schema.definitions.sharedKey = keys(node.nodeConfig, node.listenerConfig);
-  schema.definitions.controllerKey = keys(load('services/controller').controllerConfig);
-  schema.definitions.brokerKey = keys(load('services/broker').brokerConfig);
-  schema.definitions.gatewayKey = keys(node.gatewayKeys);
+  schema.definitions.sharedKey = keysSchema(node.nodeConfig, node.listenerConfig);
+  schema.definitions.controllerKey = keysSchema(load('services/controller').controllerConfig);
+  schema.definitions.brokerKey = keysSchema(load('services/broker').brokerConfig);
+  schema.definitions.gatewayKey = keysSchema(node.gatewayKeys);
   return `${JSON.stringify(schema, null, 2)}\n`;
 }
 

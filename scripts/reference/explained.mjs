@@ -62,7 +62,7 @@ export function explainedPages(load) {
   const { FUNCTIONS } = load('packages/front-ends/sql', 'expressions/functions');
   const { AGGREGATES } = load('packages/front-ends/sql', 'expressions/aggregates');
   const { COLLECTED } = load('packages/front-ends/sql', 'expressions/collected-aggregates');
-  const functions = (list) =>
+  const functionTable = (list) =>
     table(
       ['Function', 'Result'],
       list.map((item) => [code(`${item.name}(${item.parameters ?? 'value'})`), prose(item.text)]),
@@ -90,11 +90,11 @@ export function explainedPages(load) {
       'SQL functions',
       'See [SQL](../sql.md) for the language.',
       '## Aggregate functions',
-      functions(AGGREGATES),
+      functionTable(AGGREGATES),
       '## Aggregate functions for batch queries',
-      functions(COLLECTED.map(({ name, text }) => ({ name, text, parameters: '…' }))),
+      functionTable(COLLECTED.map(({ name, text }) => ({ name, text, parameters: '…' }))),
       '## Scalar and set functions',
-      functions(FUNCTIONS),
+      functionTable(FUNCTIONS),
     ),
   };
 }

@@ -17,8 +17,8 @@ export const code = (text) =>
 export function table(headings, rows) {
   if (rows.length === 0) return '';
   const used = headings.flatMap((_, column) => (rows.some((row) => row[column] !== '') ? [column] : []));
-  const line = (cells) => `| ${used.map((column) => String(cells[column]).replaceAll('|', '\\|')).join(' | ')} |`;
-  return [line(headings), `|${'---|'.repeat(used.length)}`, ...rows.map(line)].join('\n');
+  const formatLine = (cells) => `| ${used.map((column) => String(cells[column]).replaceAll('|', '\\|')).join(' | ')} |`;
+  return [formatLine(headings), `|${'---|'.repeat(used.length)}`, ...rows.map(formatLine)].join('\n');
 }
 
 export function page(title, ...blocks) {

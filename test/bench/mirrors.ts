@@ -62,8 +62,8 @@ export async function copies(directory: string, totalBytes: number): Promise<Cop
 
 async function copy(from: BarnabasClient, to: BarnabasClient, topic: string, records: number): Promise<void> {
   const consumer = from.consumer();
-  const places = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }));
-  await consumer.assign(places.map((place) => ({ ...place, position: 'earliest' as const })));
+  const topicPartitions = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }));
+  await consumer.assign(topicPartitions.map((place) => ({ ...place, position: 'earliest' as const })));
   const producer = to.producer({ lingerMs: 5, batchSize: 256 * 1024, bufferMemory: 16 * MiB, maxRequestSize: 4 * MiB });
   let failure: unknown;
   let seen = 0;
@@ -83,11 +83,15 @@ async function copy(from: BarnabasClient, to: BarnabasClient, topic: string, rec
 }
 
 async function untilMirrored(client: BarnabasClient, topic: string, records: number): Promise<void> {
-  const places = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition, spec: 'latest' as const }));
+  const offsetQueries = Array.from({ length: PARTITIONS }, (_, partition) => ({
+    topic,
+    partition,
+    spec: 'latest' as const,
+  }));
   for (let ends = 0; ends < records; await sleep(POLL_MS)) {
     const offsets = await client
       .admin()
-      .listOffsets(places)
+      .listOffsets(offsetQueries)
       .catch(() => []);
     ends = offsets.reduce((sum, { offset }) => sum + offset, 0);
   }

@@ -106,7 +106,7 @@ async function expectOneEach(
   expect(found).toEqual(expected);
 }
 
-const place = { topic: 'kept', partition: 0 };
+const topicPartition = { topic: 'kept', partition: 0 };
 const avro = { type: v1.SchemaType.AVRO, text: '"int"' };
 const config = (type: v1.ConfigResourceType, name: string, key: string, value: string) => ({
   resources: [{ resource: { type, name }, ops: [{ key, value }] }],
@@ -117,11 +117,11 @@ const GRPC_CHANGES: Readonly<Record<string, object>> = {
   CreateTopics: { topics: [{ name: 'made' }] },
   CreatePartitions: { topics: [{ name: 'made', totalCount: 9 }] },
   DeleteTopics: { names: ['made'] },
-  DeleteRecords: { entries: [place] },
+  DeleteRecords: { entries: [topicPartition] },
   IncrementalAlterConfigs: config(v1.ConfigResourceType.TOPIC, 'kept', 'retention.ms', '999999999'),
-  AlterPartitionReassignments: { partitions: [place] },
+  AlterPartitionReassignments: { partitions: [topicPartition] },
   ElectLeaders: { type: v1.ElectionType.PREFERRED },
-  AlterReplicaLogDirs: { replicas: [{ ...place, brokerId: 1 }] },
+  AlterReplicaLogDirs: { replicas: [{ ...topicPartition, brokerId: 1 }] },
   AlterMirrors: { link: 'none', action: v1.MirrorAction.PAUSE },
   DecommissionBroker: { brokerId: 99 },
   UnregisterBroker: { brokerId: 99 },
@@ -130,12 +130,12 @@ const GRPC_CHANGES: Readonly<Record<string, object>> = {
   TransferQuorumLeadership: { to: 99 },
   AlterHealing: { mode: v1.HealingMode.PAUSED },
   UpdateFeatures: { updates: [{ name: 'none', level: 1 }] },
-  CommitOffsets: { groupId: 'g', offsets: [{ partition: place }] },
-  DeleteOffsets: { groupId: 'g', partitions: [place] },
+  CommitOffsets: { groupId: 'g', offsets: [{ partition: topicPartition }] },
+  DeleteOffsets: { groupId: 'g', partitions: [topicPartition] },
   DeleteGroups: { groupIds: ['g'] },
-  AlterShareGroupOffsets: { groupId: 'q', offsets: [place] },
+  AlterShareGroupOffsets: { groupId: 'q', offsets: [topicPartition] },
   AlterShareGroupConfig: { groupId: 'q', config: { deliveryCountLimit: 3 } },
-  WriteShareGroupState: { state: { groupId: 'q', partitions: [place] } },
+  WriteShareGroupState: { state: { groupId: 'q', partitions: [topicPartition] } },
   DeleteShareGroups: { groupIds: ['q'] },
   AbortTransaction: { transactionalId: 'none' },
   RegisterSchema: { subject: 's', schema: avro },
@@ -197,7 +197,7 @@ test('each change in the console writes one audit record', async () => {
   };
   await admin()
     .shareGroups()
-    .alterOffsets('queue', [{ ...place, startOffset: 0 }]);
+    .alterOffsets('queue', [{ ...topicPartition, startOffset: 0 }]);
   await recordsOf(() => undefined);
   const bodies: Readonly<Record<string, readonly [string | null, object]>> = {
     'create-topic': ['CreateTopics', { name: 'paged', partitions: 1 }],
@@ -218,7 +218,7 @@ test('each change in the console writes one audit record', async () => {
     'delete-queue': ['DeleteShareGroups', { group: 'queue' }],
     sql: ['CreateStream', { sql: "CREATE STREAM paged (a INTEGER) WITH (topic='kept')" }],
     'abort-transaction': ['AbortTransaction', { id: 'none' }],
-    'abort-hanging': ['AbortTransaction', { ...place, producerId: 5 }],
+    'abort-hanging': ['AbortTransaction', { ...topicPartition, producerId: 5 }],
     'set-password': ['AlterUsers', { name: 'carl', password: 'carl-secret' }],
     'delete-user': ['AlterUsers', { name: 'carl' }],
     'add-rule': ['AlterAcls', { rule, allow: true }],
@@ -398,7 +398,7 @@ test('each change over the Kafka protocol writes one audit record', async () => 
   await admin()
     .acls()
     .create([{ principal: 'User:x', operation: 'READ', resourceType: 'TOPIC', resourceName: 'gone' }]);
-  await admin().alterGroupOffsets('gone', [{ ...place, offset: 0 }]);
+  await admin().alterGroupOffsets('gone', [{ ...topicPartition, offset: 0 }]);
   await recordsOf(() => undefined);
   const calls = Object.entries(actions).map(([name, action]) => [
     name,

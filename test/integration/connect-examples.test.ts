@@ -56,9 +56,9 @@ test('the log aggregation example makes each record searchable and archives it o
   for (let order = 1; order <= 150; order++) for (const program of programs) program.serve(order);
   await connect('log-aggregation/follow.json');
   await connect('log-aggregation/archive.json');
-  const lines = () => archivedFiles().flatMap((file) => fs.readFileSync(file, 'utf8').trim().split('\n'));
-  await until(() => Promise.resolve(lines().length >= 300));
-  const values = lines().map((line) => (JSON.parse(line) as { readonly value: string }).value.slice(25));
+  const archivedLines = () => archivedFiles().flatMap((file) => fs.readFileSync(file, 'utf8').trim().split('\n'));
+  await until(() => Promise.resolve(archivedLines().length >= 300));
+  const values = archivedLines().map((line) => (JSON.parse(line) as { readonly value: string }).value.slice(25));
   expect(new Set(values).size).toBe(300);
   expect(values).toHaveLength(300);
   const result = await search(client, { text: 'order 20 failed' });

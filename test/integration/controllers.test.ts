@@ -37,7 +37,7 @@ test('topic creation and traffic work before, during and after an outage of the 
     await Promise.all([0, 1, 2, 3].map((partition) => producer.send({ topic, partition, value: topic })));
     await producer.close();
   };
-  const values = async (topic: string) => (await readAll(client, topic, 4)).map(({ value }) => value);
+  const readValues = async (topic: string) => (await readAll(client, topic, 4)).map(({ value }) => value);
 
   await produceTo('before');
   const { controllerId } = await admin.describeCluster();
@@ -46,11 +46,11 @@ test('topic creation and traffic work before, during and after an outage of the 
 
   await produceTo('without');
   expect((await admin.describeCluster()).controllerId).not.toBe(controllerId);
-  expect(await values('before')).toEqual(Array.from({ length: 4 }, () => 'before'));
-  expect(await values('without')).toEqual(Array.from({ length: 4 }, () => 'without'));
+  expect(await readValues('before')).toEqual(Array.from({ length: 4 }, () => 'before'));
+  expect(await readValues('without')).toEqual(Array.from({ length: 4 }, () => 'without'));
 
   await startController(controllerId);
   await produceTo('after');
-  expect(await values('after')).toEqual(Array.from({ length: 4 }, () => 'after'));
+  expect(await readValues('after')).toEqual(Array.from({ length: 4 }, () => 'after'));
   expect((await admin.listTopics()).map(({ name }) => name).sort()).toEqual(['after', 'before', 'without']);
 });

@@ -39,7 +39,7 @@ async function produce(node: RunningNode, from: number, to: number, topic = 't')
   return offsets;
 }
 
-const values = async (node: RunningNode) => (await readAll(nodes.client(node), 't', 1)).map(({ value }) => value);
+const readValues = async (node: RunningNode) => (await readAll(nodes.client(node), 't', 1)).map(({ value }) => value);
 const accept = (node: RunningNode) =>
   command(['leader-election', '--type', 'unclean', '--topic', 't'], { bootstrap: node.bootstrap ?? '' });
 const describeTopic = (node: RunningNode) => command(['topics', 'describe', 't'], { bootstrap: node.bootstrap ?? '' });
@@ -55,24 +55,24 @@ test('a partition with a flipped bit stays offline until accept-loss is run, the
   flip('broker', 'record-7-end');
 
   node = await start();
-  await expect(values(node)).rejects.toMatchObject({
+  await expect(readValues(node)).rejects.toMatchObject({
     errorName: 'KAFKA_STORAGE_ERROR',
     message: expect.stringContaining('records from offset 7 to 8 are lost') as string,
   });
   // A restart does not repair it either.
   await nodes.stop('node');
   node = await start();
-  await expect(values(node)).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
+  await expect(readValues(node)).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
   const described = await describeTopic(node);
   expect(described.err + described.out).toContain('broker 1 has lost records from offset 7 to 8');
 
   expect(await accept(node)).toMatchObject({ code: 0 });
   expect(await produce(node, 20, 21)).toEqual([20]);
   const kept = Array.from({ length: 21 }, (_, n) => `record-${n}-end`).filter((_, n) => n !== 7);
-  expect(await values(node)).toEqual(kept);
+  expect(await readValues(node)).toEqual(kept);
   expect((await describeTopic(node)).err).not.toContain('lost');
   await nodes.stop('node');
-  expect(await values(await start())).toEqual(kept);
+  expect(await readValues(await start())).toEqual(kept);
 }, 180_000);
 
 test('a broker with a wiped disk does not lead its unreplicated partitions until accept-loss is run', async () => {
@@ -87,7 +87,7 @@ test('a broker with a wiped disk does not lead its unreplicated partitions until
 
   for (let time = 0; time < 2; time++) {
     node = await start();
-    await expect(values(node)).rejects.toMatchObject({
+    await expect(readValues(node)).rejects.toMatchObject({
       errorName: 'KAFKA_STORAGE_ERROR',
       message: expect.stringContaining('records from offset 0 onward are lost') as string,
     });
@@ -102,7 +102,7 @@ test('a broker with a wiped disk does not lead its unreplicated partitions until
   expect(await accept(node)).toMatchObject({ code: 0 });
   const [offset] = await produce(node, 5, 6);
   expect(offset).toBeGreaterThanOrEqual(10_000_000_000);
-  expect(await values(node)).toEqual(['record-5-end']);
+  expect(await readValues(node)).toEqual(['record-5-end']);
 }, 180_000);
 
 test('a sole controller with a corrupt log starts only after accept-loss, and keeps orphaned logs', async () => {

@@ -70,7 +70,7 @@ class Worker {
 
   constructor(of: BarnabasClient, options: ConsumerOptions = {}, concurrency = PARTITIONS) {
     this.consumer = of.consumer({ groupId: GROUP, autoOffsetReset: 'earliest', autoCommitIntervalMs: 100, ...options });
-    const note = (what: string) => (partitions: readonly { partition: number }[]) => {
+    const recordEvent = (what: string) => (partitions: readonly { partition: number }[]) => {
       this.events.push(
         `${what}${partitions
           .map(({ partition }) => partition)
@@ -78,7 +78,11 @@ class Worker {
           .join('')}`,
       );
     };
-    this.consumer.subscribe('t', { onAssigned: note('+'), onRevoked: note('-'), onLost: note('!') });
+    this.consumer.subscribe('t', {
+      onAssigned: recordEvent('+'),
+      onRevoked: recordEvent('-'),
+      onLost: recordEvent('!'),
+    });
     this.ended = this.consumer
       .run({
         concurrency,

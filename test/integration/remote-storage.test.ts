@@ -51,7 +51,7 @@ async function produce(from: number, to: number): Promise<void> {
   await producer.close();
 }
 
-async function values(): Promise<readonly (number | null)[]> {
+async function readValues(): Promise<readonly (number | null)[]> {
   const records = await readAll(client, TOPIC.topic, 1);
   return records.map(({ offset, value }) => (value === valueOf(offset) ? offset : null));
 }
@@ -82,8 +82,8 @@ it('a tiered log stays readable after a leader change and a lost disk, and is de
   const lead = brokers.get(leader);
   if (lead === undefined) throw new Error('no broker leads');
   const readRemotely = async (node: typeof lead) => metric(node, 'barnabas_remote_fetch_bytes_total');
-  await until(async () => (await values()).length === RECORDS && (await readRemotely(lead)) > 0);
-  expect(await values()).toEqual(all);
+  await until(async () => (await readValues()).length === RECORDS && (await readRemotely(lead)) > 0);
+  expect(await readValues()).toEqual(all);
   // The boundary between local and remote storage. Segments may move between two reads.
   await until(async () => {
     const specs = ['earliest', 'earliest-local', 'latest-tiered', 'earliest-pending-upload'] as const;
@@ -94,7 +94,7 @@ it('a tiered log stays readable after a leader change and a lost disk, and is de
 
   await nodes.stop(`broker-${leader}`);
   await until(async () => (await leaderOf()) === 3 - leader);
-  expect(await values()).toEqual(all);
+  expect(await readValues()).toEqual(all);
 
   // The former leader returns with an empty disk, and takes over the remote segments from the new leader.
   rmSync(path.join(nodes.directory(`broker-${leader}`), 'broker'), { recursive: true });
@@ -103,7 +103,7 @@ it('a tiered log stays readable after a leader change and a lost disk, and is de
     const [topic] = await client.admin().describeTopics([TOPIC.topic]);
     return topic?.partitions[0]?.isr.length === 2;
   });
-  expect(await values()).toEqual(all);
+  expect(await readValues()).toEqual(all);
 
   // Local segments stay, and remote ones are deleted.
   const off = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' };
@@ -111,7 +111,7 @@ it('a tiered log stays readable after a leader change and a lost disk, and is de
   await client.admin().incrementalAlterConfigs([{ resource: { type: 'topic', name: TOPIC.topic }, ops }]);
   const begin = async () => (await client.admin().listOffsets([{ ...TOPIC, spec: 'earliest' }]))[0]?.offset;
   await until(async () => (await begin()) !== 0);
-  const left = await values();
+  const left = await readValues();
   expect(left.length).toBeGreaterThan(0);
   expect(left).toEqual(all.slice(-left.length));
 

@@ -32,7 +32,7 @@ async function produce(node: RunningNode, ...values: readonly string[]): Promise
   await client.close();
 }
 
-const values = async (node: RunningNode) => (await readAll(nodes.client(node), 't', 1)).map(({ value }) => value);
+const readValues = async (node: RunningNode) => (await readAll(nodes.client(node), 't', 1)).map(({ value }) => value);
 
 describe('a single node', () => {
   const start = () => nodes.start({ name: 'node' });
@@ -57,18 +57,18 @@ describe('a single node', () => {
 
   test('a node with a restored older log directory serves nothing until the loss is accepted', async () => {
     const node = await restored('broker');
-    await expect(values(node)).rejects.toThrow('records are lost on the only replica');
+    await expect(readValues(node)).rejects.toThrow('records are lost on the only replica');
     const accept = ['leader-election', '--type', 'unclean', '--topic', 't'];
     expect(await command(accept, { bootstrap: node.bootstrap ?? '' })).toMatchObject({ code: 0 });
     await produce(node, 'd');
     await nodes.stop('node');
-    expect(await values(await start())).toEqual(['a', 'd']);
+    expect(await readValues(await start())).toEqual(['a', 'd']);
   });
 
   test('a node with an older metadata log keeps its records, and does not treat new ones as duplicates', async () => {
     const node = await restored('controller');
     await produce(node, 'd');
-    expect(await values(node)).toEqual(['a', 'b', 'c', 'd']);
+    expect(await readValues(node)).toEqual(['a', 'b', 'c', 'd']);
   });
 });
 
@@ -94,7 +94,7 @@ describe('with two replicas and a restored first leader', () => {
     await startBroker(1);
     await startBroker(2);
     await until(async () => (await admin.describeTopics(['t']))[0]?.partitions[0]?.isr.length === 2);
-    expect(await values(front)).toEqual(['a', 'b']);
+    expect(await readValues(front)).toEqual(['a', 'b']);
   }
 
   function copyOfPartition(): () => void {

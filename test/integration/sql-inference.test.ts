@@ -30,18 +30,18 @@ async function fill(topic: string, values: readonly (string | Buffer)[]): Promis
   await Promise.all(values.map((value) => producer.send({ topic, value })));
 }
 
-const times = (count: number, value: string): string[] => Array.from({ length: count }, () => value);
+const repeatValue = (count: number, value: string): string[] => Array.from({ length: count }, () => value);
 const typesOf = async (topic: string): Promise<readonly unknown[]> =>
   (await sql(`DESCRIBE ${topic}`)).flatMap((line) => (JSON.parse(line) as { type?: string }).type ?? []);
 
 test('older records refine the column types inferred from the newest ones', async () => {
-  await fill('refined', ['{"a":0.75,"b":5,"c":9007199254740993}', ...times(200, '{"a":1,"b":null,"c":0.5}')]);
+  await fill('refined', ['{"a":0.75,"b":5,"c":9007199254740993}', ...repeatValue(200, '{"a":1,"b":null,"c":0.5}')]);
   expect(await typesOf('refined')).toEqual(['DOUBLE', 'BIGINT', 'JSON']);
   expect(await sql('SELECT * FROM refined LIMIT 1')).toEqual(['{"a":0.75,"b":5,"c":9007199254740993}']);
 });
 
 test('a value of the wrong type is reported only by queries that read its column', async () => {
-  await fill('long', ['{"a":0.75,"b":[1]}', '{"a":"007","b":[1.5]}', ...times(10_100, '{"a":1,"b":[1]}')]);
+  await fill('long', ['{"a":0.75,"b":[1]}', '{"a":"007","b":[1.5]}', ...repeatValue(10_100, '{"a":1,"b":[1]}')]);
   const skippedWarning = (count: number): unknown =>
     expect.stringMatching(`skipped ${count} record.*(fraction|an array)`);
   expect(await sql('SELECT sum(a) AS total FROM long')).toEqual(['{"total":10100}', skippedWarning(2)]);
@@ -61,7 +61,7 @@ test('a push query reports a skipped record at once', async () => {
 });
 
 test('a stored stream reports a fraction in an integer column instead of truncating it', async () => {
-  await fill('stored', times(3, '{"a":1}'));
+  await fill('stored', repeatValue(3, '{"a":1}'));
   await sql('CREATE STREAM stored; CREATE STREAM copied AS SELECT a FROM stored');
   await client.producer().send({ topic: 'stored', value: '{"a":0.75}' });
   await until(async () => (await sql('SHOW QUERIES')).join().includes('a number with a fraction'));

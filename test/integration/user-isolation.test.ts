@@ -267,11 +267,11 @@ describe('groups of an OAuth token', () => {
         },
       ]);
     const member = ['/eu/data, ü'];
-    const status = async (roles: unknown) => (await get(roles, '/v1/topics/reports/records')).status;
-    await until(async () => (await status([...member, 'guests'])) === 403 && (await status(member)) === 200);
-    expect([await status([]), await status('other, operators')]).toEqual([403, 200]);
+    const statusOf = async (roles: unknown) => (await get(roles, '/v1/topics/reports/records')).status;
+    await until(async () => (await statusOf([...member, 'guests'])) === 403 && (await statusOf(member)) === 200);
+    expect([await statusOf([]), await statusOf('other, operators')]).toEqual([403, 200]);
     expect(await (await get(member, '/v1/sql', 'SELECT word FROM reports')).text()).toBe('{"word":"report"}\n');
-    expect(await status(Array.from({ length: 700 }, (_, index) => `${index} ü ü`))).toBe(401);
+    expect(await statusOf(Array.from({ length: 700 }, (_, index) => `${index} ü ü`))).toBe(401);
 
     const sasl = { mechanism: 'oauthbearer', oauthBearerProvider: async () => ({ value: tokenOf(member) }) } as const;
     const kafka = new Kafka({ brokers: [`127.0.0.1:${kafkaPort}`], sasl, logLevel: logLevel.NOTHING }).admin();
@@ -296,15 +296,15 @@ describe('groups of an OAuth token', () => {
 });
 
 test('metrics require DESCRIBE on the cluster, and probes require no permission', async () => {
-  const status = async (route: string, user?: string) => {
+  const statusOf = async (route: string, user?: string) => {
     const response = await (user === undefined ? fetch(secured.url + route) : secured.fetch(user, route));
     await response.text();
     return response.status;
   };
-  expect([await status('/metrics'), await status('/metrics', 'nobody'), await status('/metrics', 'bob')]).toEqual([
-    401, 401, 403,
-  ]);
-  expect([await status('/metrics', 'admin'), await status('/livez')]).toEqual([200, 200]);
+  expect([await statusOf('/metrics'), await statusOf('/metrics', 'nobody'), await statusOf('/metrics', 'bob')]).toEqual(
+    [401, 401, 403],
+  );
+  expect([await statusOf('/metrics', 'admin'), await statusOf('/livez')]).toEqual([200, 200]);
   await expect(
     SecuredNode.start({
       config: { 'listener.security.protocol.map': 'CLIENT:PLAINTEXT', 'http.metrics.require.credentials': true },

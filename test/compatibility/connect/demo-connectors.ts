@@ -36,9 +36,11 @@ const demoSource: Connector = {
         if (at >= Number(config['limit']) || (at === Number(config['hold.at']) && !gate.isOpen))
           return Promise.resolve([]);
         at += 1;
-        const place = { sourcePartition: { part: config['part'] }, sourceOffset: { at } };
+        const sourcePosition = { sourcePartition: { part: config['part'] }, sourceOffset: { at } };
         const value = `line ${at} of ${config['part']}`;
-        return Promise.resolve([{ ...place, topic: config['topic'] ?? '', valueSchema: { type: 'string' }, value }]);
+        return Promise.resolve([
+          { ...sourcePosition, topic: config['topic'] ?? '', valueSchema: { type: 'string' }, value },
+        ]);
       },
       stop: () => Promise.resolve(),
     };
@@ -104,8 +106,8 @@ const slowSource: Connector = {
         return open.map((counter) => {
           counter.at += 1;
           const { part, at } = counter;
-          const place = { sourcePartition: { part }, sourceOffset: { at } };
-          return { ...place, topic, valueSchema: { type: 'string' }, value: `line ${at} of ${part}` };
+          const sourcePosition = { sourcePartition: { part }, sourceOffset: { at } };
+          return { ...sourcePosition, topic, valueSchema: { type: 'string' }, value: `line ${at} of ${part}` };
         });
       },
       stop: () => {
@@ -185,9 +187,9 @@ const quietSource: Connector = {
       poll: () => {
         if (at === 3) return Promise.resolve([]);
         at += 1;
-        const place = { sourcePartition: { part: '0' }, sourceOffset: { at } };
+        const sourcePosition = { sourcePartition: { part: '0' }, sourceOffset: { at } };
         const line = { topic, valueSchema: { type: 'string' as const }, value: `line ${at} of 0` };
-        return Promise.resolve([{ ...place, ...line, isOffsetOnly: at !== 2 }]);
+        return Promise.resolve([{ ...sourcePosition, ...line, isOffsetOnly: at !== 2 }]);
       },
       stop: () => Promise.resolve(),
     };

@@ -78,9 +78,9 @@ describe('clients in other languages', () => {
       const consumed = await outputOf('python', 'quickstart', 'from-python');
       expectTenRecords(consumed);
 
-      const lines = (text: string) => text.trim().split('\n').sort();
+      const sortedLines = (text: string) => text.trim().split('\n').sort();
       const pushed = await outputOf('python', 'subscribe', 'from-python');
-      expect(lines(pushed)).toEqual(lines(consumed).filter((line) => !line.startsWith('wrote')));
+      expect(sortedLines(pushed)).toEqual(sortedLines(consumed).filter((line) => !line.startsWith('wrote')));
     },
     BUILD_MS,
   );

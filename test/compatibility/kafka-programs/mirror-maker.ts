@@ -22,7 +22,8 @@ const [RETENTION, RETENTION_MS] = ['retention.ms', '7200000'];
 const CONFIG = { 'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3 };
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-const places = (topic: string) => Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }));
+const topicPartitionsOf = (topic: string) =>
+  Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }));
 
 export async function copyTopics(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
   const { client, directory } = cluster;
@@ -102,7 +103,7 @@ async function countOf({ client }: Cluster): Promise<number> {
   const topics = await client.admin().listTopics();
   if (!topics.some(({ name }) => name === COPY)) return 0;
   const consumer = client.consumer();
-  const ends = await consumer.endOffsets(places(COPY));
+  const ends = await consumer.endOffsets(topicPartitionsOf(COPY));
   await consumer.close();
   return ends.reduce((sum, { offset }) => sum + offset, 0);
 }
@@ -131,10 +132,10 @@ const valuesOf = (all: readonly Copied[]): string => all.map(({ value }) => valu
 /** The records by partition, once all have arrived and no more follow. */
 async function read({ client }: Cluster, topic: string): Promise<readonly (readonly Copied[])[]> {
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
-  const found: Copied[][] = places(topic).map(() => []);
+  const found: Copied[][] = topicPartitionsOf(topic).map(() => []);
   const end = () => void consumer.close();
   let timer = setTimeout(end, LIMIT_MS);
-  await consumer.assign(places(topic).map((place) => ({ ...place, position: 'earliest' as const })));
+  await consumer.assign(topicPartitionsOf(topic).map((place) => ({ ...place, position: 'earliest' as const })));
   for await (const { partition, offset, value } of consumer) {
     found[partition]?.push({ offset, value: value?.toString() ?? '' });
     if (found.flat().length < RECORDS) continue;

@@ -46,11 +46,11 @@ export async function watchOutage(
     await producer.close();
   };
   await write();
-  const places = PARTITIONS.map((partition) => ({ topic: TOPIC, partition }));
-  await admin.deleteRecords(places.map((place) => ({ ...place, beforeOffset: OLDEST })));
+  const topicPartitions = PARTITIONS.map((partition) => ({ topic: TOPIC, partition }));
+  await admin.deleteRecords(topicPartitions.map((place) => ({ ...place, beforeOffset: OLDEST })));
   await admin.alterGroupOffsets(
     GROUP,
-    places.map((place) => ({ ...place, offset: COMMITTED })),
+    topicPartitions.map((place) => ({ ...place, offset: COMMITTED })),
   );
 
   const monitor = monitorOf(cluster);

@@ -64,9 +64,9 @@ function outcomesOf(number: string, text: string): readonly Outcome[] {
 export const librdkafka: Suite = {
   install,
   run: async ({ kafka, directory, only }) => {
-    const place = path.join(directory, 'librdkafka');
-    fs.mkdirSync(place);
-    const conf = path.join(place, 'test.conf');
+    const sourceDirectory = path.join(directory, 'librdkafka');
+    fs.mkdirSync(sourceDirectory);
+    const conf = path.join(sourceDirectory, 'test.conf');
     // Scales the tests' timeouts, because the machine also runs three brokers.
     fs.writeFileSync(conf, `bootstrap.servers=${kafka}\ntest.timeout.multiplier=3\n`);
     const remaining = only?.split(',') ?? [...numbersOfTests()];
@@ -74,10 +74,15 @@ export const librdkafka: Suite = {
     // Each test runs in its own process, so that a crash does not affect the others.
     const work = async (): Promise<void> => {
       for (let number = remaining.shift(); number !== undefined; number = remaining.shift()) {
-        const log = path.join(place, `${number}.log`);
+        const log = path.join(sourceDirectory, `${number}.log`);
         const env = { TESTS: number, TEST_KAFKA_VERSION: '4.4.0', RDKAFKA_TEST_CONF: conf, LD_LIBRARY_PATH: LIBRARIES };
         // Line-buffered, because buffered output is lost when a failure aborts the process.
-        await runProgram('stdbuf', ['-oL', program, '-L', '-Q', '-p1'], { cwd: place, env, log, limitMs: LIMIT_MS });
+        await runProgram('stdbuf', ['-oL', program, '-L', '-Q', '-p1'], {
+          cwd: sourceDirectory,
+          env,
+          log,
+          limitMs: LIMIT_MS,
+        });
         outcomes.push(...outcomesOf(number, fs.readFileSync(log, 'utf8')));
       }
     };

@@ -39,14 +39,14 @@ export class RandomQueries {
       s: maybe(word()),
       t: maybe(word()),
       f: maybe(this.#randomBelow(2) === 0),
-      at: maybe(new Date(this.#time()).toISOString()),
+      at: maybe(new Date(this.#randomTime()).toISOString()),
       j: maybe(this.#json(word)),
       l: maybe(Array.from({ length: this.#randomBelow(4) }, () => maybe(word()))),
     };
   }
 
   /** Half of the times are within hours of a change to or from daylight saving time, or a day away from one. */
-  #time(): number {
+  #randomTime(): number {
     if (this.#randomBelow(2) === 0) return LATEST - this.#randomBelow(2_000) * DAY_MS - this.#randomBelow(DAY_MS);
     return (
       Date.parse(this.#pick(OFFSET_CHANGES)) +

@@ -63,7 +63,7 @@ const TEXT = { key: Serdes.string, value: Serdes.string };
 /** Serde options. The default is text. */
 type Text = Partial<typeof TEXT>;
 const join = (a: string | null, b: string | null) => `(${a},${b})`;
-const first = (value: string | null) => (value === null || value === '' ? null : value.slice(0, 1));
+const firstCharacter = (value: string | null) => (value === null || value === '' ? null : value.slice(0, 1));
 const isEven = (value: string | null) => value !== null && value.length % 2 === 0;
 const add = (sum: string, value: string | null) => `${sum}${value}`.slice(-40);
 
@@ -150,9 +150,9 @@ function make(builder: StreamsBuilder, step: Step, made: readonly unknown[], tex
     case 'mapNull':
       return stream().mapValues((value) => (isEven(value) ? value : null));
     case 'map':
-      return stream().map((key, value) => [first(value), `${key}:${value}`]);
+      return stream().map((key, value) => [firstCharacter(value), `${key}:${value}`]);
     case 'selectKey':
-      return stream().selectKey((_key, value) => first(value));
+      return stream().selectKey((_key, value) => firstCharacter(value));
     case 'flatMapValues':
       return stream().flatMapValues((value) => (value === null ? [] : [value, value + value]));
     case 'merge':
@@ -191,7 +191,7 @@ function make(builder: StreamsBuilder, step: Step, made: readonly unknown[], tex
       return (stream() as KStream<string, string>).join(table('other'), join, graceOptions(step));
     case 'joinGlobal': {
       const other = at('other') as GlobalKTable<string, string>;
-      const keyOf = (_key: string | null, value: string | null) => first(value);
+      const keyOf = (_key: string | null, value: string | null) => firstCharacter(value);
       return step.kind === 'left' ? stream().leftJoin(other, keyOf, join) : stream().join(other, keyOf, join);
     }
     case 'toStream':
@@ -212,7 +212,7 @@ function make(builder: StreamsBuilder, step: Step, made: readonly unknown[], tex
     case 'tableFilterStored':
       return table().filter((_key, value) => isEven(value), { ...text, name: `s${made.length}` });
     case 'regroup': {
-      const grouped = table().groupBy((_key, value) => [first(value) as string, value], text);
+      const grouped = table().groupBy((_key, value) => [firstCharacter(value) as string, value], text);
       if (step.how === 'count') return grouped.count().mapValues(String, text);
       return grouped.reduce(
         (sum, value) => add(sum, `+${value}`),
@@ -229,8 +229,8 @@ function make(builder: StreamsBuilder, step: Step, made: readonly unknown[], tex
     case 'joinForeign': {
       const materialized = step.stored === true ? { ...text, name: `s${made.length}` } : undefined;
       return step.kind === 'left'
-        ? table().leftJoin(table('other'), first, join, materialized)
-        : table().join(table('other'), first, join, materialized);
+        ? table().leftJoin(table('other'), firstCharacter, join, materialized)
+        : table().join(table('other'), firstCharacter, join, materialized);
     }
     case 'cogroup':
       return cogroup(stream(), stream('other'), step, text);
@@ -334,11 +334,11 @@ export function randomCase(seed: number): Case {
   };
   const global = random.below(4) === 0 ? add({ op: 'globalTable', topic: 'g' }, undefined) : undefined;
 
-  const size = () => pick([1, 5, 10, 20]);
+  const randomSize = () => pick([1, 5, 10, 20]);
   const grace = () => pick([0, 3, 10, 50]);
   const makeWindows = (from: number) => {
     const kind = pick(['time', 'session', 'sliding', 'unlimited']);
-    const sizeMs = size();
+    const sizeMs = randomSize();
     const advance = kind === 'time' && random.below(2) === 0 ? Math.max(1, Math.floor(sizeMs / 2)) : sizeMs;
     const suppress = random.below(4) === 0;
     const emit = kind !== 'unlimited' && !suppress && random.below(2) === 0 ? 'close' : 'update';
@@ -377,8 +377,8 @@ export function randomCase(seed: number): Case {
           from: pick(streams),
           other: pick(streams),
           kind,
-          before: size(),
-          after: size(),
+          before: randomSize(),
+          after: randomSize(),
           grace: grace(),
         },
         streams,
@@ -432,7 +432,7 @@ export function randomCase(seed: number): Case {
           from: pick(streams),
           other: pick(streams),
           kind: pick(['plain', 'time', 'session']),
-          size: size(),
+          size: randomSize(),
           grace: grace(),
         },
         streams,

@@ -95,7 +95,7 @@ class Check {
     for (const value of send.values) this.#sendOf.set(value, send);
     const [first] = send.values;
     if (send.offset !== undefined && first !== undefined)
-      this.#place(send.partition, send.offset, first, 'acknowledged');
+      this.#recordValue(send.partition, send.offset, first, 'acknowledged');
   }
 
   /** Adds all polled records to the observed contents. */
@@ -103,7 +103,7 @@ class Check {
     const log = this.#log(partition);
     values.forEach((value, index) => {
       const offset = offsets[index] ?? -1;
-      this.#place(partition, offset, value, `given to ${process}`);
+      this.#recordValue(partition, offset, value, `given to ${process}`);
       if (process !== FINAL) log.seen.add(value);
       else log.finalOffsets.set(value, [...(log.finalOffsets.get(value) ?? []), offset]);
       const send = this.#sendOf.get(value);
@@ -120,7 +120,7 @@ class Check {
     });
   }
 
-  #place(partition: number, offset: number, value: number, how: string): void {
+  #recordValue(partition: number, offset: number, value: number, how: string): void {
     const { valueAt } = this.#log(partition);
     const existing = valueAt.get(offset);
     if (existing === undefined) valueAt.set(offset, value);

@@ -61,7 +61,7 @@ export class KafkaTransactionalWriter implements Writer {
         } while (this.#isRunning);
         isDone = true;
       } catch (error) {
-        this.#note(error);
+        this.#recordError(error);
         await sleep(PAUSE_AFTER_ERROR_MS);
       }
       await producer.close();
@@ -91,7 +91,7 @@ export class KafkaTransactionalWriter implements Writer {
       }
       if (hasOffset) await producer.sendOffset(transaction);
     } catch (error) {
-      this.#note(error);
+      this.#recordError(error);
       commits = false;
     }
     if (!commits) {
@@ -108,7 +108,7 @@ export class KafkaTransactionalWriter implements Writer {
     this.counts.committed += 1;
   }
 
-  #note(error: unknown): void {
+  #recordError(error: unknown): void {
     const { type, name, cause } = error as { type?: string; name: string; cause?: { type?: string } };
     const kind = type ?? cause?.type ?? name;
     if (!this.errors.has(kind)) console.log(`  ${this.name}: first ${kind}: ${(error as Error).message}`);

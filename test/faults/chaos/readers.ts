@@ -35,7 +35,7 @@ const PAUSE_AFTER_ERROR_MS = 200;
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 const isolationOf = ({ isCommittedOnly }: Pick<ReaderOptions, 'isCommittedOnly'>) =>
   isCommittedOnly === true ? 'read_committed' : 'read_uncommitted';
-const all = (topic: string, partitions: number) =>
+const allPartitions = (topic: string, partitions: number) =>
   Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
 
 /** The TypeScript client, connected directly to the leaders. Occasionally seeks to an earlier offset. */
@@ -98,7 +98,7 @@ export class DirectReader implements Reader {
 
   async #move(offset: (partition: number) => number): Promise<void> {
     const { topic, recorder, name } = this.options;
-    const assignment = all(topic, recorder.partitions).map((item) => ({
+    const assignment = allPartitions(topic, recorder.partitions).map((item) => ({
       ...item,
       position: { offset: offset(item.partition) },
     }));
@@ -226,7 +226,7 @@ export async function endOffsets(
 ): Promise<readonly number[]> {
   const client = new BarnabasClient({ bootstrap, clientId: 'ends', requestTimeoutMs: 10_000 });
   try {
-    const offsets = await client.consumer().endOffsets(all(topic, partitions));
+    const offsets = await client.consumer().endOffsets(allPartitions(topic, partitions));
     return offsets.map(({ offset }) => offset);
   } finally {
     await client.close();
@@ -242,7 +242,9 @@ export async function readEverything(options: Omit<ReaderOptions, 'name'>, ends:
   try {
     const remainingPartitions = new Set(ends.flatMap((end, partition) => (end > 0 ? [partition] : [])));
     if (remainingPartitions.size === 0) return;
-    await consumer.assign(all(topic, recorder.partitions).map((item) => ({ ...item, position: 'earliest' as const })));
+    await consumer.assign(
+      allPartitions(topic, recorder.partitions).map((item) => ({ ...item, position: 'earliest' as const })),
+    );
     for await (const { partition, records, nextOffset } of consumer.batches()) {
       const values = records.map(({ value }) => decodeValue(value));
       recorder.poll({ process: FINAL, partition, offsets: records.map(({ offset }) => offset), values });

@@ -71,7 +71,7 @@ class Check {
   /** Replays the history in order. */
   #follow(): void {
     // Copying for each transaction would be too slow, so a copy is made only when readers have advanced.
-    let seen: HighestOffsets = new Map();
+    let seenOffsets: HighestOffsets = new Map();
     let isShared = false;
     for (const operation of this.history) {
       if (operation.kind === 'begin') {
@@ -81,7 +81,7 @@ class Check {
           name: `${process}#${transaction}`,
           process,
           sends: [],
-          seenBefore: seen,
+          seenBefore: seenOffsets,
           isCommitRequested: false,
           isSeen: false,
         });
@@ -95,9 +95,9 @@ class Check {
           for (const value of operation.values) this.#transactionOf.set(value, transaction);
       } else if (operation.kind === 'poll' && operation.process !== FINAL) {
         for (const transaction of this.#given(operation)) {
-          if (isShared) seen = new Map(seen);
+          if (isShared) seenOffsets = new Map(seenOffsets);
           isShared = false;
-          this.#mergeOffsets(transaction, seen);
+          this.#mergeOffsets(transaction, seenOffsets);
         }
       }
     }

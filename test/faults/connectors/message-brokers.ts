@@ -85,14 +85,14 @@ export class MqttScenario extends MessageBrokerScenario {
   }
 
   async prepare(): Promise<void> {
-    const place = ['-h', '127.0.0.1', '-p', String(this.server.port), '-q', '1'];
+    const locationArgs = ['-h', '127.0.0.1', '-p', String(this.server.port), '-q', '1'];
     // Messages sent before the first subscription would be lost, so this creates the connector's session and exits.
-    const session = spawn('mosquitto_sub', [...place, '-c', '-i', 'barnabas-devices-in', '-t', SOURCE, '-E']);
+    const session = spawn('mosquitto_sub', [...locationArgs, '-c', '-i', 'barnabas-devices-in', '-t', SOURCE, '-E']);
     await once(session, 'exit');
     for (const device of ['a', 'b']) {
-      this.#programs.push(spawn('mosquitto_pub', [...place, '-t', `plant/${device}/state`, '-l']));
+      this.#programs.push(spawn('mosquitto_pub', [...locationArgs, '-t', `plant/${device}/state`, '-l']));
     }
-    const reader = spawn('mosquitto_sub', [...place, '-c', '-i', 'reader', '-t', 'copy/#']);
+    const reader = spawn('mosquitto_sub', [...locationArgs, '-c', '-i', 'reader', '-t', 'copy/#']);
     createInterface({ input: reader.stdout }).on('line', (line) => this.received(line));
     this.#programs.push(reader);
   }

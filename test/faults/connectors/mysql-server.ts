@@ -64,8 +64,12 @@ export class MysqlServer {
   }
 
   async up(): Promise<void> {
-    const place = [`--datadir=${this.#data}`, `--port=${this.port}`, `--socket=${path.join(this.folder, 'socket')}`];
-    const options = ['--no-defaults', ...this.#owner(), ...place, '--bind-address=127.0.0.1', ...LOG];
+    const locationArgs = [
+      `--datadir=${this.#data}`,
+      `--port=${this.port}`,
+      `--socket=${path.join(this.folder, 'socket')}`,
+    ];
+    const options = ['--no-defaults', ...this.#owner(), ...locationArgs, '--bind-address=127.0.0.1', ...LOG];
     const child = spawn(PROGRAM, [...options, '--max-binlog-size=1M'], { stdio: 'ignore' });
     this.#process = child;
     for (;;) {

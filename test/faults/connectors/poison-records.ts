@@ -45,8 +45,8 @@ export class PoisonRecords {
     const admin = this.#client.admin();
     const results = await Promise.all(
       this.#all.map(async ({ sink }) => {
-        const place = { topic: deadLettersOf(sink), partition: 0, spec: 'latest' as const };
-        const [end] = await admin.listOffsets([place]).catch(() => []);
+        const offsetQuery = { topic: deadLettersOf(sink), partition: 0, spec: 'latest' as const };
+        const [end] = await admin.listOffsets([offsetQuery]).catch(() => []);
         return (end?.offset ?? 0) > 0
           ? []
           : [`${sink}: a record that its target rejects is missing from the dead-letter topic`];

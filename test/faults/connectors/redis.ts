@@ -43,8 +43,8 @@ export class RedisServer {
   }
 
   async up(): Promise<void> {
-    const place = ['--bind', '127.0.0.1', '--port', String(this.port), '--dir', this.folder];
-    const child = spawn(PROGRAM, [...place, '--save', '', '--appendonly', 'yes'], { stdio: 'ignore' });
+    const locationArgs = ['--bind', '127.0.0.1', '--port', String(this.port), '--dir', this.folder];
+    const child = spawn(PROGRAM, [...locationArgs, '--save', '', '--appendonly', 'yes'], { stdio: 'ignore' });
     this.#process = child;
     while ((await this.request('PING')) !== 'PONG') {
       if (child.exitCode !== null) throw new Error(`Redis ended with ${child.exitCode}`);

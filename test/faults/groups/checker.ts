@@ -226,7 +226,7 @@ export class GroupChecker {
   }
 
   #record({ member, partition: number, offset, value, atMs }: GroupEvent & { readonly kind: 'record' }): void {
-    this.#place(number, offset, value, member);
+    this.#recordValue(number, offset, value, member);
     const assignment = this.#owned.get(member)?.get(number);
     if (assignment === undefined || assignment.releasedAtMs < Infinity) {
       this.#report('not-owned', `${member} was given ${positionLabel(number, offset)}, and does not own the partition`);
@@ -257,7 +257,7 @@ export class GroupChecker {
     );
   }
 
-  #place(number: number, offset: number, value: number, member: string): void {
+  #recordValue(number: number, offset: number, value: number, member: string): void {
     const partition = this.#partition(number);
     const { valueAt } = partition;
     const known = valueAt[offset];

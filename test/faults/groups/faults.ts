@@ -112,7 +112,7 @@ export async function startGroupFault(
     case 'cut-member':
       return block(pool, slot(), (one) => {
         const nodes = [coordinator(), ...cluster.of('gateway')].flatMap((node) => (node === undefined ? [] : [node]));
-        return cutOff(fault, cluster, one.memberName, names(nodes), 'gateways and coordinator');
+        return cutOff(fault, cluster, one.memberName, namesOf(nodes), 'gateways and coordinator');
       });
     case 'cut-gateway':
       return isolate(fault, context, gateway(), cluster.of('broker'), 'brokers');
@@ -130,7 +130,7 @@ function gatewayOf(cluster: ProcessCluster, address: string): ClusterNode | unde
   return cluster.of('gateway').find((node) => node.isRunning && node.address === address);
 }
 
-const names = (all: readonly ClusterNode[]) => all.map(({ name }) => name);
+const namesOf = (all: readonly ClusterNode[]) => all.map(({ name }) => name);
 
 async function replace(
   pool: MemberPool,
@@ -176,7 +176,7 @@ function isolate(
   peersLabel: string,
 ): RunningFault | undefined {
   if (node === undefined) return undefined;
-  const others = names(from.filter((other) => other !== node));
+  const others = namesOf(from.filter((other) => other !== node));
   if (node.role === 'gateway' || !fault.withClients) return cutOff(fault, cluster, node.name, others, peersLabel);
   const members = pool.slots.map(({ memberName }) => memberName);
   return cutOff(fault, cluster, node.name, [...others, ...members, CLIENTS], `${peersLabel}, members and clients`);

@@ -128,10 +128,15 @@ export function checkResumedReads(
       const found = read[index];
       return found === undefined || found.offset !== record.offset || found.value !== record.value;
     });
-    const place = (record: LoggedRecord | undefined) => (record === undefined ? 'nothing' : `offset ${record.offset}`);
+    const describeOffset = (record: LoggedRecord | undefined) =>
+      record === undefined ? 'nothing' : `offset ${record.offset}`;
     if (position >= 0)
-      return [`${name}: the group reads ${place(read[position])} where ${place(due[position])} is due`];
-    return read.length > due.length ? [`${name}: the group reads ${place(read[due.length])} beyond the end`] : [];
+      return [
+        `${name}: the group reads ${describeOffset(read[position])} where ${describeOffset(due[position])} is due`,
+      ];
+    return read.length > due.length
+      ? [`${name}: the group reads ${describeOffset(read[due.length])} beyond the end`]
+      : [];
   });
 }
 

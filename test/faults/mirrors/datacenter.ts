@@ -91,9 +91,9 @@ export class Site {
   async dump(topics: Readonly<Record<string, number>>, isolationLevel: 'read_committed' | 'read_uncommitted') {
     const client = this.client('dump');
     const consumer = client.consumer({ isolationLevel, fetchMaxWaitMs: 50 });
-    const places = placesOf(topics);
-    await consumer.assign(places.map((place) => ({ ...place, position: 'earliest' as const })));
-    const ends = await consumer.endOffsets(places);
+    const topicPartitions = placesOf(topics);
+    await consumer.assign(topicPartitions.map((place) => ({ ...place, position: 'earliest' as const })));
+    const ends = await consumer.endOffsets(topicPartitions);
     const loggedRecords: LoggedRecord[] = [];
     const isDone = () => ends.every((end) => end.offset === 0 || positionOf(consumer, end) >= end.offset);
     for (const deadline = performance.now() + TIMEOUT_MS; !isDone(); ) {

@@ -71,9 +71,9 @@ export class Producers {
   async #send(
     send: (record: { topic: string; partition: number; key: string; value: string }) => Promise<{ offset: number }>,
   ) {
-    const places = placesOf(this.options.topics);
+    const topicPartitions = placesOf(this.options.topics);
     const number = this.#number++;
-    const place = places[number % places.length] ?? { topic: '', partition: 0 };
+    const place = topicPartitions[number % topicPartitions.length] ?? { topic: '', partition: 0 };
     const value = `${this.options.site.name} ${number}`;
     try {
       const { offset } = await send({ ...place, key: `key ${number % 100}`, value });

@@ -72,16 +72,16 @@ const WORKER_CONCURRENCY = 10;
 export async function run(options: RunOptions): Promise<number> {
   const problems: string[] = [];
   const startedMs = performance.now();
-  const problem = (text: string): void => void problems.push(`${clock(startedMs)} ${text}`);
+  const reportProblem = (text: string): void => void problems.push(`${clock(startedMs)} ${text}`);
   const cluster = await ProcessCluster.start({
     shape: { controllers: 1, brokers: 3, gateways: 2 },
     dataDir: options.dataDir,
     set: SETTINGS,
     logLevel: 'info',
-    onUnexpectedExit: (node, how) => problem(`${node.name} ${how}`),
+    onUnexpectedExit: (node, how) => reportProblem(`${node.name} ${how}`),
   });
   const client = new BarnabasClient({ bootstrap: cluster.bootstrap, clientId: 'sender', requestTimeoutMs: 10_000 });
-  const theRun = new Run(options, cluster, client, problem);
+  const theRun = new Run(options, cluster, client, reportProblem);
   try {
     await theRun.run();
   } finally {

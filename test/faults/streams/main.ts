@@ -73,7 +73,7 @@ const startedMs = performance.now();
 const log = (text: string) =>
   console.log(`${((performance.now() - startedMs) / 1_000).toFixed(1).padStart(7)} s  ${text}`);
 const problems: string[] = [];
-function problem(text: string): void {
+function reportProblem(text: string): void {
   problems.push(text);
   log(`PROBLEM: ${text}`);
 }
@@ -86,7 +86,7 @@ async function run(directory: string): Promise<void> {
     set: SETTINGS,
     logLevel: 'info',
     isDirect: true,
-    onUnexpectedExit: ({ name }, how) => problem(`${name} ${how}`),
+    onUnexpectedExit: ({ name }, how) => reportProblem(`${name} ${how}`),
   });
   const client = new BarnabasClient({ bootstrap: cluster.bootstrap, clientId: 'kills' });
   const instances = Array.from(
@@ -99,7 +99,7 @@ async function run(directory: string): Promise<void> {
         guarantee: values.guarantee,
         threads: Number(values.threads),
         standbys: Number(values.standbys),
-        onUnexpectedExit: problem,
+        onUnexpectedExit: reportProblem,
       }),
   );
   try {
@@ -113,7 +113,7 @@ async function run(directory: string): Promise<void> {
     await restartOneByOne(instances, client);
     pacer.stop();
     log(`${await writing} records are written`);
-    for (const { kind, detail } of await finalAnomalies(client)) problem(`${kind}: ${detail}`);
+    for (const { kind, detail } of await finalAnomalies(client)) reportProblem(`${kind}: ${detail}`);
   } finally {
     await Promise.all(instances.map((instance) => instance.end('SIGKILL')));
     await client.close(1_000);
@@ -141,7 +141,7 @@ async function injectFaults(
 
 async function waitUntilStable(instances: readonly Instance[]): Promise<void> {
   if (await isMetInTime(async () => instances.every(({ state }) => state === 'RUNNING'))) return;
-  problem(`not all instances run: ${instances.map(({ name, state }) => `${name} ${state}`).join(', ')}`);
+  reportProblem(`not all instances run: ${instances.map(({ name, state }) => `${name} ${state}`).join(', ')}`);
 }
 
 /** Static members that restart in time keep their tasks and state, and the others see no rebalance. */
@@ -169,7 +169,7 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
     await instance.end('SIGTERM');
     instance.start(true);
     if (!(await isMetInTime(async () => instance.state === 'RUNNING' && instance.restored.size > 0))) {
-      problem(`${instance.name} does not run after a restart`);
+      reportProblem(`${instance.name} does not run after a restart`);
     }
     const elapsedMs = Math.round(performance.now() - wasMs);
     // The last change is followed by its transaction marker.
@@ -177,11 +177,11 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
     log(`${instance.name} was restarted in ${elapsedMs} ms and had to restore ${read.length} tasks`);
     // The group waits no longer than this for the member.
     if (read.length > 0 && elapsedMs < SESSION_MS) {
-      problem(`${instance.name} had to restore ${read.map(([task, n]) => `${task}: ${n}`).join(', ')}`);
+      reportProblem(`${instance.name} had to restore ${read.map(([task, n]) => `${task}: ${n}`).join(', ')}`);
     }
   }
   const after = await division(client, members);
-  if (after !== before) problem(`partitions have moved: ${before}; now ${after}`);
+  if (after !== before) reportProblem(`partitions have moved: ${before}; now ${after}`);
   else log(`no partition has moved: ${after}`);
 }
 
@@ -223,7 +223,7 @@ async function finalAnomalies(client: BarnabasClient): Promise<readonly Anomaly[
     if (now !== outputs) quietSince = performance.now();
     outputs = now;
   }
-  if (anomalies.length > MAX_SHOWN) problem(`${anomalies.length} anomalies; the first are`);
+  if (anomalies.length > MAX_SHOWN) reportProblem(`${anomalies.length} anomalies; the first are`);
   return anomalies.slice(0, MAX_SHOWN);
 }
 

@@ -376,10 +376,10 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await page.emulateMedia({ colorScheme: 'dark' });
     for (const width of [820, 390]) {
       await page.setViewportSize({ width, height: 800 });
-      for (const place of PAGES) {
-        await visitor.go(place);
+      for (const route of PAGES) {
+        await visitor.go(route);
         const excess = await page.evaluate('document.documentElement.scrollWidth - innerWidth');
-        assert.ok(Number(excess) <= 0, `${place} is ${excess} pixels wider than a window of ${width}`);
+        assert.ok(Number(excess) <= 0, `${route} is ${excess} pixels wider than a window of ${width}`);
       }
     }
     await page.emulateMedia({ colorScheme: 'light' });
@@ -392,10 +392,10 @@ export const STEPS: Readonly<Record<string, Step>> = {
     for (let position = 0; position < names.length; position += 250)
       await cluster.client.admin().createTopics(names.slice(position, position + 250));
     const times: number[] = [];
-    for (const place of ['', 'topics', '', 'topics', '', 'topics']) {
+    for (const route of ['', 'topics', '', 'topics', '', 'topics']) {
       await page.goto('about:blank');
       const startedAt = performance.now();
-      await visitor.go(place);
+      await visitor.go(route);
       times.push(Math.round(performance.now() - startedAt));
     }
     const [, , , middle = 0] = [...times].sort((one, other) => one - other);

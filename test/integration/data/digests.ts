@@ -58,7 +58,7 @@ export class KeyedDigest implements Digest {
     }
     const buffer = Buffer.concat([...this.#pending, chunk.subarray(0, end)]);
     this.#pending = end === chunk.length ? [] : [chunk.subarray(end)];
-    for (const line of linesOf(buffer)) this.#line(line);
+    for (const line of linesOf(buffer)) this.#parseLine(line);
   }
 
   finish(): Digests {
@@ -67,7 +67,7 @@ export class KeyedDigest implements Digest {
     return digests.sort(([left], [right]) => (left < right ? -1 : 1));
   }
 
-  #line(line: Buffer): void {
+  #parseLine(line: Buffer): void {
     const index = line.indexOf(KEY_SEPARATOR);
     if (index === -1) throw new Error(`a line without a key: ${line.toString('latin1').slice(0, 80)}`);
     const key = line.toString('latin1', 0, index);

@@ -41,8 +41,8 @@ export function render(
     value.startsWith('@') ? ['--values', `k8s/examples/${value.slice(1)}`] : ['--set', value],
   );
   const server = kubeconfig === undefined ? [] : ['--dry-run=server', '--kubeconfig', kubeconfig];
-  const place = ['--namespace', namespace, '--kube-version', '1.34.0', ...server];
-  const args = ['template', 'barnabas', chart, ...place, ...given];
+  const locationArgs = ['--namespace', namespace, '--kube-version', '1.34.0', ...server];
+  const args = ['template', 'barnabas', chart, ...locationArgs, ...given];
   const { status, stdout, stderr } = spawnSync(helm ?? '', args, { cwd: repository, encoding: 'utf8' });
   if (status !== 0) throw new Error(stderr);
   const all = parseAllDocuments(stdout).map((document) => document.toJS() as Manifest | null);

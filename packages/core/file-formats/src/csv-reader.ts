@@ -33,10 +33,10 @@ export class CsvReader implements DataReader {
     private readonly options: DataOptions,
     resume?: Resume,
   ) {
-    this.#input = new EncodedInput(options, this.#note, resume);
+    this.#input = new EncodedInput(options, this.#addNote, resume);
     this.#lines = new TextLines(this.#input, options.maxRecordBytes, resume?.line ?? 1);
     if (resume?.layout !== undefined)
-      this.#table = new Table(resume.layout, resume.layout.columns, options, this.#note);
+      this.#table = new Table(resume.layout, resume.layout.columns, options, this.#addNote);
   }
 
   get isHolding(): boolean {
@@ -74,7 +74,7 @@ export class CsvReader implements DataReader {
     return this.#items.splice(0);
   }
 
-  readonly #note = (message: string): void => void this.#items.push({ kind: 'note', message });
+  readonly #addNote = (message: string): void => void this.#items.push({ kind: 'note', message });
 
   #completesRow(rest: Line): boolean {
     const layout = this.#table?.layout;
@@ -122,9 +122,9 @@ export class CsvReader implements DataReader {
       return undefined;
     }
     if (detected.ambiguity !== undefined) throw new DataFileError(detected.ambiguity);
-    detected.notes.forEach(this.#note);
+    detected.notes.forEach(this.#addNote);
     this.#pending = this.#pending.slice(detected.dataStart);
-    return new Table(detected.layout, detected.header, this.options, this.#note);
+    return new Table(detected.layout, detected.header, this.options, this.#addNote);
   }
 
   #add(row: Row, lines: readonly Line[], table: Table): void {

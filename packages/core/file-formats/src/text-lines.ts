@@ -38,7 +38,7 @@ export class TextLines {
       const to = isCr ? cr : lf;
       if (isCr && !isPaused && input.unitAt(to + width) === -1) break;
       const end = to + (isCr && lf === cr + width ? 2 * width : width);
-      lines.push(this.#line(from, to, end));
+      lines.push(this.#toLine(from, to, end));
       this.#advance();
       from = end;
       if (lf !== -1 && lf < from) lf = input.indexOf(LF, from);
@@ -56,7 +56,7 @@ export class TextLines {
   /** The last line if it has no line ending. It stays in the input. */
   peekRest(): Line | undefined {
     const { length } = this.input.bytes;
-    return length === 0 ? undefined : this.#line(0, length, length);
+    return length === 0 ? undefined : this.#toLine(0, length, length);
   }
 
   takeRest(): Line[] {
@@ -72,7 +72,7 @@ export class TextLines {
     this.#isOverlong = false;
   }
 
-  #line(from: number, to: number, after: number): Line {
+  #toLine(from: number, to: number, after: number): Line {
     const { input, number } = this;
     const end = input.position + after;
     if (this.#isOverlong || to - from > this.maxBytes) return { text: '', number, end, problem: input.tooLong(number) };

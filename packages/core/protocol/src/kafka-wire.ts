@@ -92,13 +92,13 @@ export class KafkaWriter {
   /** Writes a compact string, whether or not the message version is flexible. */
   compactString(value: string): this {
     const length = Buffer.byteLength(value);
-    return this.unsigned(length + 1).#text(value, length);
+    return this.unsigned(length + 1).#writeText(value, length);
   }
 
   /** Writes a non-compact string, whether or not the message version is flexible. */
   private plainString(value: string): this {
     const length = Buffer.byteLength(value);
-    return this.int16(length).#text(value, length);
+    return this.int16(length).#writeText(value, length);
   }
 
   array<T>(items: readonly T[], write: (item: T, writer: this) => void): this {
@@ -168,7 +168,7 @@ export class KafkaWriter {
     return this.#isFlexible ? this.unsigned(value + 1) : this.int32(value);
   }
 
-  #text(value: string, length: number): this {
+  #writeText(value: string, length: number): this {
     const chunk = this.#reserve(length);
     this.#position += chunk.write(value, this.#position, length);
     return this;

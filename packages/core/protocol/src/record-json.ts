@@ -155,8 +155,8 @@ export interface PlacedRecord {
 
 export function toJsonRecord({ topic, partition, offset, timestamp, key, value, headers }: PlacedRecord): object {
   const namedHeaders = headers.map((header) => ({ key: header.key, ...jsonBytes('value', header.value) }));
-  const place = { topic, partition, offset, timestamp };
-  return { ...place, ...jsonBytes('key', key), ...jsonBytes('value', value), headers: namedHeaders };
+  const recordPosition = { topic, partition, offset, timestamp };
+  return { ...recordPosition, ...jsonBytes('key', key), ...jsonBytes('value', value), headers: namedHeaders };
 }
 
 export function shortenedJson(value: unknown): string {

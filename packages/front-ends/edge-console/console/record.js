@@ -25,14 +25,14 @@ export function recordDetails({ partition, offset, timestamp, key, value, header
       button('Edit and produce', resend, 'small'),
     ),
     readersView,
-    part('Key', key),
-    part('Value', value),
-    headers.map(([name, cell]) => part(`Header ${name}`, cell)),
+    renderPart('Key', key),
+    renderPart('Value', value),
+    headers.map(([name, cell]) => renderPart(`Header ${name}`, cell)),
   );
 }
 
 /** Offers formatted JSON, text and hexadecimal views. The first applicable one is shown initially. */
-function part(title, cell) {
+function renderPart(title, cell) {
   if (cell === null) return element('section', {}, element('h3', {}, title), element('pre', { class: 'soft' }, 'null'));
   const json = cell.text === undefined ? undefined : jsonView(cell.text);
   const forms = [

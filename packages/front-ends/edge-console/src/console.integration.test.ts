@@ -112,7 +112,7 @@ async function messages(query: string): Promise<{ found: FoundRecord[]; next: Re
   return { found: events.flatMap(({ records = [] }) => records), next: events.at(-1).end.next };
 }
 
-const values = ({ found }: { found: readonly FoundRecord[] }) => found.map(({ value }) => value?.text?.slice(0, 3));
+const valuesOf = ({ found }: { found: readonly FoundRecord[] }) => found.map(({ value }) => value?.text?.slice(0, 3));
 
 test('the console authenticates like the gateway’s listener, and shows only authorized resources', async () => {
   const rejected = await get('api/me', {});
@@ -156,29 +156,29 @@ test('the activity page has data on first load, and omits what the user is not a
 
 test('pages through records newest-first or oldest-first, without gaps or duplicates', async () => {
   const first = await messages('order=oldest&limit=7');
-  expect(values(first)).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'v5', 'v6']);
+  expect(valuesOf(first)).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'v5', 'v6']);
   const next = Object.entries(first.next).map((pair) => pair.join(':'));
-  expect(values(await messages(`order=oldest&limit=4&next=${next.join()}`))).toEqual(['v7', 'v8', 'v9', '<im']);
+  expect(valuesOf(await messages(`order=oldest&limit=4&next=${next.join()}`))).toEqual(['v7', 'v8', 'v9', '<im']);
   const newest = await messages('limit=4');
-  expect(values(newest)).toEqual(['äää', undefined, '<im', 'v9']);
+  expect(valuesOf(newest)).toEqual(['äää', undefined, '<im', 'v9']);
   const before = Object.entries(newest.next).map((pair) => pair.join(':'));
   const rest = await messages(`next=${before.join()}`);
-  expect([values(rest), rest.next]).toEqual([['v8', 'v7', 'v6', 'v5', 'v4', 'v3', 'v2', 'v1', 'v0'], {}]);
+  expect([valuesOf(rest), rest.next]).toEqual([['v8', 'v7', 'v6', 'v5', 'v4', 'v3', 'v2', 'v1', 'v0'], {}]);
 });
 
 test('finds records by partition, offset, time, key and content', async () => {
-  expect(values(await messages('partition=1&offset=3&until=1970-01-01T00:00:02.000Z'))).toEqual(['v9', 'v7']);
-  expect(values(await messages('since=1970-01-01T00:00:01.004Z&until=1970-01-01T00:00:01.007Z'))).toEqual([
+  expect(valuesOf(await messages('partition=1&offset=3&until=1970-01-01T00:00:02.000Z'))).toEqual(['v9', 'v7']);
+  expect(valuesOf(await messages('since=1970-01-01T00:00:01.004Z&until=1970-01-01T00:00:01.007Z'))).toEqual([
     'v6',
     'v5',
     'v4',
   ]);
-  expect(values(await messages('since=1970-01-01T00:00:09.999Z'))).toEqual([]);
-  expect(values(await messages('key=k3'))).toEqual(['v3']);
-  expect(values(await messages('text=v3&order=oldest'))).toEqual(['v3']);
-  expect(values(await messages('text=ONERROR'))).toEqual(['<im']);
-  expect(values(await messages(`where=${encodeURIComponent('key = K3')}`))).toEqual(['v3']);
-  expect(values(await messages(`where=${encodeURIComponent('key > k7 and key <= k9')}`))).toEqual(['v9', 'v8']);
+  expect(valuesOf(await messages('since=1970-01-01T00:00:09.999Z'))).toEqual([]);
+  expect(valuesOf(await messages('key=k3'))).toEqual(['v3']);
+  expect(valuesOf(await messages('text=v3&order=oldest'))).toEqual(['v3']);
+  expect(valuesOf(await messages('text=ONERROR'))).toEqual(['<im']);
+  expect(valuesOf(await messages(`where=${encodeURIComponent('key = K3')}`))).toEqual(['v3']);
+  expect(valuesOf(await messages(`where=${encodeURIComponent('key > k7 and key <= k9')}`))).toEqual(['v9', 'v8']);
 });
 
 test('returns HTML as text and binary data as hexadecimal, and truncates long values in previews', async () => {
@@ -199,33 +199,33 @@ test('returns HTML as text and binary data as hexadecimal, and truncates long va
 
 test('rejects cross-site requests, unknown Host headers and invalid parameters', async () => {
   const ann = basicAuth('ann', 'b');
-  const status = async (route: string, headers = {}, method = 'GET') =>
+  const statusOf = async (route: string, headers = {}, method = 'GET') =>
     (await get(route, { ...ann, ...headers }, method)).status;
-  expect(await status('', { host: 'attacker.example' })).toBe(403);
-  expect(await status('', { host: 'console.example:8443' })).toBe(200);
-  expect(await status('api/topics', { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' })).toBe(403);
-  expect(await status('api/topics', { origin: 'http://attacker.example' })).toBe(403);
-  expect(await status('api/topics', { 'sec-fetch-site': 'same-origin' })).toBe(200);
-  expect(await status('api/topics', {}, 'PUT')).toBe(405);
-  expect(await status('', {}, 'POST')).toBe(405);
-  expect(await status('../../package.json')).toBe(404);
-  expect(await status('api/__proto__')).toBe(404);
-  expect(await status('api/topic')).toBe(400);
-  expect(await status('api/topic?topic=a&topic=b')).toBe(400);
-  expect(await status('api/topic?topic=nowhere', basicAuth('admin', 'a'))).toBe(404);
+  expect(await statusOf('', { host: 'attacker.example' })).toBe(403);
+  expect(await statusOf('', { host: 'console.example:8443' })).toBe(200);
+  expect(await statusOf('api/topics', { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' })).toBe(403);
+  expect(await statusOf('api/topics', { origin: 'http://attacker.example' })).toBe(403);
+  expect(await statusOf('api/topics', { 'sec-fetch-site': 'same-origin' })).toBe(200);
+  expect(await statusOf('api/topics', {}, 'PUT')).toBe(405);
+  expect(await statusOf('', {}, 'POST')).toBe(405);
+  expect(await statusOf('../../package.json')).toBe(404);
+  expect(await statusOf('api/__proto__')).toBe(404);
+  expect(await statusOf('api/topic')).toBe(400);
+  expect(await statusOf('api/topic?topic=a&topic=b')).toBe(400);
+  expect(await statusOf('api/topic?topic=nowhere', basicAuth('admin', 'a'))).toBe(404);
   for (const bad of ['partition=-1', 'limit=1001', 'order=up', 'next=1', 'since=1e3', 'where=key']) {
-    expect([bad, await status(`api/messages?topic=open&${bad}`)]).toEqual([bad, 400]);
+    expect([bad, await statusOf(`api/messages?topic=open&${bad}`)]).toEqual([bad, 400]);
   }
-  expect(await status('api/messages?topic=open&partition=7')).toBe(404);
+  expect(await statusOf('api/messages?topic=open&partition=7')).toBe(404);
 });
 
 test('applies a mutation only if it is same-origin and the user is authorized', async () => {
   const topic = { name: 'made', partitions: 1, configs: { 'retention.ms': '60000' } };
-  const status = async (headers: Readonly<Record<string, string>>) =>
+  const statusOf = async (headers: Readonly<Record<string, string>>) =>
     (await get('api/create-topic', { ...basicAuth('admin', 'a'), ...headers }, 'POST', topic)).status;
-  expect(await status({ 'content-type': 'application/json' })).toBe(403);
-  expect(await status({ ...CONSOLE_HEADERS, 'content-type': 'text/plain' })).toBe(403);
-  expect(await status({ ...CONSOLE_HEADERS, 'sec-fetch-site': 'same-site' })).toBe(403);
+  expect(await statusOf({ 'content-type': 'application/json' })).toBe(403);
+  expect(await statusOf({ ...CONSOLE_HEADERS, 'content-type': 'text/plain' })).toBe(403);
+  expect(await statusOf({ ...CONSOLE_HEADERS, 'sec-fetch-site': 'same-site' })).toBe(403);
   expect(await change('create-topic', topic, basicAuth('ann', 'b'))).toMatchObject({
     error: 'TOPIC_AUTHORIZATION_FAILED',
   });

@@ -48,9 +48,9 @@ async function callApi(what: string, body?: object | string, user = 'admin:a'): 
   return [response.status, await response.json()];
 }
 
-const text = (...fields: readonly string[]): string =>
+const schemaText = (...fields: readonly string[]): string =>
   JSON.stringify({ type: 'record', name: 'Order', fields: fields.map((name) => ({ name, type: 'int' })) });
-const schema = text();
+const schema = schemaText();
 
 test('registers, looks up and deletes schemas through the REST API', async () => {
   const subjectPath = '/subjects/orders-value';
@@ -79,7 +79,7 @@ test('registers, looks up and deletes schemas through the REST API', async () =>
 });
 
 test('gets and sets the schema registry’s compatibility levels and modes', async () => {
-  const [first, second] = [{ schema: text() }, { schema: text('count') }];
+  const [first, second] = [{ schema: schemaText() }, { schema: schemaText('count') }];
   await callApi('POST /subjects/c-value/versions', first);
   const verdict = { is_compatible: false, messages: [expect.stringContaining('field count of the new schema')] };
   expect(await callApi('POST /compatibility/subjects/c-value/versions/latest?verbose=true', second)).toEqual([
@@ -109,8 +109,8 @@ test('data contracts, formats and the default context work as in Confluent’s A
   const config = { compatibilityGroup: 'major', defaultMetadata };
   expect(await callApi('PUT /config/d-value', { ...config, alias: null })).toEqual([200, config]);
   expect(await callApi('GET /config/d-value')).toEqual([200, config]);
-  const first = { schema: text('d'), version: 1, metadata: defaultMetadata };
-  expect(await callApi(`POST ${subjectPath}/versions`, { schema: text('d') })).toMatchObject([200, first]);
+  const first = { schema: schemaText('d'), version: 1, metadata: defaultMetadata };
+  expect(await callApi(`POST ${subjectPath}/versions`, { schema: schemaText('d') })).toMatchObject([200, first]);
   const references = [{ name: 'Order', subject: 'd-value', version: 1 }];
   const second = { schema: '["null","Order"]', references, metadata: { properties: { major: '2' } } };
   expect(await callApi(`POST ${subjectPath}/versions`, second)).toMatchObject([200, { version: 2 }]);
@@ -118,7 +118,7 @@ test('data contracts, formats and the default context work as in Confluent’s A
   expect(await callApi(`GET ${subjectPath}/metadata?key=major&value=3`)).toMatchObject([404, { error_code: 40403 }]);
   expect(await callApi(`GET ${subjectPath}/versions/2/schema?format=resolved`)).toEqual([
     200,
-    ['null', JSON.parse(text('d'))],
+    ['null', JSON.parse(schemaText('d'))],
   ]);
   expect(await callApi('DELETE /contexts/:.:/subjects/:.:d-value/versions/2')).toEqual([200, 2]);
   expect(await callApi(`GET ${subjectPath}/versions?deleted=true&deletedAsNegative=true`)).toEqual([200, [1, -2]]);

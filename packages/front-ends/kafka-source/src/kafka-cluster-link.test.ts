@@ -134,10 +134,10 @@ test('consumes records from Kafka with their original offsets', async () => {
 test('skips an unresponsive broker after the first request to it times out', async () => {
   const silent = createServer((socket) => sockets.add(socket.on('error', () => {})));
   await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
-  const place = (one: Server) => ({ host: '127.0.0.1', port: (one.address() as AddressInfo).port });
+  const addressOf = (one: Server) => ({ host: '127.0.0.1', port: (one.address() as AddressInfo).port });
   const time = new VirtualTime();
   const options = { clientId: 'mirror', security: {}, timers: time };
-  const cluster = new KafkaCluster({ ...options, bootstrap: [place(silent), place(server)] });
+  const cluster = new KafkaCluster({ ...options, bootstrap: [addressOf(silent), addressOf(server)] });
   const billing = expect.objectContaining({ groupId: 'billing' });
   const first = cluster.any(LIST_GROUPS, {});
   time.advance(10_000);

@@ -24,7 +24,8 @@ export interface KafkaPartition {
 /** Kafka's requests list partitions by topic. */
 function byTopic<T extends KafkaPartition, Entry>(places: readonly T[], entryOf: (place: T) => Entry) {
   const topics = new Map<string, Entry[]>();
-  for (const place of places) topics.set(place.topic, [...(topics.get(place.topic) ?? []), entryOf(place)]);
+  for (const topicPartition of places)
+    topics.set(topicPartition.topic, [...(topics.get(topicPartition.topic) ?? []), entryOf(topicPartition)]);
   return [...topics].map(([topic, partitions]) => ({ topic, partitions }));
 }
 

@@ -157,8 +157,13 @@ function groupService(cluster: KafkaCluster): ServiceRegistration {
       const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
       return v1.FetchOffsetsResponse.create({
         offsets: committed.map(({ topic, partitionIndex: partition, committedOffset: offset, metadata }) => {
-          const place = { topic, topicId: ids.get(topic) ?? '', partition };
-          return v1.FetchedOffset.create({ partition: place, offset, metadata: metadata ?? '', leaderEpoch: -1 });
+          const topicPartition = { topic, topicId: ids.get(topic) ?? '', partition };
+          return v1.FetchedOffset.create({
+            partition: topicPartition,
+            offset,
+            metadata: metadata ?? '',
+            leaderEpoch: -1,
+          });
         }),
       });
     },

@@ -50,11 +50,11 @@ async function stateOf(cluster: KafkaCluster, groupId: string): Promise<v1.Share
 
 async function partitionOf(cluster: KafkaCluster, groupId: string, start: KafkaShareStart) {
   const { topic, topicId, partition, leaderEpoch } = start;
-  const place = { groupId, topicId, partition };
-  const coordinator = await cluster.any(SHARE_COORDINATOR, place);
+  const sharePartition = { groupId, topicId, partition };
+  const coordinator = await cluster.any(SHARE_COORDINATOR, sharePartition);
   const state =
     coordinator.errorCode === 0
-      ? await cluster.at(coordinator.nodeId, SHARE_STATE, { ...place, leaderEpoch })
+      ? await cluster.at(coordinator.nodeId, SHARE_STATE, { ...sharePartition, leaderEpoch })
       : coordinator;
   const failure =
     state.errorCode === 0 ? undefined : kafkaError(state.errorCode, `the state of share group ${groupId}`);

@@ -43,7 +43,7 @@ export class Telemetry {
   #pushAfter(ms: number): void {
     if (this.#isClosed) return;
     this.#timer = this.parts.router.environment.timers.after(ms, () => {
-      this.#push(this.#values(), false).then(
+      this.#push(this.#collectMetrics(), false).then(
         ({ pushIntervalMs, requestedMetrics }) => {
           const isNew = this.#wanted.length === 0 && requestedMetrics.length > 0;
           this.#wanted = requestedMetrics;
@@ -64,7 +64,7 @@ export class Telemetry {
     );
   }
 
-  #values(): v1.ClientMetric[] {
+  #collectMetrics(): v1.ClientMetric[] {
     if (this.#wanted.length === 0) return [];
     const producers = [...this.parts.producers].map((producer) => producer.metrics());
     const consumers = [...this.parts.consumers].map((consumer) => consumer.metrics());

@@ -107,14 +107,14 @@ test('creates spans with messaging attributes for sends, loops and handlers', as
     await expect(harness.run(consumer.run({ eachRecord: () => Promise.reject(new RangeError()) }))).rejects.toThrow(
       RangeError,
     );
-    const place = {
+    const spanAttributes = {
       'messaging.destination.name': 't',
       'messaging.destination.partition.id': '0',
       'messaging.kafka.offset': 0,
     };
     expect(ended).toMatchObject([
-      { name: 'send t', kind: SpanKind.PRODUCER, 'messaging.operation.type': 'send', ...place },
-      { name: 'process t', kind: SpanKind.CONSUMER, 'messaging.operation.type': 'process', ...place },
+      { name: 'send t', kind: SpanKind.PRODUCER, 'messaging.operation.type': 'send', ...spanAttributes },
+      { name: 'process t', kind: SpanKind.CONSUMER, 'messaging.operation.type': 'process', ...spanAttributes },
       { name: 'process t', 'error.type': 'RangeError' },
     ]);
   } finally {

@@ -257,11 +257,11 @@ test('the test driver pipes and reads lists of records with advancing timestamps
   builder.stream('in').to('out');
   const driver = new TopologyTestDriver(builder.build(), { initialWallClockTime: 100 });
   const [input, output] = [driver.createInputTopic('in'), driver.createOutputTopic('out')];
-  const times = () => output.readRecordsToList().map(({ timestamp }) => timestamp);
+  const outputTimestamps = () => output.readRecordsToList().map(({ timestamp }) => timestamp);
   input.advanceTime(5);
   input.pipeInput('a', '1');
   input.pipeValueList(['2', '3'], 7, 10);
-  expect(times()).toEqual([105, 7, 17]);
+  expect(outputTimestamps()).toEqual([105, 7, 17]);
   input.pipeKeyValueList([
     ['a', '1'],
     ['b', '2'],

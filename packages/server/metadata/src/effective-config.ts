@@ -46,7 +46,9 @@ const NOT_SET: v1.ConfigSynonym = { key: '', value: '', source: v1.ConfigSource.
 /** A topic's effective configuration. Without a broker, the static values are the built-in defaults. */
 export function effectiveTopicConfig(image: MetadataImage, topic: string, broker = anyBroker): TopicConfig {
   const keys = Object.keys(brokerSynonyms) as TopicConfigKey[];
-  return topicConfig.parse(Object.fromEntries(keys.map((key) => [key, first(topicValues(image, topic, key, broker))])));
+  return topicConfig.parse(
+    Object.fromEntries(keys.map((key) => [key, firstValue(topicValues(image, topic, key, broker))])),
+  );
 }
 
 /** One effective value of a topic, which is cheaper than resolving all of them. */
@@ -56,7 +58,7 @@ export function effectiveTopicValue<K extends TopicConfigKey>(
   key: K,
   broker = anyBroker,
 ): TopicConfig[K] {
-  return topicConfig.parseValue(key, first(topicValues(image, topic, key, broker)));
+  return topicConfig.parseValue(key, firstValue(topicValues(image, topic, key, broker)));
 }
 
 /** A broker's effective replication throttle rate, which is dynamic. */
@@ -65,17 +67,20 @@ export function effectiveBrokerRate(
   key: keyof typeof replicationThrottleKeys,
   broker = anyBroker,
 ): number {
-  return dynamicBrokerConfig.parseValue(key, first(brokerValues(image, key, broker)));
+  return dynamicBrokerConfig.parseValue(key, firstValue(brokerValues(image, key, broker)));
 }
 
 /** A broker's directories that accept no new logs. ALL_LOG_DIRS means all of them. */
 export function cordonedLogDirs(image: MetadataImage, broker = anyBroker): readonly string[] {
-  return dynamicBrokerConfig.parseValue('cordoned.log.dirs', first(brokerValues(image, 'cordoned.log.dirs', broker)));
+  return dynamicBrokerConfig.parseValue(
+    'cordoned.log.dirs',
+    firstValue(brokerValues(image, 'cordoned.log.dirs', broker)),
+  );
 }
 
 /** A broker's dynamic log level or, for id '', the default for all brokers. Null if it is not set. */
 export function dynamicLogLevel(image: MetadataImage, brokerId: string): LogLevelSetting {
-  const text = first(brokerValues(image, 'log.level', remoteBroker(brokerId)));
+  const text = firstValue(brokerValues(image, 'log.level', remoteBroker(brokerId)));
   return text === '' ? null : dynamicBrokerConfig.parseValue('log.level', text);
 }
 
@@ -151,7 +156,7 @@ function select<E extends { readonly key: string }>(entries: readonly E[], keys:
 }
 
 /** The value with the highest precedence. */
-function first([{ value } = NOT_SET]: Iterable<v1.ConfigSynonym>): string {
+function firstValue([{ value } = NOT_SET]: Iterable<v1.ConfigSynonym>): string {
   return value;
 }
 

@@ -112,9 +112,9 @@ test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('%s authenticates the use
 });
 
 test('OAUTHBEARER accepts tokens from the authorization server', async () => {
-  const part = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url');
+  const encodePart = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url');
   const claims = { sub: 'olga', exp: Math.floor(Date.now() / 1000) + 600 };
-  const signed = `${part({ alg: 'ES256', kid: 'one' })}.${part(claims)}`;
+  const signed = `${encodePart({ alg: 'ES256', kid: 'one' })}.${encodePart(claims)}`;
   const key = { key: signer.privateKey, dsaEncoding: 'ieee-p1363' as const };
   const token = `${signed}.${sign('sha256', Buffer.from(signed), key).toString('base64url')}`;
   const seenBy = (value: string) =>

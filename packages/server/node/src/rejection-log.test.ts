@@ -9,8 +9,9 @@ test('logs each rejected client once a minute, and caps the number and length of
   log.login('CLIENT', 'bob');
   log.login('CLIENT', undefined);
   log.connection('CLIENT', '10.0.0.7');
-  const facts = () => warn.mock.calls.map(([, { action: _, ...more }]: [string, Record<string, unknown>]) => more);
-  expect(facts()).toEqual([
+  const loggedFields = () =>
+    warn.mock.calls.map(([, { action: _, ...more }]: [string, Record<string, unknown>]) => more);
+  expect(loggedFields()).toEqual([
     { listener: 'CLIENT', user: 'ann' },
     { listener: 'CLIENT', user: 'bob' },
     { listener: 'CLIENT', user: undefined },
@@ -18,8 +19,8 @@ test('logs each rejected client once a minute, and caps the number and length of
   ]);
   nowMs = 60_000;
   log.login('CLIENT', 'ann');
-  expect(facts()).toHaveLength(5);
+  expect(loggedFields()).toHaveLength(5);
   for (let n = 0; n < 1_000; n++) log.login('CLIENT', `${n}`.repeat(200));
-  expect(facts()).toHaveLength(5 + 99);
-  expect(String(facts().at(-1)?.['user'])).toHaveLength(100);
+  expect(loggedFields()).toHaveLength(5 + 99);
+  expect(String(loggedFields().at(-1)?.['user'])).toHaveLength(100);
 });

@@ -244,20 +244,20 @@ function setServicesServing({ servers }: BoundRole, isServing: boolean): void {
 
 function explainBind(error: unknown, { name, portSetting }: RoleSetup, listen: Address): unknown {
   const text = error instanceof Error ? error.message : String(error);
-  const place = formatAddress({ ...listen, host: listen.host === '' ? '0.0.0.0' : listen.host });
+  const address = formatAddress({ ...listen, host: listen.host === '' ? '0.0.0.0' : listen.host });
   if (text.includes('EADDRINUSE')) {
     return new CliError(
-      `The ${name} cannot listen on ${place}: the port is in use. Choose another with ${portSetting}.`,
+      `The ${name} cannot listen on ${address}: the port is in use. Choose another with ${portSetting}.`,
     );
   }
   if (text.includes('EACCES')) {
     return new CliError(
-      `The ${name} cannot listen on ${place}: permission denied. Choose a port above 1023 with ${portSetting}.`,
+      `The ${name} cannot listen on ${address}: permission denied. Choose a port above 1023 with ${portSetting}.`,
     );
   }
   if (text.includes('EADDRNOTAVAIL') || text.includes('ENOTFOUND')) {
     return new CliError(
-      `The ${name} cannot listen on ${place}: this machine has no such address. Choose a local address.`,
+      `The ${name} cannot listen on ${address}: this machine has no such address. Choose a local address.`,
     );
   }
   return error;

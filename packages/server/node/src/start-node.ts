@@ -160,8 +160,8 @@ async function startRoles(
 
   const directories = directoriesOf(config, brokers === undefined);
   sampleDisks(ownMetrics, directories);
-  const places = directories.map((one) => one.directory);
-  const released = releaseReservedSpace(places);
+  const directoryPaths = directories.map((one) => one.directory);
+  const released = releaseReservedSpace(directoryPaths);
   if (released.length > 0) {
     const action =
       'free up disk space, especially if another program is filling the disk; then restart the node to reserve space again';
@@ -266,7 +266,7 @@ async function startRoles(
     await runner.start(options.signal);
     made.isServing = true;
     if (made.metadata !== undefined) await kafka?.serve(made, made.metadata);
-    await reserveSpace(places);
+    await reserveSpace(directoryPaths);
   } catch (error) {
     await kafka?.close(0);
     await runner?.stop(0);

@@ -45,8 +45,8 @@ export async function main(argv: readonly string[], dependencies: MainDependenci
 }
 
 async function runMain(argv: readonly string[], terminal: Terminal, connect: Connect | undefined): Promise<number> {
-  const note = (text: string) => void terminal.stderr.write(`${text}\n`);
-  const output = new ByteOutput(terminal.stdout, tableView(terminal, note));
+  const printNote = (text: string) => void terminal.stderr.write(`${text}\n`);
+  const output = new ByteOutput(terminal.stdout, tableView(terminal, printNote));
   let exitCode = EXIT_OK;
   const writeError = (text: string) => void terminal.stderr.write(text);
   /** Resolved lazily, because commands that use no cluster need no profile. */

@@ -53,8 +53,8 @@ export class ClientsCa {
       }
       return { ...authority, chain: '', trusted: authority.certificate };
     }
-    const text = (key: string) => Buffer.from(secretData.data?.[key] ?? '', 'base64').toString('utf8');
-    const [certificate, key] = [text('tls.crt'), text('tls.key')];
+    const secretText = (key: string) => Buffer.from(secretData.data?.[key] ?? '', 'base64').toString('utf8');
+    const [certificate, key] = [secretText('tls.crt'), secretText('tls.key')];
     if (certificate === '' || key === '') throw new Error(`Secret ${secret} must have tls.crt and tls.key`);
     const ownCertificate = new X509Certificate(certificate);
     const isManagedSecret = secretData.metadata.labels?.['app.kubernetes.io/managed-by'] === 'barnabas';
@@ -64,7 +64,7 @@ export class ClientsCa {
       await api.send('PATCH', `${folder}/${secret}`, { body: { data: dataOf(renewed) } });
       return { ...renewed, chain: '', trusted: renewed.certificate };
     }
-    const trusted = text('ca.crt') === '' ? certificate : text('ca.crt');
+    const trusted = secretText('ca.crt') === '' ? certificate : secretText('ca.crt');
     return { certificate, key, trusted, chain: ownCertificate.checkIssued(ownCertificate) ? '' : certificate };
   }
 }

@@ -34,12 +34,12 @@ export async function ensureCertificate(user: string, resource: Resource, option
   const { chain, trusted, ...issuer } = await authority.current();
   const commonName = commonNameOf(user);
   await ensureSecret(resource, options, async (has) => {
-    const text = (key: string) => has(key).toString('utf8');
-    const known = { certificate: text('user.crt'), key: text('user.key') };
+    const secretText = (key: string) => has(key).toString('utf8');
+    const known = { certificate: secretText('user.crt'), key: secretText('user.key') };
     const isReusable = isStillValid(known, { issuer, commonName, now: now() }) && has('user.p12').length > 0;
     const request = { commonName, days, isForClients: true, notBefore: new Date(now() - HOUR_MS) };
     const made = isReusable ? known : withChain(makeCertificate(request, issuer), chain);
-    const password = isReusable ? text('user.password') : makePassword();
+    const password = isReusable ? secretText('user.password') : makePassword();
     const { 'ssl.truststore.certificates': nodes } = settings;
     return {
       'ca.crt': trusted,

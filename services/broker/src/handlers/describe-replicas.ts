@@ -46,7 +46,7 @@ export function localReplicas({ brokerId, driver, clock, mirror }: DescribeRepli
 function described(partition: ReplicaPartition, now: number): v1.DescribeReplicasResult {
   const { topic, partition: number, leader, leaderEpoch, logStartOffset, highWatermark, logEndOffset } = partition;
   const isOpen = partition.log.kind === 'online';
-  const state = (brokerId: number): v1.ReplicaState => {
+  const replicaStateOf = (brokerId: number): v1.ReplicaState => {
     const inSync = partition.isr.includes(brokerId);
     if (brokerId === leader) {
       const { stableEndOffset } = partition;
@@ -68,7 +68,7 @@ function described(partition: ReplicaPartition, now: number): v1.DescribeReplica
     error: undefined,
     // Logs are opened on first use. Until then their offsets are only on disk.
     ...(isOpen ? { logStartOffset, highWatermark, logEndOffset } : UNKNOWN_OFFSETS),
-    replicas: partition.replicas.map(state),
+    replicas: partition.replicas.map(replicaStateOf),
   };
 }
 

@@ -3,7 +3,7 @@ import { v1 } from '@barnabas/protocol';
 import { BrokerHistory } from './broker-history.js';
 import { HistorySampler } from './history-sampler.js';
 
-const time = () => new VirtualTime(1_700_000_040_000);
+const createClock = () => new VirtualTime(1_700_000_040_000);
 
 function read(history: BrokerHistory, subject: v1.HistorySubject, names: string[] = []) {
   const { series } = history.describe(v1.DescribeHistoryRequest.create({ subject, names }));
@@ -11,7 +11,7 @@ function read(history: BrokerHistory, subject: v1.HistorySubject, names: string[
 }
 
 test('records traffic per topic, and excludes internal topics from the broker total', () => {
-  const clock = time();
+  const clock = createClock();
   const history = new BrokerHistory(1, clock);
   history.appended('orders', 3, 300);
   history.appended('__consumer_offsets', 1, 50);
@@ -26,7 +26,7 @@ test('records traffic per topic, and excludes internal topics from the broker to
 });
 
 test('samples disk usage soon after startup, then every 30 seconds until it is stopped', async () => {
-  const clock = time();
+  const clock = createClock();
   const history = new BrokerHistory(1, clock);
   let samples = 0;
   const sampler = new HistorySampler({

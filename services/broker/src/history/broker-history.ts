@@ -18,13 +18,13 @@ const TRAFFIC = ['records_in', 'bytes_in', 'records_out', 'bytes_out'];
 /** The series name for the broker's totals. */
 const BROKER = '';
 
-const every = (intervalMs: number) => ({ intervalMs, intervals: HOURS_MS / intervalMs });
+const everyInterval = (intervalMs: number) => ({ intervalMs, intervals: HOURS_MS / intervalMs });
 
 const RETENTION = {
-  broker: { ...every(10_000), metrics: TRAFFIC, maxNames: 1, empty: 0 },
-  topics: { ...every(60_000), metrics: TRAFFIC, maxNames: MAX_NAMES, empty: 0 },
-  groups: { ...every(30_000), metrics: ['lag', 'committed'], maxNames: MAX_NAMES, empty: Number.NaN },
-  disks: { ...every(60_000), metrics: ['used_bytes', 'total_bytes'], maxNames: MAX_DISKS, empty: Number.NaN },
+  broker: { ...everyInterval(10_000), metrics: TRAFFIC, maxNames: 1, empty: 0 },
+  topics: { ...everyInterval(60_000), metrics: TRAFFIC, maxNames: MAX_NAMES, empty: 0 },
+  groups: { ...everyInterval(30_000), metrics: ['lag', 'committed'], maxNames: MAX_NAMES, empty: Number.NaN },
+  disks: { ...everyInterval(60_000), metrics: ['used_bytes', 'total_bytes'], maxNames: MAX_DISKS, empty: Number.NaN },
 } satisfies Record<string, IntervalOptions>;
 
 export class BrokerHistory implements LocalHistory {

@@ -2,12 +2,12 @@ import { VirtualTime } from '@barnabas/common';
 import { LeaderThrottle, TokenBucket } from './throttle.js';
 import { ThrottledCredit } from './follower-throttle.js';
 
-const time = () => new VirtualTime();
+const createClock = () => new VirtualTime();
 const behind = { topic: 'orders', partition: 0, isr: [1] };
 
 describe('a token bucket', () => {
   it('a token bucket refills at its rate, holds at most one second of tokens, and can be overdrawn', () => {
-    const clock = time();
+    const clock = createClock();
     const bucket = new TokenBucket(() => 100, clock);
     expect(bucket.tokens).toBe(100);
     bucket.take(150);
@@ -19,7 +19,7 @@ describe('a token bucket', () => {
   });
 
   it('a token bucket is unlimited without a rate, and applies a rate that is set later', () => {
-    const clock = time();
+    const clock = createClock();
     let rate = Infinity;
     const bucket = new TokenBucket(() => rate, clock);
     bucket.take(1e12);
@@ -34,7 +34,7 @@ describe('leader replication throttle', () => {
   const rules = { rate: () => 1000, names: (_topic: string, partition: number) => partition === 0 };
 
   it('delays a throttled replica that is catching up, and notifies it when it may continue', () => {
-    const clock = time();
+    const clock = createClock();
     const throttle = new LeaderThrottle(rules, clock, clock);
     let opened = 0;
     const waiting = { throttleOpened: () => void (opened += 1) };
@@ -51,7 +51,7 @@ describe('leader replication throttle', () => {
   });
 
   it('neither delays nor counts in-sync or unthrottled replicas', () => {
-    const clock = time();
+    const clock = createClock();
     const throttle = new LeaderThrottle(rules, clock, clock);
     const waiting = { throttleOpened: () => {} };
     const inSync = { ...behind, isr: [1, 2] };
@@ -67,7 +67,7 @@ describe('leader replication throttle', () => {
 
 describe('follower replication throttle', () => {
   it('grants credit at the broker’s rate across all leaders, and only while a partition is throttled', () => {
-    const clock = time();
+    const clock = createClock();
     const bucket = new TokenBucket(() => 1000, clock);
     const granted = [0, 0];
     const credits = granted.map(
@@ -88,7 +88,7 @@ describe('follower replication throttle', () => {
   });
 
   it('never grants more outstanding credit than the window', () => {
-    const clock = time();
+    const clock = createClock();
     let granted = 0;
     const bucket = new TokenBucket(() => 1e9, clock);
     const credit = new ThrottledCredit(bucket, 5000, clock, (bytes) => void (granted += bytes));

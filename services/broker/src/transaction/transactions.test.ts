@@ -247,21 +247,21 @@ test('a batch without the transactional flag commits by itself, unless its produ
 
 describe('transactions that a partition leader may commit', () => {
   const FENCED = /PRODUCER_FENCED|INVALID_PRODUCER_EPOCH/;
-  const state = async (): Promise<v1.TransactionState | undefined> =>
+  const transactionState = async (): Promise<v1.TransactionState | undefined> =>
     (await transactions.describeTransactions({ transactionalIds: ['p'] })).transactions[0]?.state;
-  const level = async (to: number): Promise<void> => {
+  const setFeatureLevel = async (to: number): Promise<void> => {
     broker.controller.append({ $case: 'featureLevel', featureLevel: { name: TRANSACTION_VERSION, level: to } });
     await broker.caughtUp();
   };
 
   test('leader commits require transaction.version 5', async () => {
-    await level(4);
+    await setFeatureLevel(4);
     const producer = await new WireProducer('p').init();
     expect(await producer.sendTo(0, 'too early')).toBe('UNSUPPORTED_VERSION');
   });
 
   test('the leader commits a single-partition transaction without the coordinator or an epoch bump', async () => {
-    await level(5);
+    await setFeatureLevel(5);
     const producer = await new WireProducer('p').init();
     expect([await producer.sendTo(0, 'a'), await producer.sendTo(0, 'b')]).toEqual([undefined, undefined]);
     expect(await read(READ_COMMITTED)).toEqual([]);
@@ -271,11 +271,11 @@ describe('transactions that a partition leader may commit', () => {
     expect(await read(READ_COMMITTED)).toEqual(['a', 'b']);
     expect(await producer.commitAt(0)).toBeUndefined();
     expect(await read(READ_COMMITTED)).toEqual(['a', 'b', 'c']);
-    expect(await state()).toBe(v1.TransactionState.EMPTY);
+    expect(await transactionState()).toBe(v1.TransactionState.EMPTY);
   });
 
   test('the coordinator commits or aborts a multi-partition transaction', async () => {
-    await level(5);
+    await setFeatureLevel(5);
     const producer = await new WireProducer('p').init();
     expect([await producer.sendTo(0, 'a'), await producer.sendTo(1, 'b')]).toEqual([undefined, undefined]);
     expect(await producer.end(true)).toBeUndefined();
@@ -285,7 +285,7 @@ describe('transactions that a partition leader may commit', () => {
   });
 
   test('partitions stay registered for the next transaction, where a new producer fences the old one', async () => {
-    await level(5);
+    await setFeatureLevel(5);
     const first = await new WireProducer('p').init();
     expect([await first.sendTo(0, 'a'), await first.end(true, true)]).toEqual([undefined, undefined]);
     const describeTransaction = async () =>
@@ -310,7 +310,7 @@ describe('transactions that a partition leader may commit', () => {
   });
 
   test('a repeated end-of-transaction request does not end the producer’s next transaction', async () => {
-    await level(5);
+    await setFeatureLevel(5);
     const producer = await new WireProducer('p').init();
     expect([await producer.send('a'), await producer.end(true)]).toEqual([undefined, undefined]);
     await producer.send('b');
@@ -329,24 +329,24 @@ describe('transactions that a partition leader may commit', () => {
   });
 
   test('commits offsets in a group that stayed registered, and aborts them at the transaction timeout', async () => {
-    await level(5);
+    await setFeatureLevel(5);
     const producer = await new WireProducer('p').init(2_000);
     await commitOffset(producer, 5);
     expect(await producer.end(true, true)).toBeUndefined();
     await commitOffset(producer, 7);
     // The transaction coordinator was not involved.
-    expect(await state()).toBe(v1.TransactionState.COMPLETE_COMMIT);
+    expect(await transactionState()).toBe(v1.TransactionState.COMPLETE_COMMIT);
     expect(await committedOffset()).toBe(5);
     expect(await producer.end(true, true)).toBeUndefined();
     expect(await committedOffset()).toBe(7);
     await commitOffset(producer, 9);
-    while ((await state()) !== v1.TransactionState.COMPLETE_ABORT);
+    while ((await transactionState()) !== v1.TransactionState.COMPLETE_ABORT);
     expect(await producer.end(true)).toBe('INVALID_TXN_STATE');
     expect(await committedOffset()).toBe(7);
   });
 
   test('a new producer aborts the open transaction, and a late commit marker is rejected', async () => {
-    await level(5);
+    await setFeatureLevel(5);
     const first = await new WireProducer('p').init();
     await first.sendTo(0, 'left open');
     const second = await new WireProducer('p').init();
@@ -356,10 +356,10 @@ describe('transactions that a partition leader may commit', () => {
   });
 
   test('aborts a leader-managed transaction that exceeds its timeout', async () => {
-    await level(5);
+    await setFeatureLevel(5);
     const producer = await new WireProducer('p').init(50);
     await producer.sendTo(0, 'slow');
-    while ((await state()) !== v1.TransactionState.COMPLETE_ABORT);
+    while ((await transactionState()) !== v1.TransactionState.COMPLETE_ABORT);
     expect(await producer.commitAt(0)).toMatch(FENCED);
     expect(await read(READ_COMMITTED)).toEqual([]);
   });

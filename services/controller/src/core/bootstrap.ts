@@ -38,11 +38,11 @@ export function bootstrapCluster(
   const plan = new Plan(image);
   plan.add([
     { record: { $case: 'clusterId', clusterId: { clusterId } } },
-    level(METADATA_VERSION, SUPPORTED_METADATA_VERSION),
+    featureLevelRecord(METADATA_VERSION, SUPPORTED_METADATA_VERSION),
     // On an existing cluster, this feature is enabled once every node supports it.
-    level(TRANSACTION_VERSION, SUPPORTED_TRANSACTION_VERSION),
-    level(STORAGE_VERSION, SUPPORTED_STORAGE_VERSION),
-    level(STREAMS_VERSION, SUPPORTED_STREAMS_VERSION),
+    featureLevelRecord(TRANSACTION_VERSION, SUPPORTED_TRANSACTION_VERSION),
+    featureLevelRecord(STORAGE_VERSION, SUPPORTED_STORAGE_VERSION),
+    featureLevelRecord(STREAMS_VERSION, SUPPORTED_STREAMS_VERSION),
     ...firstUsers.map(userRecord),
   ]);
   return plan.decide(undefined);
@@ -55,6 +55,6 @@ function userRecord({ name, mechanism, credential }: FirstUser): internal.Metada
   };
 }
 
-function level(name: string, to: number): internal.MetadataRecord {
+function featureLevelRecord(name: string, to: number): internal.MetadataRecord {
   return { record: { $case: 'featureLevel', featureLevel: { name, level: to } } };
 }

@@ -26,13 +26,13 @@ function alter(...resources: v1.AlterConfigsResource[]): (v1.Error | undefined)[
   return results.map(({ error }) => error);
 }
 
-const configs = (type: 'topic' | 'broker', name: string) => Object.fromEntries(core.image.configs.of({ type, name }));
+const configsOf = (type: 'topic' | 'broker', name: string) => Object.fromEntries(core.image.configs.of({ type, name }));
 
 test('sets, changes and deletes configuration keys', () => {
   expect(alter(change(topic, ['retention.ms', SET, '1'], ['flush.messages', SET, '5']))).toEqual([undefined]);
-  expect(configs('topic', 'clicks')).toEqual({ 'retention.ms': '1', 'flush.messages': '5' });
+  expect(configsOf('topic', 'clicks')).toEqual({ 'retention.ms': '1', 'flush.messages': '5' });
   alter(change(topic, ['retention.ms', AlterConfigOpType.UNSPECIFIED, '2'], ['flush.messages', DELETE]));
-  expect(configs('topic', 'clicks')).toEqual({ 'retention.ms': '2' });
+  expect(configsOf('topic', 'clicks')).toEqual({ 'retention.ms': '2' });
 });
 
 test('a configuration change that has no effect writes no records', () => {
@@ -44,11 +44,11 @@ test('a configuration change that has no effect writes no records', () => {
 
 test('APPEND and SUBTRACT modify a list, starting from its default', () => {
   expect(alter(change(topic, ['cleanup.policy', APPEND, 'delete']))).toEqual([undefined]);
-  expect(configs('topic', 'clicks')).toEqual({ 'cleanup.policy': 'delete' });
+  expect(configsOf('topic', 'clicks')).toEqual({ 'cleanup.policy': 'delete' });
   expect(alter(change(topic, ['cleanup.policy', APPEND, 'shred']))[0]?.code).toBe(ErrorCode.INVALID_CONFIG);
   expect(alter(change(topic, ['cleanup.policy', SUBTRACT, 'other']))).toEqual([undefined]);
   expect(alter(change(topic, ['cleanup.policy', SUBTRACT, 'delete']))).toEqual([undefined]);
-  expect(configs('topic', 'clicks')).toEqual({ 'cleanup.policy': '' });
+  expect(configsOf('topic', 'clicks')).toEqual({ 'cleanup.policy': '' });
   expect(alter(change(topic, ['retention.ms', APPEND, '1']))[0]).toMatchObject({
     code: ErrorCode.INVALID_CONFIG,
     message: expect.stringMatching(/is not a list\. Use SET/),
@@ -133,7 +133,7 @@ test('sets broker keys for one broker or as the cluster default', () => {
   expect(
     alter(change(brokerResource, ['log.retention.ms', SET, '7']), change(everyBroker, ['log.retention.ms', SET, '8'])),
   ).toEqual([undefined, undefined]);
-  expect([configs('broker', '1'), configs('broker', '')]).toEqual([
+  expect([configsOf('broker', '1'), configsOf('broker', '')]).toEqual([
     { 'log.retention.ms': '7' },
     { 'log.retention.ms': '8' },
   ]);
@@ -145,8 +145,8 @@ test('changes are atomic per resource, and independent across resources', () => 
     change(everyBroker, ['log.retention.ms', SET, '8']),
   );
   expect(errors.map((error) => error?.code)).toEqual([ErrorCode.INVALID_CONFIG, undefined]);
-  expect(configs('topic', 'clicks')).toEqual({});
-  expect(configs('broker', '')).toEqual({ 'log.retention.ms': '8' });
+  expect(configsOf('topic', 'clicks')).toEqual({});
+  expect(configsOf('broker', '')).toEqual({ 'log.retention.ms': '8' });
 });
 
 test.each([

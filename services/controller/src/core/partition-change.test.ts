@@ -11,7 +11,7 @@ interface Conditions {
   readonly unclean?: boolean;
 }
 
-function state(change: Partial<PartitionState>): PartitionState {
+function partitionState(change: Partial<PartitionState>): PartitionState {
   const replicas = change.replicas ?? [1, 2, 3];
   const none = { addingReplicas: [], removingReplicas: [], eligibleLeaderReplicas: [], lastKnownElr: [] };
   return { replicas, isr: replicas, leader: replicas[0] ?? NO_LEADER, offlineReplicas: [], ...none, ...change };
@@ -37,13 +37,13 @@ function show({ next, newLeaderEpoch }: PartitionChange): string {
 
 describe('broker failures and restarts', () => {
   test('elects the first in-sync replica when the leader fails', () => {
-    expect(show(after(state({ replicas: [3, 1, 2] }), {}, { up: [1, 2] }))).toBe('1* isr 1,2');
-    expect(show(after(state({}), {}, { up: [1, 3] }))).toBe('1 isr 1,3');
+    expect(show(after(partitionState({ replicas: [3, 1, 2] }), {}, { up: [1, 2] }))).toBe('1* isr 1,2');
+    expect(show(after(partitionState({}), {}, { up: [1, 3] }))).toBe('1 isr 1,3');
   });
 
   test('a replica that leaves an undersized ISR stays eligible, and is elected if no ISR member is left', () => {
     const conditions = { minIsr: 2, up: [1, 2, 3] };
-    const first = after(state({}), {}, { ...conditions, up: [1, 2] });
+    const first = after(partitionState({}), {}, { ...conditions, up: [1, 2] });
     expect(show(first)).toBe('1 isr 1,2');
     const second = after(first.next, {}, { ...conditions, up: [1] });
     expect(show(second)).toBe('1 isr 1, elr 2');
@@ -60,19 +60,19 @@ describe('broker failures and restarts', () => {
   });
 
   test('if all replicas fail at once, they stay in the ISR and any of them can be elected', () => {
-    const allDown = after(state({}), {}, { minIsr: 2, up: [] });
+    const allDown = after(partitionState({}), {}, { minIsr: 2, up: [] });
     expect(show(allDown)).toBe('-1* isr 1,2,3, last 1');
     expect(show(after(allDown.next, {}, { minIsr: 2, up: [3] }))).toBe('3* isr 3, elr 1,2');
   });
 
   test('clears the eligible leader replicas after min.insync.replicas is lowered', () => {
-    const partition = state({ isr: [1], eligibleLeaderReplicas: [2] });
+    const partition = partitionState({ isr: [1], eligibleLeaderReplicas: [2] });
     expect(show(after(partition, {}, { minIsr: 1, up: [2, 3] }))).toBe('-1* isr 1, last 1');
     expect(show(after(partition, {}, { minIsr: 1, up: [1, 2, 3] }))).toBe('1 isr 1');
   });
 
   test('holds an unclean election only if allowed, and prefers the last known leader', () => {
-    const partition = state({ isr: [3], leader: -1, lastKnownElr: [2] });
+    const partition = partitionState({ isr: [3], leader: -1, lastKnownElr: [2] });
     expect(show(after(partition, {}, { up: [1, 2] }))).toBe('-1 isr 3, last 2');
     expect(show(after(partition, {}, { up: [1, 2], unclean: true }))).toBe('2* isr 2');
     expect(show(after(partition, { election: 'unclean' }, { up: [1] }))).toBe('1* isr 1');
@@ -84,22 +84,22 @@ describe('controlled shutdown', () => {
   const up = [1, 2, 3];
 
   test('removes a stopping broker from the ISR only if min.insync.replicas others remain', () => {
-    expect(show(after(state({}), {}, { up, leaving: [1], minIsr: 2 }))).toBe('2* isr 2,3');
-    const two = state({ isr: [1, 2] });
+    expect(show(after(partitionState({}), {}, { up, leaving: [1], minIsr: 2 }))).toBe('2* isr 2,3');
+    const two = partitionState({ isr: [1, 2] });
     expect(show(after(two, {}, { up, leaving: [1], minIsr: 2 }))).toBe('2* isr 1,2');
     expect(show(after(two, {}, { up, leaving: [2], minIsr: 2 }))).toBe('1 isr 1,2');
     expect(show(after(two, {}, { up: [2, 3], minIsr: 2 }))).toBe('2* isr 2, elr 1');
   });
 
   test('a stopping broker keeps its leadership until an in-sync replica can take over', () => {
-    const alone = state({ isr: [1] });
+    const alone = partitionState({ isr: [1] });
     expect(show(after(alone, {}, { up, leaving: [1] }))).toBe('1 isr 1');
     expect(show(after(alone, { isr: [1, 2] }, { up, leaving: [1] }))).toBe('2* isr 2');
     expect(show(after(alone, { isr: [1, 2] }, { up, leaving: [1], minIsr: 2 }))).toBe('2* isr 1,2');
   });
 
   test('never elects a follower that is shutting down', () => {
-    const partition = state({ isr: [1, 2] });
+    const partition = partitionState({ isr: [1, 2] });
     expect(show(after(partition, {}, { up: [2], leaving: [2] }))).toBe('-1* isr 2, last 1');
   });
 });
@@ -108,16 +108,16 @@ describe('offline replicas and possible data loss', () => {
   const up = [1, 2, 3];
 
   test('removes an offline replica from the ISR and ELR, and bumps the leader epoch', () => {
-    expect(show(after(state({}), { offline: 2 }, { up, minIsr: 3 }))).toBe('1* isr 1,3, offline 2');
-    expect(show(after(state({}), { offline: 1 }, { up }))).toBe('2* isr 2,3, offline 1');
-    const shrunk = state({ isr: [1], eligibleLeaderReplicas: [2, 3] });
+    expect(show(after(partitionState({}), { offline: 2 }, { up, minIsr: 3 }))).toBe('1* isr 1,3, offline 2');
+    expect(show(after(partitionState({}), { offline: 1 }, { up }))).toBe('2* isr 2,3, offline 1');
+    const shrunk = partitionState({ isr: [1], eligibleLeaderReplicas: [2, 3] });
     expect(show(after(shrunk, { offline: 3 }, { up, minIsr: 2 }))).toBe('1* isr 1, elr 2, offline 3');
     expect(show(after(shrunk, { offline: 1 }, { up, minIsr: 2 }))).toBe('2* isr 2, elr 3, offline 1');
     expect(show(after(shrunk, { offline: 1 }, { up: [1], minIsr: 2 }))).toBe('-1* isr 2,3, last 1, offline 1');
   });
 
   test('the last in-sync replica stays in the ISR when offline, and leads only after its broker restarts', () => {
-    const reported = after(state({ isr: [1] }), { offline: 1 }, { up });
+    const reported = after(partitionState({ isr: [1] }), { offline: 1 }, { up });
     expect(show(reported)).toBe('-1* isr 1, last 1, offline 1');
     expect(show(after(reported.next, {}, { up }))).toBe('-1 isr 1, last 1, offline 1');
     // Not even an unclean election picks it, because it would only report itself again.
@@ -129,22 +129,22 @@ describe('offline replicas and possible data loss', () => {
   });
 
   test('an offline replica is online again once its leader adds it to the ISR', () => {
-    const partition = state({ isr: [1], offlineReplicas: [2, 3] });
+    const partition = partitionState({ isr: [1], offlineReplicas: [2, 3] });
     expect(show(after(partition, { isr: [1, 2] }, { up }))).toBe('1 isr 1,2, offline 3');
   });
 
   test('a broker that may have lost records loses its eligibility, unless it is the last replica', () => {
-    const shrunk = state({ isr: [1], leader: -1, eligibleLeaderReplicas: [2] });
+    const shrunk = partitionState({ isr: [1], leader: -1, eligibleLeaderReplicas: [2] });
     const conditions = { up: [3], minIsr: 2 };
     expect(show(after(shrunk, { mayMissRecords: 2 }, conditions))).toBe('-1 isr 1');
     expect(show(after(shrunk, { mayMissRecords: 1 }, conditions))).toBe('-1 isr 2');
-    expect(show(after(state({ isr: [1], leader: -1 }), { mayMissRecords: 1 }, conditions))).toBe('-1 isr 1');
-    expect(show(after(state({}), { mayMissRecords: 1 }, { up: [2, 3] }))).toBe('2* isr 2,3');
+    expect(show(after(partitionState({ isr: [1], leader: -1 }), { mayMissRecords: 1 }, conditions))).toBe('-1 isr 1');
+    expect(show(after(partitionState({}), { mayMissRecords: 1 }, { up: [2, 3] }))).toBe('2* isr 2,3');
   });
 });
 
 describe('reassignment', () => {
-  const moving = state({
+  const moving = partitionState({
     replicas: [3, 4, 1, 2],
     isr: [1, 2],
     leader: 1,
@@ -161,7 +161,7 @@ describe('reassignment', () => {
   });
 
   test('bumps the leader epoch when replicas are removed, even if the leader stays', () => {
-    const partition = state({ replicas: [1, 2, 3], removingReplicas: [3], isr: [1, 3] });
+    const partition = partitionState({ replicas: [1, 2, 3], removingReplicas: [3], isr: [1, 3] });
     const waiting = after(partition, {}, { up });
     expect(show(waiting)).toBe('1 isr 1,3');
     const done = after(waiting.next, { isr: [1, 2, 3] }, { up });
@@ -176,13 +176,13 @@ describe('reassignment', () => {
 
   test('completes a reassignment at once if no data has to be copied', () => {
     const assignment = { replicas: [1, 2, 3], addingReplicas: [], removingReplicas: [1] };
-    const done = after(state({}), { assignment }, { up });
+    const done = after(partitionState({}), { assignment }, { up });
     expect([done.next.replicas, show(done)]).toEqual([[2, 3], '2* isr 2,3']);
   });
 });
 
 test('a preferred election picks the preferred replica only if it is in sync and not shutting down', () => {
-  const partition = state({ leader: 2 });
+  const partition = partitionState({ leader: 2 });
   const election = 'preferred';
   expect(show(after(partition, { election }, { up: [1, 2, 3] }))).toBe('1* isr 1,2,3');
   expect(show(after({ ...partition, isr: [2, 3] }, { election }, { up: [1, 2, 3] }))).toBe('2 isr 2,3');

@@ -37,7 +37,7 @@ const equalRacks = caseOf(
     .map(([size, racks]) => Array(racks).fill(size)),
 );
 
-function place({ brokers, partitions, replicationFactor, seed }: Case): number[][] {
+function placeCase({ brokers, partitions, replicationFactor, seed }: Case): number[][] {
   return placeReplicas({ brokers, partitions, replicationFactor, random: new SeededRandom(seed) });
 }
 
@@ -50,7 +50,7 @@ test('places replicas on distinct brokers, and on distinct racks if there are en
     fc.property(anyRacks, (input) => {
       const rackOf = new Map(input.brokers.map(({ id, rack }) => [id, rack]));
       const racks = new Set(rackOf.values()).size;
-      for (const replicas of place(input)) {
+      for (const replicas of placeCase(input)) {
         expect(new Set(replicas).size).toBe(input.replicationFactor);
         const used = new Set(replicas.map((id) => rackOf.get(id))).size;
         expect(used).toBe(Math.min(racks, input.replicationFactor));
@@ -62,7 +62,7 @@ test('places replicas on distinct brokers, and on distinct racks if there are en
 test('with racks of equal size, replica counts per broker differ by at most one (RPL2)', () => {
   fc.assert(
     fc.property(equalRacks, (input) => {
-      const lists = place(input);
+      const lists = placeCase(input);
       expect(lists).toHaveLength(input.partitions);
       const replicaCountOf = (id: number) => lists.filter((replicas) => replicas.includes(id)).length;
       expect(loadSpread(input.brokers.map(({ id }) => replicaCountOf(id)))).toBeLessThanOrEqual(1);
@@ -73,7 +73,7 @@ test('with racks of equal size, replica counts per broker differ by at most one 
 test('with replication factor 1, leader counts per broker differ by at most one', () => {
   fc.assert(
     fc.property(equalRacks, (input) => {
-      const lists = place({ ...input, replicationFactor: 1 });
+      const lists = placeCase({ ...input, replicationFactor: 1 });
       const leaderCountOf = (id: number) => lists.filter(([leader]) => leader === id).length;
       expect(loadSpread(input.brokers.map(({ id }) => leaderCountOf(id)))).toBeLessThanOrEqual(1);
     }),
@@ -89,7 +89,7 @@ test('never makes a fenced broker the preferred leader, and uses fenced brokers 
       (serving, fenced, wanted) => {
         const brokers = brokersOf([serving + fenced], false, (id) => id <= serving);
         const replicationFactor = Math.min(wanted, brokers.length);
-        for (const replicas of place({ brokers, partitions: 20, replicationFactor, seed: 1 })) {
+        for (const replicas of placeCase({ brokers, partitions: 20, replicationFactor, seed: 1 })) {
           expect(replicas[0]).toBeLessThanOrEqual(serving);
           const expected = Math.max(0, replicationFactor - serving);
           expect(replicas.filter((id) => id > serving)).toHaveLength(expected);
@@ -115,7 +115,7 @@ test('spreads the second replicas of one broker’s partitions over many brokers
 });
 
 test('the same seed gives the same placement', () => {
-  fc.assert(fc.property(anyRacks, (input) => expect(place(input)).toEqual(place(input))));
+  fc.assert(fc.property(anyRacks, (input) => expect(placeCase(input)).toEqual(placeCase(input))));
 });
 
 /** Generates racks of unequal size, in which some brokers are unavailable. */
@@ -135,7 +135,7 @@ test('never places two replicas in one rack if enough racks have available broke
     fc.property(partlyServing, (input) => {
       const serving = new Map(input.brokers.filter((broker) => broker.serving).map(({ id, rack }) => [id, rack]));
       const racks = new Set(serving.values()).size;
-      for (const replicas of place(input)) {
+      for (const replicas of placeCase(input)) {
         expect(replicas.every((id) => serving.has(id))).toBe(true);
         expect(new Set(replicas.map((id) => serving.get(id))).size).toBe(Math.min(racks, input.replicationFactor));
       }
@@ -146,7 +146,7 @@ test('never places two replicas in one rack if enough racks have available broke
 test('moves a replica off a broker to an unused rack if possible, and leaves the others in place', () => {
   fc.assert(
     fc.property(partlyServing, fc.nat(), (input, which) => {
-      const lists = place(input);
+      const lists = placeCase(input);
       const leaving = input.brokers[which % input.brokers.length]?.id ?? 1;
       const brokers = input.brokers.filter(({ id }) => id !== leaving);
       const serving = brokers.filter((broker) => broker.serving);
@@ -204,7 +204,7 @@ describe('several brokers on a machine', () => {
           fc.pre(serving.size >= input.replicationFactor);
           const maxDistinct = (keyOf: (broker: PlacementBroker) => string) =>
             Math.min(new Set([...serving.values()].map(keyOf)).size, input.replicationFactor);
-          for (const replicas of place({ brokers, ...input })) {
+          for (const replicas of placeCase({ brokers, ...input })) {
             const used = replicas.flatMap((id) => serving.get(id) ?? []);
             expect(used).toHaveLength(input.replicationFactor);
             expect(new Set(used.map(machineOf)).size).toBe(maxDistinct(machineOf));
@@ -227,7 +227,7 @@ describe('several brokers on a machine', () => {
         ({ equal: [size, machines, racks], ...input }) => {
           const brokers = brokersOn(Array(racks).fill(Array(machines).fill(size)));
           fc.pre(brokers.length >= input.replicationFactor);
-          const lists = place({ brokers, ...input });
+          const lists = placeCase({ brokers, ...input });
           const replicaCountOf = (id: number) => lists.filter((replicas) => replicas.includes(id)).length;
           expect(loadSpread(brokers.map(({ id }) => replicaCountOf(id)))).toBeLessThanOrEqual(1);
         },
@@ -244,7 +244,7 @@ describe('several brokers on a machine', () => {
 
   test('treats each broker without a machine name as its own machine', () => {
     const brokers = [1, 2, 3].map((id) => ({ id, rack: '', serving: true, machine: id === 3 ? 'm' : undefined }));
-    const lists = place({ brokers, partitions: 30, replicationFactor: 2, seed: 1 });
+    const lists = placeCase({ brokers, partitions: 30, replicationFactor: 2, seed: 1 });
     expect(lists.some((replicas) => !replicas.includes(3))).toBe(true);
   });
 });

@@ -70,14 +70,14 @@ function commit(proposal: Proposal | undefined): void {
   proposal?.done.resolve();
 }
 
-const names = (image: MetadataImage) => [...image.topics.idsByName.keys()].sort().join();
+const topicNames = (image: MetadataImage) => [...image.topics.idsByName.keys()].sort().join();
 
 test('batches concurrent requests into one proposal, each seeing the previous one’s result', async () => {
   const responses = [submit('a'), submit('b'), submit('a')];
   // Errors wait too, because they depend on state that may never be committed.
   expect(await outcomes(...responses)).toEqual(['pending', 'pending', 'pending']);
   expect(proposals.map(({ commands, term }) => [commands.length, term])).toEqual([[1, 1]]);
-  expect([names(timeline.committed), names(timeline.latest)]).toEqual(['', 'a,b']);
+  expect([topicNames(timeline.committed), topicNames(timeline.latest)]).toEqual(['', 'a,b']);
   commit(proposals[0]);
   expect(await outcomes(...responses)).toEqual(['a', 'b', 'TOPIC_ALREADY_EXISTS']);
 });
@@ -170,7 +170,7 @@ test('after losing and regaining leadership, fails in-flight requests without pr
   expect(proposals.map(({ term }) => term)).toEqual([1, 2]);
   commit(proposals[1]);
   expect(await next).toBe('d');
-  expect(names(timeline.committed)).toBe('d');
+  expect(topicNames(timeline.committed)).toBe('d');
 });
 
 test('does not execute a request that waited past its deadline', async () => {
@@ -180,7 +180,7 @@ test('does not execute a request that waited past its deadline', async () => {
   clock.advance(1001);
   commit(proposals[0]);
   expect(await outcomes(first, lateSubmission)).toEqual(['a', 'REQUEST_TIMED_OUT']);
-  expect(names(timeline.latest)).toBe('a');
+  expect(topicNames(timeline.latest)).toBe('a');
 });
 
 test('rejects a request with THROTTLING_QUOTA_EXCEEDED when the queue is full', async () => {
@@ -247,5 +247,5 @@ test.each(['a rejected proposal', 'a new term'])('after %s, a retried request is
   const retry = queue.submit(topic('a'), 1000, 'key');
   expect(await outcomes(retry)).toEqual(['pending']);
   commit(proposals[1]);
-  expect([await outcomes(retry), names(timeline.committed)]).toEqual([['a'], 'a']);
+  expect([await outcomes(retry), topicNames(timeline.committed)]).toEqual([['a'], 'a']);
 });

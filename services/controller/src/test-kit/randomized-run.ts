@@ -220,7 +220,7 @@ export class RandomizedClusterRun {
 
   /** Accepts that the last in-sync replica may have lost committed records if it was configured not to sync them. */
   #acceptLosses(id: number): void {
-    for (const target of this.#all()) {
+    for (const target of this.#allPartitions()) {
       const { isr, leader } = target.partition;
       if (!target.data.lazy || leader !== NO_LEADER || !sameMembers(isr, [id])) continue;
       target.data.committed.length = commonLength(target.data.committed, logOf(target.data, id));
@@ -248,7 +248,7 @@ export class RandomizedClusterRun {
       partitions: [0, 1, 2],
     }));
     this.core.heartbeat(id, isFull ? { fullReplicas: { topics } } : {});
-    for (const { partition, topic, name } of this.#all()) {
+    for (const { partition, topic, name } of this.#allPartitions()) {
       if (!isFull || partition.leader !== id) continue;
       const rules = new TopicRules(this.core.image, topic, this.core.settings.defaults);
       const withSpace = partition.isr.filter((other) => this.#isServing(other) && !this.core.full.isAnyOf(other));
@@ -352,7 +352,7 @@ export class RandomizedClusterRun {
       this.#history.push(this.#restart(id));
       this.#checkAll();
     }
-    for (const { topic, number, name } of this.#all()) {
+    for (const { topic, number, name } of this.#allPartitions()) {
       const target = this.#partitionRef(topic, number);
       assert(target.partition.leader !== NO_LEADER, 'when all are back every partition has a leader', {
         name,
@@ -374,7 +374,7 @@ export class RandomizedClusterRun {
 
   #checkAll(): void {
     const { image } = this.core;
-    for (const target of this.#all())
+    for (const target of this.#allPartitions())
       this.#check(target, this.#previous.topics.named(target.topic)?.partitions[target.number]);
     this.#previous = image;
   }
@@ -383,11 +383,11 @@ export class RandomizedClusterRun {
     const { partition, data, name } = target;
     const { replicas, isr, leader, eligibleLeaderReplicas: elr, addingReplicas, removingReplicas } = partition;
     const rules = new TopicRules(this.core.image, target.topic, this.core.settings.defaults);
-    const all = (ids: readonly number[]) => ids.every((id) => replicas.includes(id));
+    const includesAll = (ids: readonly number[]) => ids.every((id) => replicas.includes(id));
     const usable = (id: number) => this.#isServing(id) && !partition.offlineReplicas.includes(id);
-    assert(isr.length > 0 && all(isr), 'the ISR has members, all of them replicas', { name, isr: isr.join() });
+    assert(isr.length > 0 && includesAll(isr), 'the ISR has members, all of them replicas', { name, isr: isr.join() });
     assert(leader === NO_LEADER || isr.includes(leader), 'PC1: a leader is in sync', { name, leader });
-    assert(all(elr) && !elr.some((id) => isr.includes(id)), 'eligible replicas are replicas outside the ISR', {
+    assert(includesAll(elr) && !elr.some((id) => isr.includes(id)), 'eligible replicas are replicas outside the ISR', {
       name,
       elr: elr.join(),
     });
@@ -397,7 +397,9 @@ export class RandomizedClusterRun {
       { name },
     );
     assert(leader !== NO_LEADER || ![...isr, ...elr].some(usable), 'PC3: a partition has a leader', { name });
-    assert(all(addingReplicas) && all(removingReplicas), 'what is added or removed is a replica', { name });
+    assert(includesAll(addingReplicas) && includesAll(removingReplicas), 'what is added or removed is a replica', {
+      name,
+    });
     if (before !== undefined && before !== partition) this.#checkStep(target, before);
     this.#checkData(target, before);
     for (const id of data.logs.keys()) if (!replicas.includes(id)) data.logs.delete(id);
@@ -463,7 +465,7 @@ export class RandomizedClusterRun {
     return Math.min(...isr.map((id) => commonLength(source, logOf(data, id))));
   }
 
-  #all(): PartitionRef[] {
+  #allPartitions(): PartitionRef[] {
     return NAMES.flatMap((topic) => [0, 1, 2].map((number) => this.#partitionRef(topic, number)));
   }
 

@@ -25,7 +25,7 @@ const credit = (inbox: FetchInbox, bytes: number) =>
   inbox.stream.write({ request: { $case: 'credit', credit: { bytes } } });
 
 /** Returns the values received for a subscription, in order. */
-const values = (inbox: FetchInbox, id: number) =>
+const valuesOf = (inbox: FetchInbox, id: number) =>
   inbox.messages
     .filter(({ subscriptionId }) => subscriptionId === id)
     .flatMap(({ batches }) => (batches.length === 0 ? [] : decodeRecords(batches)))
@@ -44,13 +44,13 @@ describe('a fetch stream', () => {
     subscribe(inbox, { subscriptionId: 10, partition: 0 });
     subscribe(inbox, { subscriptionId: 11, partition: 1 });
     credit(inbox, CREDIT);
-    await inbox.until(() => values(inbox, 10).length === 1 && values(inbox, 11).length === 1);
+    await inbox.until(() => valuesOf(inbox, 10).length === 1 && valuesOf(inbox, 11).length === 1);
     await cluster.log.produce(
       request(batchEntry('clicks', 0, batchOf('a1', 'a2')), batchEntry('clicks', 1, batchOf('b1'))),
     );
-    await inbox.until(() => values(inbox, 10).length === 3 && values(inbox, 11).length === 2);
-    expect(values(inbox, 10)).toEqual(['a0', 'a1', 'a2']);
-    expect(values(inbox, 11)).toEqual(['b0', 'b1']);
+    await inbox.until(() => valuesOf(inbox, 10).length === 3 && valuesOf(inbox, 11).length === 2);
+    expect(valuesOf(inbox, 10)).toEqual(['a0', 'a1', 'a2']);
+    expect(valuesOf(inbox, 11)).toEqual(['b0', 'b1']);
     const last = inbox.messages.findLast(({ subscriptionId }) => subscriptionId === 10);
     expect(last).toMatchObject({ nextOffset: 3, highWatermark: 3, ended: false });
     inbox.stream.cancel();
@@ -82,13 +82,13 @@ describe('a fetch stream', () => {
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     credit(inbox, CREDIT);
-    await inbox.until(() => values(inbox, 1).length === 2);
+    await inbox.until(() => valuesOf(inbox, 1).length === 2);
     cluster.broker(2).append('clicks', 0, batchOf('one', 'two'));
     cluster.broker(2).append('clicks', 0, batchOf('three'));
     cluster.controller.moveLeader('clicks', 0, 2);
     cluster.broker(1).endSubscriptions(new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'moved'));
-    await inbox.until(() => values(inbox, 1).length === 3);
-    expect(values(inbox, 1)).toEqual(['one', 'two', 'three']);
+    await inbox.until(() => valuesOf(inbox, 1).length === 3);
+    expect(valuesOf(inbox, 1)).toEqual(['one', 'two', 'three']);
     expect(cluster.broker(2).subscribed).toEqual(['clicks-0@2']);
     expect(ends(inbox)).toEqual([]);
     inbox.stream.cancel();
@@ -101,13 +101,13 @@ describe('a fetch stream', () => {
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     credit(inbox, CREDIT);
-    await inbox.until(() => values(inbox, 1).length === 1);
+    await inbox.until(() => valuesOf(inbox, 1).length === 1);
     cluster.kill(broker);
     await settled();
     cluster.revive(broker);
     broker.append('clicks', 0, batchOf('after'));
-    await inbox.until(() => values(inbox, 1).length === 2);
-    expect(values(inbox, 1)).toEqual(['before', 'after']);
+    await inbox.until(() => valuesOf(inbox, 1).length === 2);
+    expect(valuesOf(inbox, 1)).toEqual(['before', 'after']);
     inbox.stream.cancel();
   });
 
@@ -126,7 +126,7 @@ describe('a fetch stream', () => {
     expect(ends(inbox)).toHaveLength(1);
     // The subscription id can be reused.
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
-    await inbox.until(() => values(inbox, 1).length === 1);
+    await inbox.until(() => valuesOf(inbox, 1).length === 1);
     inbox.stream.cancel();
   });
 
@@ -141,7 +141,7 @@ describe('a fetch stream', () => {
     credit(inbox, CREDIT);
     await inbox.until(() => ends(inbox).length === 1);
     await settled();
-    expect(values(inbox, 1)).toEqual([]);
+    expect(valuesOf(inbox, 1)).toEqual([]);
     expect(inbox.messages.at(-1)?.ended).toBe(true);
     inbox.stream.cancel();
   });
@@ -154,7 +154,7 @@ describe('a fetch stream', () => {
     credit(inbox, 1);
     inbox.stream.end();
     expect(await inbox.closed).toBeUndefined();
-    expect(values(inbox, 1)).toEqual(['x']);
+    expect(valuesOf(inbox, 1)).toEqual(['x']);
   });
 
   test('ends the subscriptions of a deleted topic, even if it is recreated', async () => {

@@ -45,7 +45,8 @@ test('detectEncoding waits only while more bytes could change its result', () =>
 
 test('rejects an undetectable encoding with the line number, and decodes it when it is specified', () => {
   const western = Buffer.from('one\r\ncosts 3 \x80\r\n', 'latin1');
-  for (const places of [[], [3], [8, 14]]) expect(() => read(western, places)).toThrow('line 2 is not UTF-8: save');
+  for (const splitPoints of [[], [3], [8, 14]])
+    expect(() => read(western, splitPoints)).toThrow('line 2 is not UTF-8: save');
   expect(read(western, [8], 'windows-1252')).toBe('one\r\ncosts 3 €\r\n');
   expect(decodeText(western, 'latin1')).toBe('one\r\ncosts 3 €\r\n');
   expect(() => decodeText(Buffer.from([0xff, 0xfe, 0x61, 0, 0x62]))).toThrow('it is not UTF-16LE');

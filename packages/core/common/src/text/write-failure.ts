@@ -6,15 +6,15 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import path from 'node:path';
 
 export function writeFailure(target: string, error: unknown): string {
-  let place = path.resolve(target);
-  while (!existsSync(place) && path.dirname(place) !== place) place = path.dirname(place);
+  let targetPath = path.resolve(target);
+  while (!existsSync(targetPath) && path.dirname(targetPath) !== targetPath) targetPath = path.dirname(targetPath);
   const code = codeOf(error);
-  switch (writeErrorCode(place) ?? code) {
+  switch (writeErrorCode(targetPath) ?? code) {
     case 'EROFS':
-      return `${place} is on a read-only file system`;
+      return `${targetPath} is on a read-only file system`;
     case 'EACCES':
     case 'EPERM':
-      return `this process has no permission to write to ${place}`;
+      return `this process has no permission to write to ${targetPath}`;
     case 'ENOSPC':
       return 'the disk is full';
     default:

@@ -288,9 +288,9 @@ function writeNumber(buffer: Buffer, at: number, tag: number, value: number): nu
 
 function writeBytes(buffer: Buffer, at: number, tag: number, from: Buffer, start: number, length: number): number {
   buffer[at] = tag;
-  const place = writeUnsigned(buffer, at + 1, length);
-  from.copy(buffer, place, start, start + length);
-  return place + length;
+  const position = writeUnsigned(buffer, at + 1, length);
+  from.copy(buffer, position, start, start + length);
+  return position + length;
 }
 
 const INT32_BOUND = 2 ** 31;

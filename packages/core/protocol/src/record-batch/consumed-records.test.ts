@@ -40,8 +40,8 @@ function corruptBatch(batches: Buffer, batchIndex: number): Buffer {
   const hit = [...splitBatches(copy)][batchIndex];
   if (hit === undefined) throw new Error(`there is no batch ${batchIndex}`);
   // The last byte of the last record is its header count. The byte before it belongs to its value.
-  const place = hit.bytes.length - 2;
-  hit.bytes.writeUInt8(hit.bytes.readUInt8(place) ^ 1, place);
+  const position = hit.bytes.length - 2;
+  hit.bytes.writeUInt8(hit.bytes.readUInt8(position) ^ 1, position);
   return copy;
 }
 

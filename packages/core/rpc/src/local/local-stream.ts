@@ -130,10 +130,10 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
   #scheduleDrain(): void {
     if (this.#isDraining || this.#paused || this.#isInboxClosed || !this.handled) return;
     this.#isDraining = true;
-    this.deliveryQueue.post(() => this.#empty());
+    this.deliveryQueue.post(() => this.#drainInbox());
   }
 
-  #empty(): void {
+  #drainInbox(): void {
     this.#isDraining = false;
     // Detach the inbox first, because a listener may pause, write or abort the stream.
     const envelopes = this.#inbox;

@@ -56,15 +56,15 @@ class JaasReader {
   }
 
   word(): string {
-    return this.#text(WORD);
+    return this.#readText(WORD);
   }
 
   value(): string {
-    return this.#text(PLAIN_VALUE);
+    return this.#readText(PLAIN_VALUE);
   }
 
   /** Reads a quoted string, or an unquoted one that matches `plain`. */
-  #text(plain: RegExp): string {
+  #readText(plain: RegExp): string {
     this.#match(BLANKS);
     const quoted = this.#match(QUOTED);
     if (quoted === undefined) return this.#match(plain)?.[0] ?? fail();

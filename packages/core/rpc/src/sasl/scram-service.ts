@@ -145,7 +145,7 @@ export class ScramService implements Mechanism {
         `Unsupported SASL mechanism: this listener accepts ${acceptedMechanisms.join(' and ') || 'no SCRAM mechanism'}`,
       );
     }
-    return state === '' ? this.#first(mechanism, message) : this.#second(mechanism, message, state);
+    return state === '' ? this.#handleFirstMessage(mechanism, message) : this.#second(mechanism, message, state);
   }
 
   #claimedUser({ state }: v1.AuthenticateRequest): string | undefined {
@@ -185,7 +185,7 @@ export class ScramService implements Mechanism {
     return { text, credential };
   }
 
-  #first(mechanism: ScramMechanism, message: string): v1.AuthenticateResponse {
+  #handleFirstMessage(mechanism: ScramMechanism, message: string): v1.AuthenticateResponse {
     const step = this.#begin(mechanism, message, 'calls');
     const state: State = { clientFirst: message, serverFirst: step.serverFirst };
     return { message: step.serverFirst, state: write(state), token: '', lifetimeMs: 0 };

@@ -121,19 +121,19 @@ export class StreamRecorder<In, Out> {
     stream.handle({
       onMessage: (message) => {
         this.messages.push(message);
-        this.#note('message');
+        this.#recordEvent('message');
         onMessage(message);
       },
       onEnd: () => {
         this.ended = true;
-        this.#note('end');
+        this.#recordEvent('end');
       },
       onDrain: () => {
         this.drains += 1;
-        this.#note('drain');
+        this.#recordEvent('drain');
       },
       onClose: (error) => {
-        this.#note('close');
+        this.#recordEvent('close');
         this.#closed.resolve(error);
       },
     });
@@ -148,7 +148,7 @@ export class StreamRecorder<In, Out> {
     return ready() ? Promise.resolve() : new Promise((resolve) => this.#waiting.push({ ready, resolve }));
   }
 
-  #note(event: string): void {
+  #recordEvent(event: string): void {
     this.events.push(event);
     for (const waiter of this.#waiting) if (waiter.ready()) waiter.resolve();
   }

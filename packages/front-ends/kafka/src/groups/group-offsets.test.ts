@@ -24,7 +24,7 @@ const log = {
   },
 } as unknown as ServiceClient<v1.LogServiceDefinition>;
 
-const place = { topic: 'clicks', partition: 0 };
+const topicPartition = { topic: 'clicks', partition: 0 };
 
 test.each([
   ['the earliest marker (-2) as the log start offset', { before: 101, offset: -2, expected: 100 }],
@@ -41,7 +41,7 @@ test.each([
     () => groups,
     () => log,
   );
-  await offsets.fetch('readers', [place], {});
-  expect(await offsets.commit('readers', undefined, [{ ...place, offset, metadata: '' }])).toEqual([0]);
+  await offsets.fetch('readers', [topicPartition], {});
+  expect(await offsets.commit('readers', undefined, [{ ...topicPartition, offset, metadata: '' }])).toEqual([0]);
   expect(committed).toMatchObject([{ offset: expected, replaces: true }]);
 });

@@ -84,8 +84,8 @@ export class GroupOffsets {
     partitions: readonly Place[],
     requested: Partial<Pick<v1.FetchOffsetsRequest, 'memberId' | 'memberEpoch' | 'requireStable'>>,
   ) {
-    const places = partitions.map((place) => v1.GroupPartition.create(place));
-    const request = v1.FetchOffsetsRequest.create({ groupId, partitions: places, ...requested });
+    const topicPartitions = partitions.map((place) => v1.GroupPartition.create(place));
+    const request = v1.FetchOffsetsRequest.create({ groupId, partitions: topicPartitions, ...requested });
     const { offsets, error } = await this.groups().fetchOffsets(request);
     if (error !== undefined) throw errorFromProto(error);
     return offsets.map(({ partition: place, offset, leaderEpoch, metadata, error: failure }) => {

@@ -118,12 +118,12 @@ export class KafkaListener {
   async listen(): Promise<void> {
     const { environment, access, listener, advertised } = this.options;
     const { logger } = environment;
-    const place = formatAddress(listener);
+    const address = formatAddress(listener);
     if (access.isOpen && !isLoopback(listener.host)) {
       logger.warn('kafka.listener does not require authentication: anyone who can reach it has full access', {
         action:
           'Require authentication, for example with SASL_SSL://host:port, or restrict the port to a trusted network',
-        listener: place,
+        listener: address,
       });
     }
     if (advertised === undefined && isWildcard(listener.host)) {
@@ -131,7 +131,7 @@ export class KafkaListener {
         'Advertising to each Kafka client the local address of its connection, which is unreachable from behind a proxy or NAT',
         {
           action: 'Set kafka.advertised.listener',
-          listener: place,
+          listener: address,
         },
       );
     }

@@ -100,11 +100,11 @@ export class ShareSessions {
     const fetched = records.map((record) => {
       return { ...record, partition: record.record.partition, topicId: ids.get(record.record.topic) ?? '' };
     });
-    const places = new Map<string, { topic: string; partition: number }>();
+    const topicPartitions = new Map<string, { topic: string; partition: number }>();
     for (const { topicId, partition } of [...settled, ...fetched]) {
-      places.set(`${topicId}/${partition}`, { topic: topicId, partition });
+      topicPartitions.set(`${topicId}/${partition}`, { topic: topicId, partition });
     }
-    const responses = partitionsByTopic([...places.values()]).map(({ topic: topicId, partitions }) => ({
+    const responses = partitionsByTopic([...topicPartitions.values()]).map(({ topic: topicId, partitions }) => ({
       topicId,
       partitions: partitions.map((partitionIndex) => {
         const isHere = (one: { readonly topicId: string; readonly partition: number }): boolean =>

@@ -40,11 +40,14 @@ export async function sampleColumns(
   schemas: SchemaDecoder,
   { topic, partitions, wantsKey }: Sampled,
 ): Promise<Found> {
-  const places = Array.from({ length: Math.min(partitions, MAX_PARTITIONS) }, (_, partition) => ({ topic, partition }));
+  const topicPartitions = Array.from({ length: Math.min(partitions, MAX_PARTITIONS) }, (_, partition) => ({
+    topic,
+    partition,
+  }));
   const offsets = (spec: 'earliest' | 'latest') =>
-    client.admin().listOffsets(places.map((place) => ({ ...place, spec })));
+    client.admin().listOffsets(topicPartitions.map((place) => ({ ...place, spec })));
   const [starts, ends] = await Promise.all([offsets('earliest'), offsets('latest')]);
-  const read = places.map((place, index) => ({
+  const read = topicPartitions.map((place, index) => ({
     ...place,
     stopsAtEnd: true,
     from: Math.max(starts[index]?.offset ?? 0, (ends[index]?.offset ?? 0) - RECORDS),

@@ -90,9 +90,9 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
   const past = planned.sources.filter(({ kind }) => kind === 'TABLE' || parts.fromBeginning);
   const isShown = parts.fromBeginning || planned.sources.every(({ kind }) => kind === 'TABLE');
   for (const kind of ['TABLE', 'STREAM'] as const) {
-    const places = past.filter((source) => source.kind === kind).flatMap(partitionsOf);
-    if (places.length === 0) continue;
-    for await (const record of inOrder(readOptions, places)) {
+    const topicPartitions = past.filter((source) => source.kind === kind).flatMap(partitionsOf);
+    if (topicPartitions.length === 0) continue;
+    for await (const record of inOrder(readOptions, topicPartitions)) {
       next.set(`${record.topic} ${record.partition}`, record.offset + 1);
       const result = await take(query, record, parts.schemas);
       if (isShown) yield* shown(result);

@@ -160,18 +160,21 @@ export async function insert(
 ): Promise<string> {
   const relation = find(parts, into)?.relation;
   if (relation === undefined) throw missing(into, at);
-  const places = columnIndexes(relation, columns, at);
+  const columnPositions = columnIndexes(relation, columns, at);
   const keyIndexes = relation.columns.flatMap(({ isKey }, place) => (isKey ? [place] : []));
   const key = keySerde(
     keyIndexes.map((place) => relation.columns[place] as RelationColumn),
     relation.keyFormat,
   );
   const read = rows.map((given) => {
-    if (given.length !== places.length)
-      throw new SqlError(`wrong number of values: expected ${places.length}, got ${given.length}`, given[0]?.at ?? at);
+    if (given.length !== columnPositions.length)
+      throw new SqlError(
+        `wrong number of values: expected ${columnPositions.length}, got ${given.length}`,
+        given[0]?.at ?? at,
+      );
     const row: unknown[] = relation.columns.map(() => null);
     given.forEach((expression, index) => {
-      const place = places[index] as number;
+      const place = columnPositions[index] as number;
       const { type } = relation.columns[place] as RelationColumn;
       row[place] = literal(expression, type);
     });
@@ -204,9 +207,9 @@ export async function insert(
 function columnIndexes(relation: Relation, columns: readonly string[], at: number): readonly number[] {
   if (columns.length === 0) return relation.columns.map((_, place) => place);
   return columns.map((name) => {
-    const place = relation.columns.findIndex((column) => column.name.toLowerCase() === name.toLowerCase());
-    if (place === -1) throw new SqlError(`${relation.name} has no column ${name}`, at, 'column');
-    return place;
+    const columnIndex = relation.columns.findIndex((column) => column.name.toLowerCase() === name.toLowerCase());
+    if (columnIndex === -1) throw new SqlError(`${relation.name} has no column ${name}`, at, 'column');
+    return columnIndex;
   });
 }
 
@@ -217,10 +220,10 @@ export function inferParameterTypes(
 ): void {
   const relation = find({ definitions }, into)?.relation;
   if (relation === undefined) throw missing(into, at);
-  const places = columnIndexes(relation, columns, at);
+  const columnPositions = columnIndexes(relation, columns, at);
   for (const row of rows) {
     row.forEach((expression, index) => {
-      const type = relation.columns[places[index] ?? -1]?.type;
+      const type = relation.columns[columnPositions[index] ?? -1]?.type;
       if (expression.kind === 'literal' && type !== undefined) expression.parameter?.onType?.(type);
     });
   }

@@ -21,7 +21,7 @@ import { as, placed, strict, unified } from './operands.js';
 import type { Compiled, Row } from './scope.js';
 
 export function negative(compiled: Compiled, at: number): Compiled {
-  const { type, evaluate, days } = number(compiled, at);
+  const { type, evaluate, days } = requireNumeric(compiled, at);
   return {
     type,
     days: days && ((row) => -days(row)),
@@ -34,7 +34,7 @@ export function negative(compiled: Compiled, at: number): Compiled {
 }
 
 /** Coerces an operand to a number. JSON becomes DOUBLE, or BIGINT if it has no fraction. */
-function number(compiled: Compiled, at: number): Compiled {
+function requireNumeric(compiled: Compiled, at: number): Compiled {
   if (isNumeric(compiled.type)) return compiled;
   if (compiled.type.kind === 'JSON' || compiled.type.kind === 'NULL') return as(compiled, DOUBLE, at);
   throw new SqlError(`expected a number, got ${typeText(compiled.type)}`, at);
@@ -43,7 +43,10 @@ function number(compiled: Compiled, at: number): Compiled {
 export function calculate(operator: BinaryOperator, left: Compiled, right: Compiled, at: number): Compiled {
   if (left.type.kind === 'TIMESTAMP') return calculateTime(operator, left, right, at);
   if (right.type.kind === 'TIMESTAMP' && operator === '+') return calculateTime(operator, right, left, at);
-  const [a, b] = [number(coerceOperand(left, right, at), at), number(coerceOperand(right, left, at), at)];
+  const [a, b] = [
+    requireNumeric(coerceOperand(left, right, at), at),
+    requireNumeric(coerceOperand(right, left, at), at),
+  ];
   if (isInterval(a) || isInterval(b)) {
     const compute = DOUBLES[operator] as (a: number, b: number) => number;
     const daysOf = (compiled: Compiled, row: Row): number =>

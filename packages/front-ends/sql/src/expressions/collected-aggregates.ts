@@ -74,10 +74,10 @@ const percentile = (name: string, text: string, isInterpolated: boolean): Collec
       if (!(fraction >= 0 && fraction <= 1))
         throw new BarnabasError('INVALID_REQUEST', `The fraction of ${name} must be from 0 to 1, but is ${fraction}`);
       if (!isInterpolated) return rows[Math.max(0, Math.ceil(fraction * rows.length) - 1)]?.[0];
-      const place = fraction * (numbers.length - 1);
-      const [low, high] = [numbers[Math.floor(place)], numbers[Math.ceil(place)]];
+      const position = fraction * (numbers.length - 1);
+      const [low, high] = [numbers[Math.floor(position)], numbers[Math.ceil(position)]];
       if (low === undefined || high === undefined) return null;
-      const value = low + (high - low) * (place - Math.floor(place));
+      const value = low + (high - low) * (position - Math.floor(position));
       return variantOf(firstOf(types)) === 'interval' ? Math.round(value) : value;
     };
     const fractions = rows[0]?.[1];

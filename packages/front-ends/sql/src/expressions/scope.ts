@@ -70,8 +70,8 @@ export function findColumn({ columns }: Scope, expression: Extract<Expression, {
   const displayed = columnIndexes.filter((index) => columns[index]?.isHidden !== true);
   if (displayed.length === 1) return displayed[0] as number;
   if (displayed.length > 1) {
-    const places = displayed.map((index) => `${columns[index]?.source ?? ''}.${name}`).join(' or ');
-    throw new SqlError(`column ${name} is ambiguous; write ${places}`, at);
+    const qualifiedNames = displayed.map((index) => `${columns[index]?.source ?? ''}.${name}`).join(' or ');
+    throw new SqlError(`column ${name} is ambiguous; write ${qualifiedNames}`, at);
   }
   if (source !== undefined && !columns.some((column) => equalsIgnoreCase(column.source, source))) {
     // The user may have written a dot to access a column's field.

@@ -32,7 +32,7 @@ const run = (sql: string): Promise<readonly (readonly unknown[])[]> =>
   rowsOf(sql, { relations: [CLICKS], records, nowMs: NOW });
 
 /** Evaluates one expression on the latest click. */
-const value = async (expression: string): Promise<unknown> =>
+const evaluateSql = async (expression: string): Promise<unknown> =>
   (await run(`SELECT ${expression} AS x FROM clicks WHERE ms = 10`))[0]?.[0];
 const day = (text: string): number => Date.parse(`${text}T00:00:00Z`);
 
@@ -43,11 +43,11 @@ test('groups time series with the SQL that Grafana generates for $__timeGroup', 
     [(NOW - 120_000) / 1_000, 20],
     [(NOW - 60_000) / 1_000, 10],
   ]);
-  expect(await value('extract(epoch from at)')).toBe((NOW - 30_500) / 1_000);
-  expect([await value('EXTRACT(hour FROM at)'), await value("date_trunc('hour', at AT TIME ZONE 'UTC')")]).toEqual([
-    11,
-    NOW - 3_600_000,
-  ]);
+  expect(await evaluateSql('extract(epoch from at)')).toBe((NOW - 30_500) / 1_000);
+  expect([
+    await evaluateSql('EXTRACT(hour FROM at)'),
+    await evaluateSql("date_trunc('hour', at AT TIME ZONE 'UTC')"),
+  ]).toEqual([11, NOW - 3_600_000]);
 });
 
 test('computes intervals in milliseconds, and months by the calendar', async () => {
@@ -55,11 +55,11 @@ test('computes intervals in milliseconds, and months by the calendar', async () 
     (await run(`SELECT count(*) FROM clicks WHERE at > now() - ${than}`))[0]?.[0];
   const intervals = ["interval '1 hour'", "INTERVAL '1' MINUTE", "'3h'::interval", "interval '00:01:00'"];
   expect(await Promise.all(intervals.map(recent))).toEqual([2, 1, 3, 1]);
-  expect(await value("interval '1 day 2 hours 30 s'")).toBe(93_630_000);
-  expect(await value("date_trunc('day', now() - interval '1 month')")).toBe(day('2026-02-28'));
-  expect(await value("(NOW() + (INTERVAL '-1 year 12 hours'))::date")).toBe(day('2025-04-01'));
-  expect(await value("timestamp with time zone '2026-01-02 00:00:00.000Z'")).toBe(day('2026-01-02'));
-  expect(await value("date '2026-01-02 13:00'")).toBe(day('2026-01-02'));
+  expect(await evaluateSql("interval '1 day 2 hours 30 s'")).toBe(93_630_000);
+  expect(await evaluateSql("date_trunc('day', now() - interval '1 month')")).toBe(day('2026-02-28'));
+  expect(await evaluateSql("(NOW() + (INTERVAL '-1 year 12 hours'))::date")).toBe(day('2025-04-01'));
+  expect(await evaluateSql("timestamp with time zone '2026-01-02 00:00:00.000Z'")).toBe(day('2026-01-02'));
+  expect(await evaluateSql("date '2026-01-02 13:00'")).toBe(day('2026-01-02'));
 });
 
 test('supports the predicate forms that drivers generate', async () => {
@@ -94,13 +94,15 @@ test('supports NULLS FIRST and NULLS LAST', async () => {
 });
 
 test('the ->> operator returns JSON members as text', async () => {
-  expect(await value(`parse_json('{"a":{"b":5}}')->'a'->>'b'`)).toBe('5');
-  expect(await value(`parse_json('{"a":"x"}')->>'a' = 'x'`)).toBe(true);
+  expect(await evaluateSql(`parse_json('{"a":{"b":5}}')->'a'->>'b'`)).toBe('5');
+  expect(await evaluateSql(`parse_json('{"a":"x"}')->>'a' = 'x'`)).toBe(true);
 });
 
 test('extracts date parts as PostgreSQL does', async () => {
   const parts = (day: string): Promise<unknown> =>
-    Promise.all(['quarter', 'week', 'doy', 'dow'].map((part) => value(`extract(${part} FROM timestamp '${day}')`)));
+    Promise.all(
+      ['quarter', 'week', 'doy', 'dow'].map((part) => evaluateSql(`extract(${part} FROM timestamp '${day}')`)),
+    );
   expect([
     await parts('2026-12-31'),
     await parts('2027-01-01 23:00'),
@@ -112,7 +114,7 @@ test('extracts date parts as PostgreSQL does', async () => {
     [4, 1, 365, 1],
     [1, 9, 60, 4],
   ]);
-  expect(await value("date_trunc('quarter', timestamp '2026-05-03')")).toBe(day('2026-04-01'));
+  expect(await evaluateSql("date_trunc('quarter', timestamp '2026-05-03')")).toBe(day('2026-04-01'));
 });
 
 test.each([

@@ -144,7 +144,7 @@ export function groupingOf(
     ...calls.map(({ aggregate }, index) => ({ name: `aggregate ${index + 1}`, type: aggregate.result, source: '' })),
   ];
   const firstCall = groups.length + windowColumns.length;
-  const places = new Map([
+  const indexByText = new Map([
     ...groups.map(({ text }, index) => [text, index] as const),
     ...calls.map(({ text }, index) => [text, firstCall + index] as const),
   ]);
@@ -174,7 +174,7 @@ export function groupingOf(
       ...(flow.open !== undefined && { open: flow.open }),
       columns: window === undefined ? [] : columns,
       replace: (expression) => {
-        const index = places.get(textOf(expression, flow));
+        const index = indexByText.get(textOf(expression, flow));
         if (index !== undefined) return { type: (columns[index] as Column).type, evaluate: (row) => row[index] };
         const isRowColumn = expression.kind === 'column' && !isWindowTime(expression, windowColumns);
         // It may be a column of an outer query.

@@ -143,11 +143,11 @@ function planGroupBy(
   const wanted = [...groupKeys, ...key.columns.slice(groupKeys.length).map(({ name }) => columnNamed(name))].map(
     (expression) => textOf(expression, flow),
   );
-  const places = wanted.map((text) => items.findIndex(({ expression }) => textOf(expression, flow) === text));
+  const itemIndexes = wanted.map((text) => items.findIndex(({ expression }) => textOf(expression, flow) === text));
   const common = {
     kind: 'TABLE' as const,
     columns: columnsOf(items),
-    key: places.includes(-1) ? undefined : places,
+    key: itemIndexes.includes(-1) ? undefined : itemIndexes,
     keySerde: key.serde,
   };
   const { window, emit } = select;
@@ -219,10 +219,10 @@ function planProjection(flow: Flow, select: Select, { written, order }: Selected
     const partitionKeys = select.partitionBy.map((expression) => resolved(expression, written));
     const values = partitionKeys.map((expression) => compile(expression, flow));
     key = partitionKeys.map((expression) => {
-      const place = items.findIndex((item) => textOf(item.expression) === textOf(expression));
-      if (place === -1)
+      const itemIndex = items.findIndex((item) => textOf(item.expression) === textOf(expression));
+      if (itemIndex === -1)
         throw new SqlError('a PARTITION BY expression must also appear in the select list', expression.at);
-      return place;
+      return itemIndex;
     });
     serde = keySerde(
       values.map(({ type }, index) => ({ name: items[key[index] ?? 0]?.name ?? '', type })),

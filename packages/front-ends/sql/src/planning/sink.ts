@@ -60,9 +60,9 @@ export function rowsOf(
       at,
     );
   const values: Compiled[] = columns.map(({ type }) => ({ type, evaluate: () => null }));
-  const places = names.map((name, from) => {
-    const place = columns.findIndex((column) => column.name.toLowerCase() === name.toLowerCase());
-    const column = columns[place];
+  const columnPositions = names.map((name, from) => {
+    const columnIndex = columns.findIndex((column) => column.name.toLowerCase() === name.toLowerCase());
+    const column = columns[columnIndex];
     if (column === undefined) {
       const columnList = columns.map((column) => column.name).join(', ');
       throw new SqlError(
@@ -77,10 +77,11 @@ export function rowsOf(
         `column ${name} is ${typeText(type)} in the query but ${typeText(column.type)} in the stream; use CAST`,
         at,
       );
-    values[place] = as(given, column.type, at);
-    return place;
+    values[columnIndex] = as(given, column.type, at);
+    return columnIndex;
   });
-  if (new Set(places).size < places.length) throw new SqlError('a column is specified more than once', at);
+  if (new Set(columnPositions).size < columnPositions.length)
+    throw new SqlError('a column is specified more than once', at);
   return {
     ...planned,
     columns: columns.map(({ name, type }) => ({ name, type, isNull: false })),

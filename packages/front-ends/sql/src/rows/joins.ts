@@ -141,8 +141,8 @@ function sideOf(expression: Expression, scope: Scope, leftWidth: number, hasAll:
   const hasQuery =
     expression.kind === 'subquery' || (expression.kind === 'quantified' && !('kind' in expression.among));
   if (hasQuery) return 'both';
-  const place = columnIndexOf(expression, scope);
-  if (place !== undefined) return place < leftWidth ? 'left' : 'right';
+  const columnIndex = columnIndexOf(expression, scope);
+  if (columnIndex !== undefined) return columnIndex < leftWidth ? 'left' : 'right';
   if (expression.kind === 'column') return hasAll ? 'none' : 'both';
   const sides = new Set(partsOf(expression).map((part) => sideOf(part, scope, leftWidth, hasAll)));
   sides.delete('none');

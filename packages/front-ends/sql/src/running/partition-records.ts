@@ -135,8 +135,8 @@ export async function* inOrder(
       if (first.head === undefined) await first.ready();
       if (first.isFinished) continue;
       const time = timeOf(first);
-      const place = firstNotBefore(waiting, (other) => timeOf(other) >= time);
-      waiting.splice(place, 0, first);
+      const insertionIndex = firstNotBefore(waiting, (other) => timeOf(other) >= time);
+      waiting.splice(insertionIndex, 0, first);
     }
   } finally {
     for (const partition of partitions) partition.close();

@@ -78,10 +78,10 @@ export class BatchReader {
 
   /** Returns the next item, if any. With `isReady`, considers only the partitions that satisfy it. */
   next(isReady?: (assigned: AssignedPartition) => boolean): NextItem | undefined {
-    return isReady === undefined ? this.#first() : this.#firstOf(isReady);
+    return isReady === undefined ? this.#firstArrival() : this.#firstOf(isReady);
   }
 
-  #first(): NextItem | undefined {
+  #firstArrival(): NextItem | undefined {
     for (let arrival = this.#arrivals[this.#head]; arrival !== undefined; arrival = this.#arrivals[this.#head]) {
       if (arrival.kind === 'end') {
         this.#shift();

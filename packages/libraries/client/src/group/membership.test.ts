@@ -42,17 +42,17 @@ class Application {
         onJoined: ({ incarnation }) => this.events.push(`joined ${incarnation}`),
         onAssigned: (partitions, committed) => {
           this.committed = committed;
-          this.#note('assigned', partitions);
+          this.#recordEvent('assigned', partitions);
           for (const partition of partitions) this.owned.add(nameOf(partition));
           for (const partition of partitions) this.topicIds.set(nameOf(partition), partition.topicId);
         },
         onRevoked: (partitions) => {
-          this.#note('revoked', partitions);
+          this.#recordEvent('revoked', partitions);
           for (const partition of partitions) this.owned.delete(nameOf(partition));
           if (this.releases) this.membership.released(partitions);
         },
         onLost: (partitions) => {
-          this.#note('lost', partitions);
+          this.#recordEvent('lost', partitions);
           this.owned.clear();
         },
         onRefused: ({ errorName }, { topics, pattern }) =>
@@ -65,7 +65,7 @@ class Application {
     this.membership.start();
   }
 
-  #note(what: string, partitions: readonly GroupTopicPartition[]): void {
+  #recordEvent(what: string, partitions: readonly GroupTopicPartition[]): void {
     this.events.push(`${what} ${partitions.map(nameOf).sort().join(' ')}`);
   }
 }

@@ -17,7 +17,7 @@ function start(options: ProducerOptions = {}, cluster: HarnessOptions = {}): Pro
   return harness.client.producer({ lingerMs: 0, ...options });
 }
 
-function values(partition = 0): string[] {
+function storedValues(partition = 0): string[] {
   return harness.cluster.records('t', partition).map(({ value }) => Buffer.from(value ?? '').toString());
 }
 
@@ -62,7 +62,7 @@ describe('retries', () => {
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(refuseEntries(3, error));
     const results = await harness.run(sendBatches(producer, 8, 1));
-    expect(values()).toEqual(numbers(9));
+    expect(storedValues()).toEqual(numbers(9));
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
   });
 
@@ -77,7 +77,7 @@ describe('retries', () => {
     await settle(10);
     gate.resolve();
     await harness.run(sent);
-    expect(values()).toEqual(numbers(5));
+    expect(storedValues()).toEqual(numbers(5));
     expect(storedHeaders().map(({ baseSequence }) => baseSequence)).toEqual([0, 1, 2, 3, 4]);
     expect(new Set(storedHeaders().map(({ producerEpoch }) => producerEpoch))).toEqual(new Set([0]));
   });
@@ -87,7 +87,7 @@ describe('retries', () => {
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
     const results = await harness.run(sendBatches(producer, 5, 1));
-    expect(values()).toEqual(numbers(6));
+    expect(storedValues()).toEqual(numbers(6));
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5]);
   });
 
@@ -96,7 +96,7 @@ describe('retries', () => {
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'drop-answer' })));
     await harness.run(sendBatches(producer, 3, 1));
-    expect(values()).toEqual(numbers(4));
+    expect(storedValues()).toEqual(numbers(4));
   });
 
   test('follows a leader change even while metadata is stale', async () => {
@@ -106,10 +106,10 @@ describe('retries', () => {
     harness.cluster.moveLeader('t', 0, 2);
     const sent = sendBatches(producer, 5, 1);
     await settle(20);
-    expect(values()).toEqual(['0']);
+    expect(storedValues()).toEqual(['0']);
     harness.cluster.thawMetadata();
     await harness.run(sent);
-    expect(values()).toEqual(numbers(6));
+    expect(storedValues()).toEqual(numbers(6));
   });
 
   test('follows the leader hint in an error immediately, without a metadata refresh', async () => {
@@ -119,7 +119,7 @@ describe('retries', () => {
     harness.cluster.moveLeader('t', 0, 2);
     const startedMs = harness.environment.clock.monotonic();
     const results = await harness.run(sendBatches(producer, 5, 1));
-    expect(values()).toEqual(numbers(6));
+    expect(storedValues()).toEqual(numbers(6));
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5]);
     expect(harness.environment.clock.monotonic() - startedMs).toBeLessThan(50);
     harness.cluster.thawMetadata();
@@ -139,7 +139,7 @@ describe('retries', () => {
     const startedMs = harness.environment.clock.monotonic();
     harness.cluster.moveLeader('t', 0, 2);
     const results = await harness.run(sent);
-    expect(values()).toEqual(numbers(8));
+    expect(storedValues()).toEqual(numbers(8));
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5, 6, 7]);
     expect(harness.environment.clock.monotonic() - startedMs).toBeLessThan(1_000);
   });
@@ -159,7 +159,7 @@ describe('retries', () => {
     gate.resolve();
     await settle(30);
     expect((await harness.run(sendBatches(producer, 1, 3))).map(({ offset }) => offset)).toEqual([3]);
-    expect(values()).toEqual(numbers(4));
+    expect(storedValues()).toEqual(numbers(4));
   });
 
   test('does not send a non-idempotent batch to a new leader before the old leader responds', async () => {
@@ -179,7 +179,7 @@ describe('retries', () => {
     await settle(30);
     gate.resolve();
     expect((await harness.run(sent)).map(({ offset }) => offset)).toEqual([1]);
-    expect(values()).toEqual(numbers(2));
+    expect(storedValues()).toEqual(numbers(2));
   });
 
   test('reconnects to a broker that restarts', async () => {
@@ -192,7 +192,7 @@ describe('retries', () => {
     await settle(20);
     harness.cluster.startBroker(1);
     await harness.run(sent);
-    expect(values()).toEqual(numbers(6));
+    expect(storedValues()).toEqual(numbers(6));
   });
 
   test('a non-retriable error fails one batch, and later batches are still written', async () => {
@@ -208,9 +208,9 @@ describe('retries', () => {
     gate.resolve();
     expect((await harness.run(rejected)).errorName).toBe('INVALID_TIMESTAMP');
     await harness.run(sent);
-    expect(values()).toEqual(numbers(4));
+    expect(storedValues()).toEqual(numbers(4));
     await harness.run(sendBatches(producer, 2, 4));
-    expect(values()).toEqual(numbers(6));
+    expect(storedValues()).toEqual(numbers(6));
   });
 
   test('the retries option limits the number of attempts', async () => {
@@ -251,7 +251,7 @@ describe('without idempotence', () => {
     const seen = watchBatches(harness.cluster);
     harness.cluster.intercept(refuseEntries(2, 'NOT_ENOUGH_REPLICAS'));
     await harness.run(sendBatches(producer, 20, 1));
-    expect(values()).toEqual(numbers(21));
+    expect(storedValues()).toEqual(numbers(21));
     expect(seen.every(({ producerId }) => producerId === -1)).toBe(true);
   });
 
@@ -271,7 +271,7 @@ describe('without idempotence', () => {
     gate.resolve();
     await harness.run(sent);
     expect(messages).toBe(2);
-    expect(values()).toEqual(numbers(41));
+    expect(storedValues()).toEqual(numbers(41));
   });
 
   test('without idempotence, a lost response can duplicate a record but not lose it', async () => {
@@ -279,7 +279,7 @@ describe('without idempotence', () => {
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
     await harness.run(sendBatches(producer, 1, 1));
-    expect(values()).toEqual(['0', '1', '1']);
+    expect(storedValues()).toEqual(['0', '1', '1']);
   });
 });
 
@@ -307,7 +307,7 @@ describe('sequence numbers', () => {
     expect(seen.length).toBeLessThanOrEqual(5);
     gate.resolve();
     await harness.run(sent);
-    expect(values()).toEqual(numbers(21));
+    expect(storedValues()).toEqual(numbers(21));
   });
 
   test('bumps the producer epoch when the leader has lost records', async () => {
@@ -315,7 +315,7 @@ describe('sequence numbers', () => {
     await harness.run(sendBatches(producer, 5));
     harness.cluster.partition('t', 0).truncateTo(2);
     await harness.run(sendBatches(producer, 3, 5));
-    expect(values()).toEqual(['0', '1', '5', '6', '7']);
+    expect(storedValues()).toEqual(['0', '1', '5', '6', '7']);
     expect(
       storedHeaders()
         .slice(0, 3)
@@ -332,7 +332,7 @@ describe('sequence numbers', () => {
     await harness.run(sendBatches(producer, 3));
     harness.cluster.partition('t', 0).forgetProducers();
     await harness.run(sendBatches(producer, 3, 3));
-    expect(values()).toEqual(numbers(6));
+    expect(storedValues()).toEqual(numbers(6));
   });
 
   test('fails a possibly written batch when the leader has lost the producer state', async () => {
@@ -345,7 +345,7 @@ describe('sequence numbers', () => {
     partition.forgetProducers();
     expect((await harness.run(sent)).errorName).toBe('UNKNOWN_PRODUCER_ID');
     await harness.run(sendBatches(producer, 2, 3));
-    expect(values()).toEqual(['0', '1', '2', 'may be there', '3', '4']);
+    expect(storedValues()).toEqual(['0', '1', '2', 'may be there', '3', '4']);
   });
 
   test.each<ErrorName>(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH'])(
@@ -364,7 +364,7 @@ describe('sequence numbers', () => {
       expect(failure.errorName).toBe(error);
       expect(failure.message).toContain('may have been written');
       await harness.run(sendBatches(producer, 2, 3));
-      expect(values()).toEqual(['0', '1', '2', 'there', '3', '4']);
+      expect(storedValues()).toEqual(['0', '1', '2', 'there', '3', '4']);
     },
   );
 
@@ -391,7 +391,7 @@ describe('sequence numbers', () => {
     const [{ producerId } = { producerId: -1 }] = storedHeaders();
     harness.cluster.partition('t', 0).bumpProducerEpoch(producerId);
     await harness.run(sendBatches(producer, 3, 2));
-    expect(values()).toEqual(numbers(5));
+    expect(storedValues()).toEqual(numbers(5));
     expect(new Set(storedHeaders().map((header) => header.producerId)).size).toBe(2);
   });
 
@@ -412,7 +412,7 @@ describe('sequence numbers', () => {
     expect(failure.errorName).toBe('CLUSTER_AUTHORIZATION_FAILED');
     stop();
     await harness.run(sendBatches(producer, 1));
-    expect(values()).toEqual(['0']);
+    expect(storedValues()).toEqual(['0']);
   });
 
   test('keeps separate sequence numbers for each partition', async () => {
@@ -421,8 +421,8 @@ describe('sequence numbers', () => {
     await harness.run(Promise.all([send(0, '0'), send(1, '0')]));
     harness.cluster.partition('t', 0).forgetProducers();
     await harness.run(Promise.all([send(0, '1'), send(1, '1')]));
-    expect(values(0)).toEqual(['0', '1']);
-    expect(values(1)).toEqual(['0', '1']);
+    expect(storedValues(0)).toEqual(['0', '1']);
+    expect(storedValues(1)).toEqual(['0', '1']);
     expect(storedHeaders().map(({ producerEpoch }) => producerEpoch)).toEqual([0, 1]);
     const other = harness.cluster.partition('t', 1).batches.map((batch) => readBatchHeader(batch).producerEpoch);
     expect(other).toEqual([0, 0]);
@@ -434,7 +434,7 @@ describe('batches rejected because of individual records', () => {
     const producer = start();
     const stop = harness.cluster.intercept(refuseEntries(2, 'CORRUPT_MESSAGE'));
     await harness.run(sendBatches(producer, 4));
-    expect(values()).toEqual(numbers(4));
+    expect(storedValues()).toEqual(numbers(4));
     stop();
     harness.cluster.intercept(refuseEntries(Number.POSITIVE_INFINITY, 'CORRUPT_MESSAGE'));
     const startedMs = harness.environment.time.monotonic();
@@ -453,15 +453,15 @@ describe('batches rejected because of individual records', () => {
       );
       return hasCorruptBatch === true ? { kind: 'entries', error: () => 'CORRUPT_MESSAGE' } : undefined;
     });
-    const text = (value: string): string => value.padEnd(90, '.');
+    const padText = (value: string): string => value.padEnd(90, '.');
     const sent = ['a', 'damaged', 'b'].map((value) =>
-      producer.send({ topic: 't', value: text(value) }).then(
+      producer.send({ topic: 't', value: padText(value) }).then(
         () => 'sent',
         (error: BarnabasError) => error.errorName,
       ),
     );
     expect(await harness.run(Promise.all(sent))).toEqual(['sent', 'CORRUPT_MESSAGE', 'sent']);
-    expect(values()).toEqual(['first', text('a'), text('b')]);
+    expect(storedValues()).toEqual(['first', padText('a'), padText('b')]);
   });
 
   test('fails only the oversized record of a batch', async () => {
@@ -473,7 +473,7 @@ describe('batches rejected because of individual records', () => {
       ),
     );
     expect(await harness.run(Promise.all(outcomes))).toEqual(['sent', 'MESSAGE_TOO_LARGE', 'sent']);
-    expect(values()).toEqual(['a', 'b']);
+    expect(storedValues()).toEqual(['a', 'b']);
   });
 
   test.each([
@@ -496,7 +496,7 @@ describe('batches rejected because of individual records', () => {
       ),
     );
     expect(await harness.run(Promise.all(outcomes))).toEqual(sent.map((value) => (value === 'bad' ? error : 'sent')));
-    expect(values()).toEqual(['a', 'b', 'c', 'd', 'e']);
+    expect(storedValues()).toEqual(['a', 'b', 'c', 'd', 'e']);
   });
 });
 
@@ -534,8 +534,8 @@ describe('delivery.timeout.ms', () => {
       expect((await harness.run(failure)).errorName).toBe('REQUEST_TIMED_OUT');
       stop();
       await harness.run(sendBatches(producer, 4, 1));
-      expect(values().filter((value) => value !== 'lost')).toEqual(numbers(5));
-      expect(values().filter((value) => value === 'lost')).toHaveLength(kind === 'drop' ? 0 : 1);
+      expect(storedValues().filter((value) => value !== 'lost')).toEqual(numbers(5));
+      expect(storedValues().filter((value) => value === 'lost')).toHaveLength(kind === 'drop' ? 0 : 1);
       if (kind === 'drop') await harness.close();
     }
   });
@@ -555,11 +555,11 @@ describe('requests for many partitions', () => {
     expect(done).toEqual([0]);
     // The finished partition does not wait for the others.
     await producer.send({ topic: 't', partition: 0, value: 'b' });
-    expect(values(0)).toEqual(['a', 'b']);
+    expect(storedValues(0)).toEqual(['a', 'b']);
     gate.resolve();
     await Promise.all(sent);
     expect(done).toEqual([0, 1, 2]);
-    expect([values(1), values(2)]).toEqual([['a'], ['a']]);
+    expect([storedValues(1), storedValues(2)]).toEqual([['a'], ['a']]);
   });
 
   it('splits a request for many partitions into several concurrent requests', async () => {

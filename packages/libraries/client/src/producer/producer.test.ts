@@ -17,7 +17,7 @@ function start(options: ProducerOptions = {}, cluster: HarnessOptions = {}): Pro
   return harness.client.producer(options);
 }
 
-function values(topic = 't', partition = 0): string[] {
+function storedValues(topic = 't', partition = 0): string[] {
   return harness.cluster.records(topic, partition).map(({ value }) => Buffer.from(value ?? '').toString());
 }
 
@@ -119,13 +119,13 @@ describe('sending', () => {
     await settle();
     harness.cluster.createTopic('late');
     await harness.run(sent);
-    expect(values('late')).toEqual(numbers(5));
+    expect(storedValues('late')).toEqual(numbers(5));
   });
 
   test('auto-creates the topic on the first send if the cluster allows it', async () => {
     const producer = start({}, { autoCreateTopics: true });
     await harness.run(producer.send({ topic: 'fresh', value: 'v' }));
-    expect(values('fresh')).toEqual(['v']);
+    expect(storedValues('fresh')).toEqual(['v']);
   });
 
   test.each<[string, unknown, string]>([
@@ -143,7 +143,7 @@ describe('sending', () => {
     await harness.run(producer.send({ topic: 't', value: 'before' }));
     expect((await harness.run(failureOf(producer.send(record as ProducerRecord)))).errorName).toBe(errorName);
     await harness.run(producer.send({ topic: 't', value: 'after' }));
-    expect(values()).toEqual(['before', 'after']);
+    expect(storedValues()).toEqual(['before', 'after']);
   });
 
   test('the error for an oversized record names the limit and the excess', async () => {
@@ -160,7 +160,7 @@ describe('sending', () => {
     async (compressionType) => {
       const producer = start({ compressionType });
       await harness.run(sendAll(producer, 100, { key: 'the same key again and again' }));
-      expect(values()).toEqual(numbers(100));
+      expect(storedValues()).toEqual(numbers(100));
       expect(readBatchHeader(harness.cluster.partition('t', 0).batches[0] as Buffer).compression).toBe(compressionType);
     },
   );
@@ -169,7 +169,7 @@ describe('sending', () => {
     const producer = start({ acks: 0 });
     const results = await harness.run(sendAll(producer, 3));
     expect(results.map(({ offset }) => offset)).toEqual([-1, -1, -1]);
-    expect(values()).toEqual(numbers(3));
+    expect(storedValues()).toEqual(numbers(3));
   });
 
   test('with acks 0, send and flush resolve only after a node has received the record', async () => {
@@ -185,7 +185,7 @@ describe('sending', () => {
     expect(done).toEqual([]);
     blocker.resolve();
     await harness.run(all);
-    expect(values()).toEqual(['0']);
+    expect(storedValues()).toEqual(['0']);
   });
 
   test('with acks 0, resends in order the records that a broken connection dropped', async () => {
@@ -194,7 +194,7 @@ describe('sending', () => {
     const sent = sendAll(producer, 3);
     await harness.run(producer.close());
     await sent;
-    expect(values()).toEqual(numbers(3));
+    expect(storedValues()).toEqual(numbers(3));
   });
 
   test('sends the configured acks value in the request', async () => {
@@ -322,9 +322,9 @@ describe('backpressure', () => {
         await harness.run(producer.drained());
       }
       await settle(20);
-      expect(values()).toEqual(['first']);
+      expect(storedValues()).toEqual(['first']);
       await harness.run(producer.flush());
-      expect(values()).toHaveLength(1 + 3 * 1_024);
+      expect(storedValues()).toHaveLength(1 + 3 * 1_024);
     });
 
     test('pauses a send loop after about a thousand records per partition', async () => {
@@ -381,7 +381,7 @@ describe('backpressure', () => {
     stop();
     gate.resolve();
     await harness.run(kept);
-    expect(values()).toEqual(['first', 'kept']);
+    expect(storedValues()).toEqual(['first', 'kept']);
   });
 
   test('keeps the order between records that wait for memory and later records', async () => {
@@ -392,7 +392,7 @@ describe('backpressure', () => {
       if (index % 7 === 0) await settle(1);
     }
     await harness.run(Promise.all(sent));
-    expect(values()).toEqual(numbers(300));
+    expect(storedValues()).toEqual(numbers(300));
   });
 
   test('immediately rejects a record that is larger than buffer.memory', async () => {
@@ -422,7 +422,7 @@ describe('flush and close', () => {
     const producer = start({ lingerMs: 60_000 });
     const sent = sendAll(producer, 10);
     await harness.run(producer.flush());
-    expect(values()).toEqual(numbers(10));
+    expect(storedValues()).toEqual(numbers(10));
     await sent;
     await producer.flush();
   });
@@ -431,7 +431,7 @@ describe('flush and close', () => {
     const producer = start({ lingerMs: 60_000 }, { autoCreateTopics: true });
     const sent = producer.send({ topic: 'fresh', value: 'v' });
     await harness.run(producer.flush());
-    expect(values('fresh')).toEqual(['v']);
+    expect(storedValues('fresh')).toEqual(['v']);
     await sent;
   });
 
@@ -454,7 +454,7 @@ describe('flush and close', () => {
     expect(harness.environment.time.monotonic() - startedMs).toBeLessThan(5_000);
     harness.cluster.showTopic('t');
     await harness.run(producer.send({ topic: 't', value: 'after' }));
-    expect(values()).toEqual(['before', 'after']);
+    expect(storedValues()).toEqual(['before', 'after']);
   });
 
   test('close waits for pending records and rejects new ones', async () => {
@@ -462,7 +462,7 @@ describe('flush and close', () => {
     const sent = sendAll(producer, 10);
     await harness.run(producer.close());
     await sent;
-    expect(values()).toEqual(numbers(10));
+    expect(storedValues()).toEqual(numbers(10));
     expect((await failureOf(producer.send({ topic: 't', value: 'v' }))).errorName).toBe('INVALID_REQUEST');
   });
 
@@ -497,7 +497,7 @@ describe('interceptors', () => {
       ],
     });
     await harness.run(sendAll(producer, 2));
-    expect(values()).toEqual(['0!', '1!']);
+    expect(storedValues()).toEqual(['0!', '1!']);
     await failureOf(producer.send({ topic: 't', value: 'v', partition: 9 }));
     expect(seen).toEqual([
       [0, undefined, '0!'],

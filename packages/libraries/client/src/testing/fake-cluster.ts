@@ -262,7 +262,7 @@ export class FakeCluster {
         place: (partitions, replicationFactor) => this.#placement(partitions, replicationFactor),
         deleteTopic: (name) => this.#deleteTopic(name),
         addPartitions: (name, totalCount, validateOnly) => this.#raise(name, totalCount, validateOnly),
-        configs: (resource) => this.#configs(resource),
+        configs: (resource) => this.#configsOf(resource),
         metadataOffset: () => this.#metadataOffset,
         clusterId: this.clusterId,
         replicas: this.replicas,
@@ -399,7 +399,7 @@ export class FakeCluster {
     return present(brokers[index % brokers.length], 'a broker').nodeId;
   }
 
-  #configs({ type, name }: v1.ConfigResource): Map<string, string> {
+  #configsOf({ type, name }: v1.ConfigResource): Map<string, string> {
     if (type === v1.ConfigResourceType.TOPIC) return this.#topic(name).configs;
     const existing = this.#brokerConfigs.get(name) ?? new Map<string, string>();
     this.#brokerConfigs.set(name, existing);

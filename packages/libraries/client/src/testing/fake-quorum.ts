@@ -83,8 +83,8 @@ export class FakeQuorum {
 
 /** A controller as DescribeQuorum shows it. */
 export function fakeController(id: number, change: Partial<v1.QuorumReplica> = {}): v1.QuorumReplica {
-  const place = { host: `controller-${id}.fake`, port: 7800 };
-  return { id, directoryId: `directory-${id}`, ...place, logEndOffset: 10, lag: 0, lastContactMs: 0, ...change };
+  const address = { host: `controller-${id}.fake`, port: 7800 };
+  return { id, directoryId: `directory-${id}`, ...address, logEndOffset: 10, lag: 0, lastContactMs: 0, ...change };
 }
 
 function matches(replica: v1.QuorumReplica, id: number, directoryId: string): boolean {

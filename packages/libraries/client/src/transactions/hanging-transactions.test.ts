@@ -4,7 +4,7 @@ import type { TransactionState } from './transaction-admin-types.js';
 import { TransactionAdmin } from './transaction-admin.js';
 
 const NOW = 1_000_000;
-const place = { topic: 'out', partition: 0 };
+const topicPartition = { topic: 'out', partition: 0 };
 
 test.each<[string, number, TransactionState, number, boolean]>([
   ['does not report a transaction that is ongoing at its coordinator', 5, 'Ongoing', 5, false],
@@ -16,7 +16,7 @@ test.each<[string, number, TransactionState, number, boolean]>([
   const router = { environment: { clock: { now: () => NOW } } } as unknown as ClusterRouter;
   const admin = new TransactionAdmin(router, 1_000);
   const openProducer = {
-    ...place,
+    ...topicPartition,
     producerId: 7,
     producerEpoch: openEpoch,
     lastSequence: 0,
@@ -25,8 +25,15 @@ test.each<[string, number, TransactionState, number, boolean]>([
   jest.spyOn(admin, 'producers').mockResolvedValue([{ ...openProducer, lastTimestampMs: NOW - 100 }]);
   const listed = { transactionalId: 'x', producerId: 7, state, coordinatorId: 1 };
   jest.spyOn(admin, 'list').mockResolvedValue([listed]);
-  const described = { ...listed, producerEpoch, partitions: [place], groups: [], timeoutMs: 50, isPrepared: false };
+  const described = {
+    ...listed,
+    producerEpoch,
+    partitions: [topicPartition],
+    groups: [],
+    timeoutMs: 50,
+    isPrepared: false,
+  };
   jest.spyOn(admin, 'describe').mockResolvedValue({ ...described, startedMs: undefined });
-  expect(await admin.findHanging([place], 1_000)).toEqual([]);
-  expect(await admin.findHanging([place], 100)).toHaveLength(isHanging ? 1 : 0);
+  expect(await admin.findHanging([topicPartition], 1_000)).toEqual([]);
+  expect(await admin.findHanging([topicPartition], 100)).toHaveLength(isHanging ? 1 : 0);
 });

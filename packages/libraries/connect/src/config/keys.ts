@@ -86,23 +86,23 @@ export class ConfigReader<Name extends string = string> {
   }
 
   text(name: Name): string {
-    return String(this.#value(name));
+    return String(this.#valueOfKey(name));
   }
 
   number(name: Name): number {
-    return Number(this.#value(name));
+    return Number(this.#valueOfKey(name));
   }
 
   flag(name: Name): boolean {
-    return this.#value(name) === true;
+    return this.#valueOfKey(name) === true;
   }
 
   list(name: Name): readonly string[] {
-    const value = this.#value(name);
+    const value = this.#valueOfKey(name);
     return Array.isArray(value) ? value : [];
   }
 
-  #value(name: Name): ConfigValue {
+  #valueOfKey(name: Name): ConfigValue {
     const key = this.#keys.get(name);
     if (key === undefined) throw new Error(`Configuration key ${name} is not defined`);
     const { text = '', errors } = checkKey(key, this.config);

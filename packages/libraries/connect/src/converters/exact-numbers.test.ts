@@ -15,15 +15,15 @@ import {
 
 const schemalessConverter = new JsonConverter({ 'schemas.enable': 'false' });
 const withSchemas = new JsonConverter({ 'decimal.format': 'NUMERIC' });
-const text = (bytes: Uint8Array | null) => Buffer.from(bytes ?? []).toString();
+const toText = (bytes: Uint8Array | null) => Buffer.from(bytes ?? []).toString();
 
 test.each(['9007199254740993', '{"a":[12345678901234567.25,-1e400,-0]}', '0.1234567890123456789'])(
   'round-trips %s unchanged as a value, a key or a header',
   (json) => {
     for (const converter of [schemalessConverter, simpleHeaderConverter]) {
       const { schema, value } = converter.fromBytes('t', Buffer.from(json));
-      expect(text(schemalessConverter.toBytes('t', undefined, value))).toBe(json);
-      expect(text(stringConverter.toBytes('t', schema, value))).toBe(json);
+      expect(toText(schemalessConverter.toBytes('t', undefined, value))).toBe(json);
+      expect(toText(stringConverter.toBytes('t', schema, value))).toBe(json);
     }
   },
 );
@@ -31,7 +31,7 @@ test.each(['9007199254740993', '{"a":[12345678901234567.25,-1e400,-0]}', '0.1234
 test('preserves the precision of decimals written as JSON numbers', () => {
   const schema: Schema = { type: 'bytes', name: LOGICAL.decimal, parameters: { scale: '2' } };
   const bytes = withSchemas.toBytes('t', schema, '1234567890123456789.25');
-  expect(text(bytes)).toContain('"payload":1234567890123456789.25}');
+  expect(toText(bytes)).toContain('"payload":1234567890123456789.25}');
   expect(withSchemas.fromBytes('t', bytes).value).toBe('1234567890123456789.25');
   expect(['1.5e3', '-15e-3', '1e0', '12.50'].map(plainDecimal)).toEqual(['1500', '-0.015', '1', '12.50']);
 });

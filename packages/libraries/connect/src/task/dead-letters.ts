@@ -39,8 +39,8 @@ export class DeadLetters {
   /** Returns the consumed record. If the task passed a copy, only its position is known, not its original bytes. */
   originalOf(record: SinkRecord): ConsumerRecord {
     const { topic, partition, offset, timestampMs } = record;
-    const unknown = { topic, partition, offset: Number(offset), timestamp: timestampMs, headers: [] };
-    return this.#originals.get(record) ?? { ...unknown, key: null, value: null };
+    const fallback = { topic, partition, offset: Number(offset), timestamp: timestampMs, headers: [] };
+    return this.#originals.get(record) ?? { ...fallback, key: null, value: null };
   }
 
   /** Resolves once the record is written. Does nothing if there is no dead letter topic. */

@@ -238,7 +238,7 @@ export class SinkRun {
     }
     count('commits');
     count('commitSeconds', (performance.now() - startedMs) / 1_000);
-    for (const place of offsets) this.#committed.set(nameOf(place), place.offset);
+    for (const partitionOffset of offsets) this.#committed.set(nameOf(partitionOffset), partitionOffset.offset);
   }
 
   async #toSinkRecord(raw: ConsumerRecord): Promise<SinkRecord | undefined> {

@@ -71,11 +71,11 @@ async function writeOffsets(
 }
 
 async function alterGroup({ client }: Worker, name: string, changes: readonly OffsetChange[]): Promise<void> {
-  const places = changes.map(toTopicPartition);
-  const set = places.flatMap(({ topic, partition, offset }): OffsetToCommit[] =>
+  const topicPartitions = changes.map(toTopicPartition);
+  const set = topicPartitions.flatMap(({ topic, partition, offset }): OffsetToCommit[] =>
     offset === undefined ? [] : [{ topic, partition, offset }],
   );
-  const forgotten = places.filter(({ offset }) => offset === undefined);
+  const forgotten = topicPartitions.filter(({ offset }) => offset === undefined);
   const admin = client.admin();
   if (set.length > 0) await admin.alterGroupOffsets(sinkGroup(name), set);
   if (forgotten.length > 0) {

@@ -30,8 +30,8 @@ export class Plugins {
 
   /** Loads plugins from packages, directories of packages or module files. Rejects if one contains no connectors. */
   async load(places: readonly string[], from: string = process.cwd()): Promise<void> {
-    for (const place of places) {
-      for (const module of modulesAt(place, from)) this.#add(await importConnectors(module), module);
+    for (const modulePath of places) {
+      for (const module of modulesAt(modulePath, from)) this.#add(await importConnectors(module), module);
     }
   }
 

@@ -2,14 +2,15 @@ import { SeededRandom } from '@barnabas/common';
 import { makePlan } from './task-assignment.js';
 import type { Owners } from './task-assignment.js';
 
-const names = (prefix: string, count: number) => Array.from({ length: count }, (_, index) => `${prefix}${index}`);
+const numberedNames = (prefix: string, count: number) =>
+  Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 
 test('balances tasks to within one per worker, and moves as few as possible', () => {
   const random = new SeededRandom(7);
   let owners: Owners = {};
   for (let round = 0; round < 300; round++) {
-    const workers = names('w', 6).filter(() => random.float() < 0.7);
-    const tasks = names('t', 20).filter(() => random.float() < 0.8);
+    const workers = numberedNames('w', 6).filter(() => random.float() < 0.7);
+    const tasks = numberedNames('t', 20).filter(() => random.float() < 0.8);
     const plan = makePlan(owners, workers, tasks);
     const loads = workers.map((worker) => Object.values(plan).filter((owner) => owner === worker).length);
     if (workers.length > 0) {
@@ -23,7 +24,7 @@ test('balances tasks to within one per worker, and moves as few as possible', ()
 });
 
 test('moves only the tasks of a worker that has left', () => {
-  const tasks = names('t', 9);
+  const tasks = numberedNames('t', 9);
   const before = makePlan({}, ['a', 'b', 'c'], tasks);
   const after = makePlan(before, ['a', 'b'], tasks);
   const moved = tasks.filter((task) => after[task] !== before[task]);

@@ -11,21 +11,24 @@ export const taskId = (connector: string, task: number): string => `${connector}
  */
 export function makePlan(before: Owners, workers: readonly string[], tasks: readonly string[]): Owners {
   if (workers.length === 0) return {};
-  const held = new Map<string, string[]>(workers.map((worker) => [worker, []]));
+  const tasksByWorker = new Map<string, string[]>(workers.map((worker) => [worker, []]));
   const unassigned: string[] = [];
-  for (const task of tasks) (held.get(before[task] ?? '') ?? unassigned).push(task);
+  for (const task of tasks) (tasksByWorker.get(before[task] ?? '') ?? unassigned).push(task);
 
   const minPerWorker = Math.floor(tasks.length / workers.length);
   /** The number of workers that get one extra task. The most loaded workers come first, so that fewer tasks move. */
   let larger = tasks.length % workers.length;
-  const byLoad = [...held].sort(([, left], [, right]) => right.length - left.length);
+  const byLoad = [...tasksByWorker].sort(([, left], [, right]) => right.length - left.length);
   const shares = new Map<string, number>();
-  for (const [worker, own] of byLoad) {
+  for (const [worker, workerTasks] of byLoad) {
     const share = larger > 0 ? minPerWorker + 1 : minPerWorker;
     if (larger > 0) larger -= 1;
     shares.set(worker, share);
-    unassigned.push(...own.splice(share));
+    unassigned.push(...workerTasks.splice(share));
   }
-  for (const [worker, own] of byLoad) own.push(...unassigned.splice(0, (shares.get(worker) ?? 0) - own.length));
-  return Object.fromEntries([...held].flatMap(([worker, own]) => own.map((task) => [task, worker])));
+  for (const [worker, workerTasks] of byLoad)
+    workerTasks.push(...unassigned.splice(0, (shares.get(worker) ?? 0) - workerTasks.length));
+  return Object.fromEntries(
+    [...tasksByWorker].flatMap(([worker, workerTasks]) => workerTasks.map((task) => [task, worker])),
+  );
 }

@@ -21,32 +21,32 @@ class TableReader {
 
   table(end = this.bytes.length): Table {
     const entries: [string, unknown][] = [];
-    while (this.#position < end) entries.push([this.#take(this.#number(1)).toString('utf8'), this.#value()]);
+    while (this.#position < end) entries.push([this.#take(this.#readNumber(1)).toString('utf8'), this.#readValue()]);
     return Object.fromEntries(entries);
   }
 
-  #value(): unknown {
+  #readValue(): unknown {
     const tag = this.#take(1).toString('latin1');
     switch (tag) {
       case 'S':
-        return this.#take(this.#number(4)).toString('utf8');
+        return this.#take(this.#readNumber(4)).toString('utf8');
       case 'x':
-        return this.#take(this.#number(4));
+        return this.#take(this.#readNumber(4));
       case 't':
-        return this.#number(1) !== 0;
+        return this.#readNumber(1) !== 0;
       case 'b':
         return this.#take(1).readInt8();
       case 'B':
-        return this.#number(1);
+        return this.#readNumber(1);
       case 's':
       case 'U':
         return this.#take(2).readInt16BE();
       case 'u':
-        return this.#number(2);
+        return this.#readNumber(2);
       case 'I':
         return this.#take(4).readInt32BE();
       case 'i':
-        return this.#number(4);
+        return this.#readNumber(4);
       case 'l':
       case 'L':
         return exact(this.#take(8).readBigInt64BE());
@@ -55,16 +55,16 @@ class TableReader {
       case 'd':
         return this.#take(8).readDoubleBE();
       case 'D':
-        return decimal(this.#number(1), this.#take(4).readInt32BE());
+        return decimal(this.#readNumber(1), this.#take(4).readInt32BE());
       case 'T':
         return new Date(Number(this.#take(8).readBigUInt64BE()) * 1_000);
       case 'V':
         return null;
       case 'F':
-        return this.table(this.#number(4) + this.#position);
+        return this.table(this.#readNumber(4) + this.#position);
       case 'A': {
-        const [end, values] = [this.#number(4) + this.#position, [] as unknown[]];
-        while (this.#position < end) values.push(this.#value());
+        const [end, values] = [this.#readNumber(4) + this.#position, [] as unknown[]];
+        while (this.#position < end) values.push(this.#readValue());
         return values;
       }
       default:
@@ -72,7 +72,7 @@ class TableReader {
     }
   }
 
-  #number(size: number): number {
+  #readNumber(size: number): number {
     return this.#take(size).readUIntBE(0, size);
   }
 

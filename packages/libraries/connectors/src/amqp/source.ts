@@ -181,17 +181,18 @@ export function recordOf(
 ): SourceRecord {
   const { exchange, routingKey } = fields;
   const parts: Readonly<Record<string, string>> = { queue, exchange, 'routing.key': routingKey };
-  const text = (key: string, value: unknown): ConnectHeader => ({
+  const textHeader = (key: string, value: unknown): ConnectHeader => ({
     key,
     value: String(value),
     schema: { type: 'string' },
   });
   const known = Object.entries(PROPERTIES).flatMap(([name, property]) => {
     const value: unknown = properties[property];
-    return value === undefined ? [] : [text(name, value)];
+    return value === undefined ? [] : [textHeader(name, value)];
   });
   const own = Object.entries(properties.headers ?? {}).map(
-    ([key, value]): ConnectHeader => (typeof value === 'string' ? text(key, value) : { key, value: value as unknown }),
+    ([key, value]): ConnectHeader =>
+      typeof value === 'string' ? textHeader(key, value) : { key, value: value as unknown },
   );
   const keyName = settings.text('record.key');
   const key: unknown = {
@@ -207,7 +208,7 @@ export function recordOf(
     ...(timestampMs === undefined ? {} : { timestampMs }),
     ...(typeof key === 'string' ? { key, keySchema: { type: 'string' as const } } : {}),
     ...readPayload(content, settings.text('payload.format'), properties.contentType as string | undefined),
-    headers: [text('amqp.exchange', exchange), text('amqp.routing.key', routingKey), ...known, ...own],
+    headers: [textHeader('amqp.exchange', exchange), textHeader('amqp.routing.key', routingKey), ...known, ...own],
   };
 }
 

@@ -275,10 +275,10 @@ test('derives index names and document versions, splits bulk requests, and valid
   const [size = 0] = actions.map(({ lines }) => lines.length);
   expect(requestsOf(actions, 2, -1).map(({ length }) => length)).toEqual([2, 1]);
   expect(requestsOf(actions, 9, 2 * size - 1).map(({ length }) => length)).toEqual([1, 1, 1]);
-  const problem = (name: string, value: string, config = {}) =>
+  const validationProblem = (name: string, value: string, config = {}) =>
     keys.find((key) => key.name === name)?.validate?.(value, config);
-  expect(problem('connection.url', 'https://a:9200, http://b/es')).toBeUndefined();
-  expect(problem('connection.url', 'a:9200')).toBe('must be a list of HTTP or HTTPS URLs');
-  expect(problem('data.stream.type', 'logs')).toBe('requires data.stream.dataset');
-  expect(problem('write.method', 'UPSERT')).toBeUndefined();
+  expect(validationProblem('connection.url', 'https://a:9200, http://b/es')).toBeUndefined();
+  expect(validationProblem('connection.url', 'a:9200')).toBe('must be a list of HTTP or HTTPS URLs');
+  expect(validationProblem('data.stream.type', 'logs')).toBe('requires data.stream.dataset');
+  expect(validationProblem('write.method', 'UPSERT')).toBeUndefined();
 });

@@ -24,10 +24,10 @@ async function below(folder: string, parts: readonly string[]): Promise<string[]
     const deeper = await Promise.all(folders.map((folder) => below(folder.path, parts)));
     return [...(await below(folder, rest)), ...deeper.flat()];
   }
-  const place = path.join(folder, part);
+  const entryPath = path.join(folder, part);
   const here = /[*?]/.test(part)
     ? await entries(folder, nameMatcher(part))
-    : [{ path: place, ...(await kindOf(place)) }];
+    : [{ path: entryPath, ...(await kindOf(entryPath)) }];
   const results = await Promise.all(
     here.map(async (item) => {
       if (item.isFolder) return below(item.path, rest);
@@ -65,11 +65,11 @@ async function entries(
     found
       .filter((entry) => isWanted(entry.name))
       .map(async (entry) => {
-        const place = path.join(folder, entry.name);
-        if (entry.isFile()) return { path: place, isFile: true, isFolder: false };
-        if (entry.isDirectory()) return { path: place, isFile: false, isFolder: true };
+        const entryPath = path.join(folder, entry.name);
+        if (entry.isFile()) return { path: entryPath, isFile: true, isFolder: false };
+        if (entry.isDirectory()) return { path: entryPath, isFile: false, isFolder: true };
         // A symbolic link, or a file system that does not report entry types.
-        return { path: place, ...(await kindOf(place)) };
+        return { path: entryPath, ...(await kindOf(entryPath)) };
       }),
   );
 }

@@ -177,8 +177,12 @@ test('follows Link headers through the pages, and emits only changed pages', asy
   const task = httpSource.createTask() as SourceTask;
   const offsets = () => Promise.resolve([undefined]);
   await task.start({ 'http.url': url, topic: 't', 'poll.interval.ms': '1' }, { ...context, offsets });
-  const values = async () => (await task.poll()).map(({ value }) => value);
-  expect([await values(), await values(), (second = 'c') && (await values())]).toEqual([['a', 'b'], [], ['c']]);
+  const pollValues = async () => (await task.poll()).map(({ value }) => value);
+  expect([await pollValues(), await pollValues(), (second = 'c') && (await pollValues())]).toEqual([
+    ['a', 'b'],
+    [],
+    ['c'],
+  ]);
   expect(requests).toHaveLength(6);
 });
 
@@ -228,10 +232,10 @@ test('treats a 404 as a record error only if the server accepts other records', 
     const reported: unknown[] = [];
     const report = (record: SinkRecord) => Promise.resolve(void reported.push(record.value));
     await task.start({ 'http.url': url, 'body.format': 'single' }, { ...context, seek: () => undefined, report });
-    const place = { topic: 't', partition: 0 };
+    const topicPartition = { topic: 't', partition: 0 };
     const records = ['a', 'b'].map((value, offset) => ({
-      ...place,
-      original: place,
+      ...topicPartition,
+      original: topicPartition,
       offset: BigInt(offset),
       timestampMs: 0,
       value,
@@ -269,10 +273,10 @@ describe('a server that fails on one record', () => {
     const report = (record: SinkRecord) => Promise.resolve(void reported.push(record.value));
     const config = { 'http.url': url, 'batch.max.size': '3', 'retry.backoff.ms': '1', 'max.retries': '4' };
     await task.start(config, { ...context, seek: () => undefined, report });
-    const place = { topic: 't', partition: 0 };
+    const topicPartition = { topic: 't', partition: 0 };
     const records = input.map((value, offset) => ({
-      ...place,
-      original: place,
+      ...topicPartition,
+      original: topicPartition,
       offset: BigInt(offset),
       timestampMs: 0,
       value,
@@ -284,20 +288,20 @@ describe('a server that fails on one record', () => {
     );
     return { taken: taken.join(' '), reported, failure };
   };
-  const bad = (body: string) => /cut|crash/.test(body);
+  const isBadBody = (body: string) => /cut|crash/.test(body);
 
   test('reports the one record on which the server fails, and delivers the others', async () => {
-    expect(await sent(['a', 'cut', 'b', 'c', 'crash'], bad)).toEqual({
+    expect(await sent(['a', 'cut', 'b', 'c', 'crash'], isBadBody)).toEqual({
       // The last record is sent again to verify that the server works.
       taken: '["a"] ["b"] ["c"] ["c"]',
       reported: ['cut', 'crash'],
       failure: undefined,
     });
-    expect((await sent(['cut', 'crash', 'a'], bad)).reported).toEqual(['cut', 'crash']);
+    expect((await sent(['cut', 'crash', 'a'], isBadBody)).reported).toEqual(['cut', 'crash']);
   });
 
   test('does not report a record as invalid if the server fails on all records', async () => {
-    const { taken, reported, failure } = await sent(['crash', 'cut'], bad);
+    const { taken, reported, failure } = await sent(['crash', 'cut'], isBadBody);
     expect([taken, reported, failure]).toEqual(['', [], 'POST URL failed with status 500 ']);
   });
 

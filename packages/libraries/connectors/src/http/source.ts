@@ -136,13 +136,13 @@ class HttpSourceTask implements SourceTask {
   /** Records with the field, and errors for those without. */
   #sort(values: readonly unknown[], field: string): readonly [unknown[], SourceRecord[]] {
     const [valid, invalid]: [unknown[], Map<string, SourceRecord>] = [[], new Map()];
-    const place = { sourcePartition: this.#partition(), sourceOffset: { ...this.#offset } };
+    const sourcePosition = { sourcePartition: this.#partition(), sourceOffset: { ...this.#offset } };
     for (const value of values) {
       try {
         markOf(value, field);
         valid.push(value);
       } catch (error) {
-        invalid.set(toJson(value), { ...place, topic: this.#settings.text('topic'), error: error as Error });
+        invalid.set(toJson(value), { ...sourcePosition, topic: this.#settings.text('topic'), error: error as Error });
       }
     }
     const reported = this.#invalid;
@@ -195,9 +195,9 @@ class HttpSourceTask implements SourceTask {
     const isWaiting = at(body, path) === undefined;
     context.retrying?.(isWaiting ? `waiting for a response that has records.path=${path}` : undefined);
     for (const value of recordsAt(body, path)) values.push(value);
-    const place = this.#settings.text('next.path');
-    if (place !== '') {
-      const next = at(body, place);
+    const nextPath = this.#settings.text('next.path');
+    if (nextPath !== '') {
+      const next = at(body, nextPath);
       return { validators, next: typeof next === 'string' && next !== '' ? onSameServer(next, url) : undefined };
     }
     const link = nextLink(response.headers);

@@ -409,10 +409,10 @@ test('reports a record that names no table, and writes the others', async () => 
   const lake = new FakeLakehouse();
   const { task, rejected } = await start(lake, { createsTables: false }, { tables: [], field: 'to', isDynamic: true });
   await task.open(PARTITIONS);
-  const place = { topic: 't', partition: 0 };
+  const topicPartition = { topic: 't', partition: 0 };
   const records = ['t', 'lake.none'].map((to, offset) => ({
-    ...place,
-    original: place,
+    ...topicPartition,
+    original: topicPartition,
     offset: BigInt(offset),
     timestampMs: 0,
     headers: [],

@@ -18,9 +18,9 @@ export function rowFor({ fields }: StructType, value: Row, path = ''): Row {
   const row: Record<string, unknown> = {};
   for (const { name, type, required } of fields) {
     const fieldValue = Object.hasOwn(value, name) ? value[name] : undefined;
-    const place = path === '' ? name : `${path}.${name}`;
-    if (fieldValue !== undefined && fieldValue !== null) row[name] = valueFor(type, fieldValue, place);
-    else if (required) throw new Error(`${place} is required, but has no value`);
+    const fieldPath = path === '' ? name : `${path}.${name}`;
+    if (fieldValue !== undefined && fieldValue !== null) row[name] = valueFor(type, fieldValue, fieldPath);
+    else if (required) throw new Error(`${fieldPath} is required, but has no value`);
     else row[name] = null;
   }
   return row;

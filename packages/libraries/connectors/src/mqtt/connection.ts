@@ -282,10 +282,10 @@ function openSocket({ url, files }: MqttOptions): Promise<net.Socket> {
   const host = hostname.replace(/^\[|\]$/g, '');
   const isSecure = /^(mqtts|ssl|tls):$/.test(protocol);
   return new Promise((resolve, reject) => {
-    const place = { host, port: Number(port || (isSecure ? 8883 : 1883)) };
+    const address = { host, port: Number(port || (isSecure ? 8883 : 1883)) };
     const socket = isSecure
-      ? tls.connect({ ...place, ...files, ...(net.isIP(host) === 0 ? { servername: host } : {}) })
-      : net.connect(place);
+      ? tls.connect({ ...address, ...files, ...(net.isIP(host) === 0 ? { servername: host } : {}) })
+      : net.connect(address);
     const fail = (error: Error): void => {
       socket.destroy();
       reject(new MqttError(`Cannot connect to ${url}: ${error.message}`, { cause: error }));

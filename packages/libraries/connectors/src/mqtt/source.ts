@@ -226,11 +226,11 @@ class MqttSourceTask implements SourceTask {
       );
       return { sourcePartition: this.#partition, sourceOffset, topic: topicName(topic), error };
     }
-    const text = (key: string, value: string): ConnectHeader => ({ key, value, schema: { type: 'string' } });
+    const textHeader = (key: string, value: string): ConnectHeader => ({ key, value, schema: { type: 'string' } });
     const own = Object.entries(properties?.userProperties ?? {}).flatMap(([key, value]) =>
-      [value].flat().map((item) => text(key, item)),
+      [value].flat().map((item) => textHeader(key, item)),
     );
-    const headers = [text('mqtt.topic', topic), ...(retain ? [text('mqtt.retained', 'true')] : []), ...own];
+    const headers = [textHeader('mqtt.topic', topic), ...(retain ? [textHeader('mqtt.retained', 'true')] : []), ...own];
     const type = properties?.contentType;
     return {
       sourcePartition: this.#partition,
@@ -239,7 +239,7 @@ class MqttSourceTask implements SourceTask {
       key: topic,
       keySchema: { type: 'string' },
       ...readPayload(Buffer.from(payload), this.#settings.text('payload.format'), type),
-      headers: type === undefined ? headers : [...headers, text(CONTENT_TYPE, type)],
+      headers: type === undefined ? headers : [...headers, textHeader(CONTENT_TYPE, type)],
     };
   }
 }

@@ -71,7 +71,7 @@ test('rotates a file by record count, by record time and by age', () => {
 });
 
 test('derives Parquet columns from schemas, or infers them from values', async () => {
-  const rows = async (records: SinkRecord[], content: 'value' | 'record' = 'value') => {
+  const readRows = async (records: SinkRecord[], content: 'value' | 'record' = 'value') => {
     const { parquetReadObjects } = await import('hyparquet');
     const file = await parquet.encode(records, content);
     return parquetReadObjects({ file: new Uint8Array(file).buffer });
@@ -86,7 +86,7 @@ test('derives Parquet columns from schemas, or infers them from values', async (
   };
   const at = new Date(5);
   expect(
-    await rows([
+    await readRows([
       record(0, { id: 1, at, tags: ['a'] }, { valueSchema: schema }),
       record(1, { id: 2n ** 60n, at, tags: null }, { valueSchema: schema }),
     ]),
@@ -94,12 +94,12 @@ test('derives Parquet columns from schemas, or infers them from values', async (
     { id: 1n, at, tags: ['a'] },
     { id: 2n ** 60n, at, tags: null },
   ]);
-  expect(await rows([record(0, { n: 1, mixed: 'a' }), record(1, { n: 1.5, mixed: { b: 1 }, ok: true })])).toEqual([
+  expect(await readRows([record(0, { n: 1, mixed: 'a' }), record(1, { n: 1.5, mixed: { b: 1 }, ok: true })])).toEqual([
     { n: 1, mixed: 'a', ok: null },
     { n: 1.5, mixed: { b: 1 }, ok: true },
   ]);
   const headers = [{ key: 'file', value: '/a' }];
-  expect(await rows([record(7, 'line', { key: 'k', headers })], 'record')).toEqual([
+  expect(await readRows([record(7, 'line', { key: 'k', headers })], 'record')).toEqual([
     {
       topic: 't',
       partition: 0,

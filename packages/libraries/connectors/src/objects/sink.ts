@@ -85,7 +85,7 @@ export class ObjectsSinkTask implements SinkTask {
       const opened = { ...currentPartition, rotation, next, seen: next, generation, marker: text };
       this.#partitions.set(keyOf(topic, partition), opened);
       if (marker === undefined || next === undefined) continue;
-      await this.#note(opened, marker);
+      await this.#writeMarker(opened, marker);
       positions.push({ topic, partition, offset: next });
     }
     if (positions.length > 0) this.#context?.seek(positions);
@@ -155,7 +155,7 @@ export class ObjectsSinkTask implements SinkTask {
   async #write(partition: Partition, { next, records }: FileRange): Promise<void> {
     const { store, prefix, format, content, folders, timeField } = this.#requireOptions();
     const { topic } = partition;
-    await this.#note(partition, { next: String(partition.next ?? 0n), end: String(next) });
+    await this.#writeMarker(partition, { next: String(partition.next ?? 0n), end: String(next) });
     const files = new Map<string, SinkRecord[]>();
     for (const record of records) {
       // A tombstone has no value to write. In a file of whole records, it appears with a null value.
@@ -176,7 +176,7 @@ export class ObjectsSinkTask implements SinkTask {
       if (fault === undefined) await store.put(name, body);
       else for (const record of encoded) await this.#context?.report(record, new Error(fault));
     }
-    await this.#note(partition, { next: String(next) });
+    await this.#writeMarker(partition, { next: String(next) });
     partition.next = next;
   }
 
@@ -202,7 +202,7 @@ export class ObjectsSinkTask implements SinkTask {
     }
   }
 
-  async #note(partition: Partition, marker: Marker): Promise<void> {
+  async #writeMarker(partition: Partition, marker: Marker): Promise<void> {
     const { store } = this.#requireOptions();
     const name = this.#marker(partition.topic, partition.partition);
     if ((await store.get(name))?.toString('utf8') !== partition.marker) {

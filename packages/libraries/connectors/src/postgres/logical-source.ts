@@ -355,8 +355,8 @@ class LogicalTask implements SourceTask {
       if (reading.last === undefined) await this.#endReading(reading);
       return [];
     }
-    const place = { lsn: formatLsn(this.#last.lsn), index: this.#last.index };
-    const records = next.value.map((event) => this.#record(event, place));
+    const position = { lsn: formatLsn(this.#last.lsn), index: this.#last.index };
+    const records = next.value.map((event) => this.#record(event, position));
     reading.last = records.at(-1) ?? reading.last;
     return records;
   }
@@ -474,10 +474,10 @@ class LogicalTask implements SourceTask {
     const isKnown = isLeftOut || this.#seen.get(`${schema}.${name}`)?.(txId) === true;
     const operation = ({ insert: 'c', update: 'u', delete: 'd' } as const)[change.kind];
     return events.events(operation, before, after, transaction.origin).flatMap((event) => {
-      const place = { lsn: transaction.lsn, index: transaction.index++ };
-      if (isKnown || !isAfter(place, this.#done)) return [];
-      this.#last = place;
-      return [this.#record(event, { lsn: formatLsn(place.lsn), index: place.index })];
+      const position = { lsn: transaction.lsn, index: transaction.index++ };
+      if (isKnown || !isAfter(position, this.#done)) return [];
+      this.#last = position;
+      return [this.#record(event, { lsn: formatLsn(position.lsn), index: position.index })];
     });
   }
 

@@ -77,7 +77,7 @@ test('determines which transactions a snapshot includes, across transaction id w
 });
 
 describe('pgoutput', () => {
-  const text = (value: string) => Buffer.from(`${value}\0`);
+  const nullTerminated = (value: string) => Buffer.from(`${value}\0`);
   const numbers = (bytes: number, ...values: number[]) =>
     Buffer.concat(
       values.map((value) => {
@@ -99,15 +99,15 @@ describe('pgoutput', () => {
     const relation = Buffer.concat([
       Buffer.from('R'),
       numbers(4, 77),
-      text('public'),
-      text('orders'),
+      nullTerminated('public'),
+      nullTerminated('orders'),
       Buffer.from('d'),
       numbers(2, 2),
       Buffer.from([1]),
-      text('id'),
+      nullTerminated('id'),
       numbers(4, 23, -1),
       Buffer.from([0]),
-      text('größe'),
+      nullTerminated('größe'),
       numbers(4, 25, -1),
     ]);
     expect(readLogicalMessage(relation)).toEqual({

@@ -73,15 +73,15 @@ export class RedisConnection {
   static async open(settings: Settings): Promise<RedisConnection> {
     const url = new URL(settings.text('redis.uri'));
     const host = url.hostname.replace(/^\[|\]$/g, '');
-    const place = { host, port: Number(url.port || 6379) };
+    const address = { host, port: Number(url.port || 6379) };
     const options = {
-      ...place,
+      ...address,
       ...tlsFiles(settings),
       rejectUnauthorized: !settings.boolean('redis.insecure'),
       ...(net.isIP(host) === 0 ? { servername: host } : {}),
     };
     // Commands wait until the socket is open.
-    const connection = new RedisConnection(url.protocol === 'rediss:' ? tls.connect(options) : net.connect(place));
+    const connection = new RedisConnection(url.protocol === 'rediss:' ? tls.connect(options) : net.connect(address));
     const user = settings.optional('redis.username') ?? decodeURIComponent(url.username);
     const password = settings.optional('redis.password') ?? decodeURIComponent(url.password);
     const database = url.pathname.slice(1);

@@ -117,7 +117,11 @@ export class GroupReader {
 /** Each consumer is a flat list of alternating names and values. */
 function consumersOf(reply: Reply): Consumer[] {
   return (reply as readonly (readonly Reply[])[]).map((fields) => {
-    const value = (name: string): Reply => fields[fields.findIndex((field) => String(field) === name) + 1] ?? null;
-    return { name: String(value('name')), pending: Number(value('pending')), idle: Number(value('idle')) };
+    const fieldValue = (name: string): Reply => fields[fields.findIndex((field) => String(field) === name) + 1] ?? null;
+    return {
+      name: String(fieldValue('name')),
+      pending: Number(fieldValue('pending')),
+      idle: Number(fieldValue('idle')),
+    };
   });
 }

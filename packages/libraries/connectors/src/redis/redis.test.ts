@@ -433,9 +433,12 @@ test('parses Redis replies that arrive in arbitrary chunks', () => {
 });
 
 test('parses Redis URIs', () => {
-  const problem = (value: string) => connectionKeys[0]?.validate?.(value, {});
-  expect([problem('redis://h'), problem('rediss://u:p@[::1]:6379/2')]).toEqual([undefined, undefined]);
-  expect([problem('h:6379'), problem('redis://h/name')]).toEqual([
+  const validationProblem = (value: string) => connectionKeys[0]?.validate?.(value, {});
+  expect([validationProblem('redis://h'), validationProblem('rediss://u:p@[::1]:6379/2')]).toEqual([
+    undefined,
+    undefined,
+  ]);
+  expect([validationProblem('h:6379'), validationProblem('redis://h/name')]).toEqual([
     ...['must start with redis:// or rediss://', 'must end with a database number'],
   ]);
 });

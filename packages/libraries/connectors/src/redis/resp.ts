@@ -65,7 +65,7 @@ export class ReplyReader {
         this.#needed = end < 0 ? bytes.length - at + 1 : end + END.length - at;
         break;
       }
-      const reply = this.#length === undefined ? this.#line(bytes, at, end) : Buffer.from(bytes.subarray(at, end));
+      const reply = this.#length === undefined ? this.#parseLine(bytes, at, end) : Buffer.from(bytes.subarray(at, end));
       at = end + END.length;
       if (reply === undefined) continue;
       this.#length = undefined;
@@ -78,7 +78,7 @@ export class ReplyReader {
   }
 
   /** Returns undefined if the line only starts a reply. */
-  #line(bytes: Buffer, from: number, end: number): Reply | undefined {
+  #parseLine(bytes: Buffer, from: number, end: number): Reply | undefined {
     const [kind, text] = [String.fromCharCode(bytes[from] ?? 0), bytes.toString('utf8', from + 1, end)];
     if (kind === '+') return text;
     if (kind === '-') return new RedisError(text);

@@ -2,8 +2,15 @@ import type { SinkRecord, SinkTaskContext } from '@barnabas/connect';
 import { ConnectionLost, RecordSender, RejectedMessage } from './sender';
 
 const records = Array.from({ length: 5 }, (_, offset): SinkRecord => {
-  const place = { topic: 't', partition: 0 };
-  return { ...place, original: place, offset: BigInt(offset), timestampMs: 0, value: offset, headers: [] };
+  const topicPartition = { topic: 't', partition: 0 };
+  return {
+    ...topicPartition,
+    original: topicPartition,
+    offset: BigInt(offset),
+    timestampMs: 0,
+    value: offset,
+    headers: [],
+  };
 });
 
 function start(publish: (value: number) => Promise<void>) {

@@ -137,10 +137,10 @@ test('warns once per binary column of text that looks like base64', async () => 
     { name: 'c', topics: 't' },
     { signal: new AbortController().signal, report, seek: () => undefined, log },
   );
-  const place = { topic: 't', partition: 0 };
+  const topicPartition = { topic: 't', partition: 0 };
   const record = (offset: number, b: string): SinkRecord => ({
-    ...place,
-    original: place,
+    ...topicPartition,
+    original: topicPartition,
     offset: BigInt(offset),
     timestampMs: 0,
     value: { b },

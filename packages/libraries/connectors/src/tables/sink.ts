@@ -194,7 +194,7 @@ export class TableSinkTask implements SinkTask {
     const name = dialect.quoteName;
     const rows = await query(
       `SELECT ${['topic', 'partition', 'next_offset'].map(name).join(', ')} FROM ${name(OFFSETS)} WHERE ${name('connector')} = ${dialect.parameter(1, 'text')}`,
-      [this.#name()],
+      [this.#connectorName()],
     );
     const found = rows.map(([topic, partition, next]) => ({
       topic: topic ?? '',
@@ -344,7 +344,7 @@ export class TableSinkTask implements SinkTask {
     const { quoteName, parameter } = dialect;
     const table = quoteName(OFFSETS);
     const columns = offsetColumns(dialect);
-    const key = [this.#name(), to.topic, to.partition];
+    const key = [this.#connectorName(), to.topic, to.partition];
     const conditionOf = (name: string, index: number): string =>
       `${quoteName(name)} = ${parameter(index + 2, columns[index]?.type ?? '')}`;
     const changed =
@@ -472,7 +472,7 @@ export class TableSinkTask implements SinkTask {
     return this.#database;
   }
 
-  #name(): string {
+  #connectorName(): string {
     return this.#settings.config.name ?? 'connector';
   }
 }

@@ -31,12 +31,12 @@ class Comparison {
     if (writer.kind === 'union') return writer.branches.flatMap((branch) => this.compare(reader, branch, path));
     if (reader.kind === 'union') return this.#intoUnion(reader.branches, writer, path);
     const differ = () => [
-      `${place(path)} is ${describeType(reader)} in ${this.names.reader} and ${describeType(writer)} in ${this.names.writer}`,
+      `${describePath(path)} is ${describeType(reader)} in ${this.names.reader} and ${describeType(writer)} in ${this.names.writer}`,
     ];
     const [read, written] = [reader.logicalType, writer.logicalType];
     if (read !== undefined && written !== undefined && !keepsValues(read, written)) {
       return [
-        `${place(path)} is ${logicalName(read)} in ${this.names.reader} and ${logicalName(written)} in ${this.names.writer}`,
+        `${describePath(path)} is ${logicalName(read)} in ${this.names.reader} and ${logicalName(written)} in ${this.names.writer}`,
       ];
     }
     if (reader.kind === 'array' && writer.kind === 'array') {
@@ -53,7 +53,7 @@ class Comparison {
       if (!isSameName(reader, writer)) return differ();
       if (reader.size === writer.size) return [];
       return [
-        `${place(path)} has ${reader.size} bytes in ${this.names.reader} and ${writer.size} in ${this.names.writer}`,
+        `${describePath(path)} has ${reader.size} bytes in ${this.names.reader} and ${writer.size} in ${this.names.writer}`,
       ];
     }
     return reader.kind === writer.kind || PROMOTIONS[writer.kind]?.includes(reader.kind) === true ? [] : differ();
@@ -68,7 +68,7 @@ class Comparison {
     );
     if (matching !== -1) return comparisons[matching] ?? [];
     return [
-      `${place(path)} can be ${describeType(writer)} in ${this.names.writer}, which ${this.names.reader} does not allow`,
+      `${describePath(path)} can be ${describeType(writer)} in ${this.names.writer}, which ${this.names.reader} does not allow`,
     ];
   }
 
@@ -97,7 +97,7 @@ class Comparison {
     const missing = writer.symbols.filter((symbol) => !reader.symbols.includes(symbol));
     if (missing.length === 0 || reader.hasDefault) return [];
     return [
-      `${place(path)} can be ${missing.join(', ')} in ${this.names.writer}, but enum ${reader.name} in ${this.names.reader} has no such symbol and no default value`,
+      `${describePath(path)} can be ${missing.join(', ')} in ${this.names.writer}, but enum ${reader.name} in ${this.names.reader} has no such symbol and no default value`,
     ];
   }
 }
@@ -121,7 +121,7 @@ function isSameName(
 }
 
 const lastPart = (name: string): string => name.slice(name.lastIndexOf('.') + 1);
-const place = (path: string): string => (path === '' ? 'the schema' : `field ${path}`);
+const describePath = (path: string): string => (path === '' ? 'the schema' : `field ${path}`);
 
 function describeType(type: AvroType): string {
   if ('name' in type) return `${type.kind} ${type.name}`;

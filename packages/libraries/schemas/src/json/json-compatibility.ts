@@ -136,7 +136,7 @@ class Comparison {
   /** Compares two nodes that have no alternatives or nested conditions. */
   #plain(reader: Located, writer: Located, path: string): readonly string[] {
     const [own, other] = [reader.node, writer.node];
-    if (own === false) return [`${place(path)} is not allowed in ${this.names.reader}`];
+    if (own === false) return [`${describePath(path)} is not allowed in ${this.names.reader}`];
     if (typeof own === 'boolean') return [];
     const values = valuesOf(other);
     const allowed = valuesOf(own);
@@ -145,7 +145,7 @@ class Comparison {
       if (missing?.length === 0) return [];
       const description = missing === undefined ? 'other values' : missing.slice(0, 10).join(', ');
       return [
-        `${place(path)} can have ${description} in ${this.names.writer}, which ${this.names.reader} does not allow`,
+        `${describePath(path)} can have ${description} in ${this.names.writer}, which ${this.names.reader} does not allow`,
       ];
     }
     if (own['not'] !== undefined) {
@@ -159,7 +159,7 @@ class Comparison {
           path,
         ).length === 0;
       if (!isForbidden)
-        return [`${place(path)} can have values that the "not" keyword excludes in ${this.names.reader}`];
+        return [`${describePath(path)} can have values that the "not" keyword excludes in ${this.names.reader}`];
       if (Object.keys(own).length === 1) return [];
     }
     const [readerTypes, writerTypes] = [typesOf(own), typesOf(other)];
@@ -169,7 +169,7 @@ class Comparison {
     if (extra.length > 0) {
       const has = (types: readonly Type[]) => (types.length === TYPES.length ? 'of any type' : types.join(' or '));
       return [
-        `${place(path)} is ${has(readerTypes)} in ${this.names.reader} and ${has(writerTypes)} in ${this.names.writer}`,
+        `${describePath(path)} is ${has(readerTypes)} in ${this.names.reader} and ${has(writerTypes)} in ${this.names.writer}`,
       ];
     }
     const before: JsonObject = typeof other === 'boolean' ? {} : other;
@@ -183,7 +183,7 @@ class Comparison {
   #limits(own: JsonObject, before: JsonObject, types: readonly Type[], path: string): readonly string[] {
     const hasType = (type: Type) => types.includes(type) || (type === 'number' && types.includes('integer'));
     const narrower = (keyword: string) => [
-      `${place(path)} has a narrower ${keyword} in ${this.names.reader} than in ${this.names.writer}`,
+      `${describePath(path)} has a narrower ${keyword} in ${this.names.reader} than in ${this.names.writer}`,
     ];
     const problems = LIMITS.flatMap(([keyword, type, isUpper]) => {
       const [now, then] = [own[keyword], before[keyword]];
@@ -263,7 +263,7 @@ class Comparison {
             : JSON.stringify(now) === JSON.stringify(previous);
         if (isWider) return [];
         return [
-          `${place(path)} has a narrower ${keyword} of ${name} in ${this.names.reader} than in ${this.names.writer}`,
+          `${describePath(path)} has a narrower ${keyword} of ${name} in ${this.names.reader} than in ${this.names.writer}`,
         ];
       }),
     );
@@ -272,7 +272,7 @@ class Comparison {
   /** Requires equality for keywords that are not analyzed. */
   #same(keyword: string, own: JsonObject, before: JsonObject, path: string): readonly string[] {
     if (own[keyword] === undefined || JSON.stringify(own[keyword]) === JSON.stringify(before[keyword])) return [];
-    return [`${place(path)} has a different ${keyword} in ${this.names.reader} than in ${this.names.writer}`];
+    return [`${describePath(path)} has a different ${keyword} in ${this.names.reader} than in ${this.names.writer}`];
   }
 
   #arrays(reader: Located, writer: Located, path: string): readonly string[] {
@@ -469,4 +469,4 @@ function itemsOf({ node, document }: Located): { readonly first: readonly Locate
 const objectOf = (value: unknown): JsonObject => (isObject(value) ? value : {});
 const textsOf = (value: unknown): readonly string[] =>
   Array.isArray(value) ? value.filter((item) => typeof item === 'string') : [];
-const place = (path: string): string => (path === '' ? 'the schema' : `property ${path}`);
+const describePath = (path: string): string => (path === '' ? 'the schema' : `property ${path}`);

@@ -184,16 +184,16 @@ export class RegistryState {
   }
 
   compatibility(subject: string | undefined): CompatibilityLevel {
-    const level = (of: string | undefined) => this.setting('config', of)?.['compatibilityLevel'];
-    const effectiveLevel = level(subject) ?? level(undefined);
+    const levelOf = (of: string | undefined) => this.setting('config', of)?.['compatibilityLevel'];
+    const effectiveLevel = levelOf(subject) ?? levelOf(undefined);
     return COMPATIBILITY_LEVELS.find((item) => item === effectiveLevel) ?? 'BACKWARD';
   }
 
   mode(subject: string | undefined): Mode {
-    const mode = (of: string | undefined) => this.setting('mode', of)?.['mode'];
+    const modeOf = (of: string | undefined) => this.setting('mode', of)?.['mode'];
     // READONLY_OVERRIDE on the whole registry takes precedence over each subject's mode.
     const effectiveMode =
-      mode(undefined) === 'READONLY_OVERRIDE' ? mode(undefined) : (mode(subject) ?? mode(undefined));
+      modeOf(undefined) === 'READONLY_OVERRIDE' ? modeOf(undefined) : (modeOf(subject) ?? modeOf(undefined));
     return MODES.find((item) => item === effectiveMode) ?? 'READWRITE';
   }
 

@@ -38,13 +38,13 @@ test('operators after key-preserving steps share a repartition topic, with the s
   const topologyOptimization = ['merge.repartition.topics.across.steps'] as const;
   const outputs = ['counts', 'goods', 'latest', 'priced'];
   const [plain, merged] = [byCustomer(), byCustomer({ topologyOptimization })];
-  const names = (topology: Topology) => topology.internalTopics.map(({ name }) => name);
-  expect([names(plain).length, names(merged)]).toEqual([3, ['goods-repartition']]);
+  const topicNames = (topology: Topology) => topology.internalTopics.map(({ name }) => name);
+  expect([topicNames(plain).length, topicNames(merged)]).toEqual([3, ['goods-repartition']]);
   expect(results(merged, RECORDS, ...outputs)).toEqual(results(plain, RECORDS, ...outputs));
   // The joined input has as many partitions as the shared topic.
   expect(merged.copartitionedTopics).toContainEqual(['goods-repartition', 'prices']);
   // Running applications keep their topics.
-  expect(names(byCustomer({ topologyOptimization: 'all' }))).toEqual(names(plain));
+  expect(topicNames(byCustomer({ topologyOptimization: 'all' }))).toEqual(topicNames(plain));
 });
 
 test('does not move a repartition before the step that makes its values serializable', () => {

@@ -8,12 +8,12 @@ import { RunningTask } from './running-task.js';
 import type { RunningTaskParts } from './running-task.js';
 
 test('a task that is closed during startup leaves no store open', async () => {
-  const late = deferred<void>();
+  const lateStoreGate = deferred<void>();
   const open = new Set<string>();
   const stores = {
     open: async (location: string) => {
       if (location.endsWith('broken')) throw new Error('cannot be opened');
-      await late.promise;
+      await lateStoreGate.promise;
       open.add(location);
       return { get: async () => undefined, close: async () => void open.delete(location) };
     },
@@ -29,7 +29,7 @@ test('a task that is closed during startup leaves no store open', async () => {
   } as unknown as RunningTaskParts);
   const started = task.start();
   const closed = task.close();
-  late.resolve();
+  lateStoreGate.resolve();
   await expect(started).rejects.toThrow('cannot be opened');
   await closed;
   expect(open.size).toBe(0);

@@ -289,10 +289,10 @@ test('the instance that owns a key serves queries for it, and other instances na
     expect(responses[1 - owner]).toMatchObject({ status: 307, location: `${urls[owner]}/counts/${key}` });
   }
   const [first] = instances;
-  const all = async () => (await first?.metadataForAllStreamsClients()) ?? [];
+  const allClients = async () => (await first?.metadataForAllStreamsClients()) ?? [];
   // The second one may not have joined the group yet.
-  await until(async () => (await all()).length >= 2);
-  expect((await all()).map(({ server }) => `http://${server}`).sort()).toEqual([...urls].sort());
+  await until(async () => (await allClients()).length >= 2);
+  expect((await allClients()).map(({ server }) => `http://${server}`).sort()).toEqual([...urls].sort());
   const counting = (await first?.streamsMetadataForStore('counts')) ?? [];
   expect(counting.length).toBeGreaterThan(0);
   for (const { topicPartitions } of counting)

@@ -235,11 +235,11 @@ export class TimeBlocks {
 
   /** A block written by an earlier release keeps its old key. */
   #blockKeyOf(key: Buffer, span: number): Buffer {
-    const place = this.blockKey(key, span);
+    const blockKey = this.blockKey(key, span);
     const former = this.options.former?.(key);
-    if (former === undefined || this.#read(place, span) !== undefined) return place;
+    if (former === undefined || this.#read(blockKey, span) !== undefined) return blockKey;
     const before = this.blockKey(former, span);
-    return this.#read(before, span) === undefined ? place : before;
+    return this.#read(before, span) === undefined ? blockKey : before;
   }
 
   #change(key: Buffer, time: number, change: (block: Block) => void): void {

@@ -63,14 +63,14 @@ function target(
 function sortNodes(nodes: readonly GraphNode[]): GraphNode[] {
   const byName = new Map(nodes.map((node) => [node.name, node]));
   const sizes = new Map<string, number>();
-  const size = (name: string): number => {
+  const sizeOf = (name: string): number => {
     const existing = sizes.get(name);
     if (existing !== undefined) return existing;
-    const own = (byName.get(name)?.children ?? []).reduce((sum, child) => sum + size(child), 1);
+    const own = (byName.get(name)?.children ?? []).reduce((sum, child) => sum + sizeOf(child), 1);
     sizes.set(name, own);
     return own;
   };
-  return nodes.toSorted((a, b) => size(b.name) - size(a.name) || (a.name < b.name ? -1 : 1));
+  return nodes.toSorted((a, b) => sizeOf(b.name) - sizeOf(a.name) || (a.name < b.name ? -1 : 1));
 }
 
 function nodeText(node: GraphNode): string {

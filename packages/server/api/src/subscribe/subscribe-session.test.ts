@@ -189,9 +189,9 @@ test('after a seek is confirmed, pushes only records from the new position', asy
   await nodes.until(() => nodes.committed(0) === 5);
   member.seek(9, 0, 1);
   await nodes.until(() => member.values.length === 9);
-  const places = member.received.flatMap((message, index) => (message.$case === 'sought' ? [index] : []));
+  const messageIndexes = member.received.flatMap((message, index) => (message.$case === 'sought' ? [index] : []));
   expect(member.of('sought')[0]?.sought).toMatchObject({ correlationId: 9, positions: [{ partition: 0, offset: 1 }] });
-  const after = member.received.slice(places[0]).filter((message) => message.$case === 'records');
+  const after = member.received.slice(messageIndexes[0]).filter((message) => message.$case === 'records');
   expect(after.flatMap(({ records }) => records.records.map(({ offset }) => offset))).toEqual([1, 2, 3, 4]);
   member.ack(0, 2);
   await nodes.until(() => nodes.committed(0) === 2);

@@ -112,8 +112,8 @@ function certified(
     signatureAlgorithm: algorithmOf(issuer.privateKey),
     issuer: issuer.name,
     subject: subject.name,
-    notBefore: time(notBefore),
-    notAfter: time(new Date(notBefore.getTime() + days * DAY_MS)),
+    notBefore: toPkiTime(notBefore),
+    notAfter: toPkiTime(new Date(notBefore.getTime() + days * DAY_MS)),
     extensions: [
       ...extensions,
       extension(ID.subjectKey, false, subjectKey),
@@ -181,7 +181,7 @@ function ipv6Bytes(host: string): Buffer {
 }
 
 /** UTCTime through 2049 and GeneralizedTime afterwards, as RFC 5280 requires. */
-function time(value: Date): Pki.Time {
+function toPkiTime(value: Date): Pki.Time {
   return new (pki().Time)({ type: value.getUTCFullYear() < 2050 ? 0 : 1, value });
 }
 

@@ -12,13 +12,14 @@ const serviceKey = { principal: 'kafka/gate', realm: REALM, version: 2, type: 18
 const sessionBytes = Buffer.alloc(32, 2);
 const session = new KerberosKey(18, sessionBytes);
 
-const text = (value: string) => write(TAG.text, Buffer.from(value));
+const encodeText = (value: string) => write(TAG.text, Buffer.from(value));
 const octets = (value: Buffer) => write(TAG.octets, value);
-const time = (ms: number) => write(TAG.time, Buffer.from(new Date(ms).toISOString().replaceAll(/[-:T]|\.\d+/g, '')));
+const encodeTime = (ms: number) =>
+  write(TAG.time, Buffer.from(new Date(ms).toISOString().replaceAll(/[-:T]|\.\d+/g, '')));
 const nameOf = (name: string) =>
   writeSequence([
     [0, writeInteger(1)],
-    [1, write(TAG.sequence, ...name.split('/').map(text))],
+    [1, write(TAG.sequence, ...name.split('/').map(encodeText))],
   ]);
 const flags = (value: number) => write(TAG.bitString, Buffer.from([0, value >>> 24, value >>> 16, value >>> 8, value]));
 const sealed = (type: number, version: number, cipher: Buffer) =>
@@ -63,16 +64,16 @@ function ticket(facts: TicketOptions = {}): Buffer {
   const inner = writeSequence([
     [0, flags(facts.ticketFlags ?? 0)],
     [1, sessionOf],
-    [2, text(realm)],
+    [2, encodeText(realm)],
     [3, nameOf(client)],
     [4, transited],
-    [5, time(NOW - MINUTE)],
-    [7, time(facts.endsAt ?? NOW + 600 * MINUTE)],
+    [5, encodeTime(NOW - MINUTE)],
+    [7, encodeTime(facts.endsAt ?? NOW + 600 * MINUTE)],
   ]);
   const encryptedTicket = new KerberosKey(18, key).encrypt(USAGE.ticket, write(0x60 + 3, inner));
   const whole = writeSequence([
     [0, writeInteger(5)],
-    [1, text(REALM)],
+    [1, encodeText(REALM)],
     [2, nameOf(service)],
     [3, sealed(type, 2, encryptedTicket)],
   ]);
@@ -84,11 +85,11 @@ function ticket(facts: TicketOptions = {}): Buffer {
   ]);
   const authenticator = writeSequence([
     [0, writeInteger(5)],
-    [1, text(realm)],
+    [1, encodeText(realm)],
     [2, nameOf(facts.claims ?? client)],
     [3, checksum],
     [4, writeInteger(7)],
-    [5, time(facts.madeAt ?? NOW)],
+    [5, encodeTime(facts.madeAt ?? NOW)],
     [7, writeInteger(1_000)],
   ]);
   const proof = session.encrypt(USAGE.authenticator, write(0x60 + 2, authenticator));

@@ -8,21 +8,27 @@ const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-keytab-'));
 const file = path.join(directory, 'keytab');
 afterAll(() => rmSync(directory, { recursive: true }));
 
-const number = (value: number, bytes: number) => {
+const encodeNumber = (value: number, bytes: number) => {
   const field = Buffer.alloc(bytes);
   field.writeIntBE(value, 0, bytes);
   return field;
 };
-const lengthPrefixed = (value: string) => Buffer.concat([number(value.length, 2), Buffer.from(value)]);
+const lengthPrefixed = (value: string) => Buffer.concat([encodeNumber(value.length, 2), Buffer.from(value)]);
 
 function entry(host: string, version: number): Buffer {
-  const name = [number(2, 2), lengthPrefixed('CASTLE'), lengthPrefixed('kafka'), lengthPrefixed(host)];
-  const key = [number(1, 4), number(0, 4), number(version % 256, 1), number(18, 2), lengthPrefixed('secret')];
-  const bytes = Buffer.concat([...name, ...key, number(version, 4)]);
-  return Buffer.concat([number(bytes.length, 4), bytes]);
+  const name = [encodeNumber(2, 2), lengthPrefixed('CASTLE'), lengthPrefixed('kafka'), lengthPrefixed(host)];
+  const key = [
+    encodeNumber(1, 4),
+    encodeNumber(0, 4),
+    encodeNumber(version % 256, 1),
+    encodeNumber(18, 2),
+    lengthPrefixed('secret'),
+  ];
+  const bytes = Buffer.concat([...name, ...key, encodeNumber(version, 4)]);
+  return Buffer.concat([encodeNumber(bytes.length, 4), bytes]);
 }
 
-const hole = Buffer.concat([number(-3, 4), Buffer.alloc(3)]);
+const hole = Buffer.concat([encodeNumber(-3, 4), Buffer.alloc(3)]);
 const save = (...parts: readonly Buffer[]) => writeFileSync(file, Buffer.concat([Buffer.from([5, 2]), ...parts]));
 
 test('reads keys from a keytab, skips deleted entries, and reloads the file when it changes', () => {

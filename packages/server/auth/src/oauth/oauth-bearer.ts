@@ -85,10 +85,10 @@ export class OauthBearerMechanism {
     const { principalClaim = 'sub', scopeClaim = 'scope' } = this.options;
     const { aud, exp, [principalClaim]: name } = claims;
     // Some providers separate several audiences with spaces, which jose does not accept.
-    const audiences = typeof aud === 'string' ? [aud, ...texts(aud)] : texts(aud);
+    const audiences = typeof aud === 'string' ? [aud, ...toStrings(aud)] : toStrings(aud);
     const hasAudience =
       expectedAudience.length === 0 || expectedAudience.some((candidate) => audiences.includes(candidate));
-    const hasScopes = requiredScopes.every((scope) => texts(claims[scopeClaim]).includes(scope));
+    const hasScopes = requiredScopes.every((scope) => toStrings(claims[scopeClaim]).includes(scope));
     const expiresAtMs = Number(exp) * 1000;
     const isValid = () => this.#now() < expiresAtMs + clockSkewSeconds * 1000;
     if (!hasAudience || !hasScopes || !isValid() || typeof name !== 'string' || name === '') throw notAuthenticated();
@@ -129,7 +129,7 @@ async function load(url: string): Promise<string> {
 }
 
 /** Parses a claim that is either a space-separated string or an array. */
-function texts(value: unknown): readonly string[] {
+function toStrings(value: unknown): readonly string[] {
   if (typeof value === 'string') return value.split(' ');
   return Array.isArray(value) ? value.filter((item): item is string => typeof item === 'string') : [];
 }

@@ -27,9 +27,12 @@ interface AdminCall {
   readonly mutation?: Mutation;
 }
 
-const names = (items: readonly { readonly name: string }[]): string[] => items.map(({ name }) => name);
+const namesOf = (items: readonly { readonly name: string }[]): string[] => items.map(({ name }) => name);
 
-function configs(operation: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS', resource: v1.ConfigResource | undefined): Access[] {
+function configAccesses(
+  operation: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS',
+  resource: v1.ConfigResource | undefined,
+): Access[] {
   switch (resource?.type) {
     case v1.ConfigResourceType.TOPIC:
       return each(operation, 'TOPIC', [resource.name]);
@@ -49,7 +52,7 @@ const TABLE = {
   createTopics: {
     by: 'controller',
     needs: ({ topics }: v1.CreateTopicsRequest) => [
-      ...each('CREATE', 'TOPIC', names(topics)),
+      ...each('CREATE', 'TOPIC', namesOf(topics)),
       // A mirror reads the remote cluster with the link's credentials, which may grant more than the caller's.
       ...(topics.some(({ mirror }) => mirror !== undefined) ? cluster('ALTER') : []),
     ],
@@ -62,18 +65,18 @@ const TABLE = {
   },
   createPartitions: {
     by: 'controller',
-    needs: ({ topics }: v1.CreatePartitionsRequest) => each('ALTER', 'TOPIC', names(topics)),
+    needs: ({ topics }: v1.CreatePartitionsRequest) => each('ALTER', 'TOPIC', namesOf(topics)),
     mutation: createPartitions,
   },
   describeConfigs: {
     by: 'node',
     needs: ({ resources }: v1.DescribeConfigsRequest) =>
-      resources.flatMap((resource) => configs('DESCRIBE_CONFIGS', resource)),
+      resources.flatMap((resource) => configAccesses('DESCRIBE_CONFIGS', resource)),
   },
   incrementalAlterConfigs: {
     by: 'controller',
     needs: ({ resources }: v1.IncrementalAlterConfigsRequest) =>
-      resources.flatMap(({ resource }) => configs('ALTER_CONFIGS', resource)),
+      resources.flatMap(({ resource }) => configAccesses('ALTER_CONFIGS', resource)),
   },
   describeClientQuotas: { by: 'node', needs: on('DESCRIBE_CONFIGS') },
   // The response omits tenants that the caller has no access to (access/response-filter.ts).

@@ -87,7 +87,7 @@ function snapshot(
   return { $case: 'snapshot', snapshot: { endOffset, last, term: 1, records: list } };
 }
 
-const names = () => [...follower.image.topics.idsByName.keys()].sort().join();
+const topicNames = () => [...follower.image.topics.idsByName.keys()].sort().join();
 
 test('follows the metadata log from offset 0, and notifies publishers of each batch in order', async () => {
   expect(followed[0]?.request).toEqual({ nodeId: 5, fromOffset: 0, clusterId: '' });
@@ -96,7 +96,7 @@ test('follows the metadata log from offset 0, and notifies publishers of each ba
   await send(records(0, clusterRecord, topicRecord('a')));
   await follower.ready;
   await send(records(2, topicRecord('b')), 'cluster', 2);
-  expect([names(), follower.image.offset, follower.controllerId]).toEqual(['a,b', 3, 2]);
+  expect([topicNames(), follower.image.offset, follower.controllerId]).toEqual(['a,b', 3, 2]);
   expect(published.map(({ changes }) => changes.base)).toEqual([emptyImage, published[0]?.image]);
   expect(published[1]?.changes.changedTopics.map(({ topic }) => topic.name)).toEqual(['b']);
 });
@@ -109,7 +109,7 @@ test('the metadata follower skips a duplicate batch, and fails on a gap', async 
   await expect(follower.failed).rejects.toThrow(/no gaps/);
   expect(followed[0]?.closed()).toBe(true);
   await send(records(2, topicRecord('b')));
-  expect([names(), published.length]).toEqual(['a', 1]);
+  expect([topicNames(), published.length]).toEqual(['a', 1]);
 });
 
 test('resumes from its current offset after the stream breaks', async () => {
@@ -122,7 +122,7 @@ test('resumes from its current offset after the stream breaks', async () => {
   await network.settle();
   expect(followed[1]?.request).toEqual({ nodeId: 5, fromOffset: 2, clusterId: 'cluster' });
   await send(records(2, topicRecord('b')));
-  expect(names()).toBe('a,b');
+  expect(topicNames()).toBe('a,b');
 });
 
 test('the metadata follower skips a controller that is down', async () => {
@@ -146,14 +146,14 @@ test('the metadata follower skips a controller that is down', async () => {
 test('replaces the image only when the last snapshot chunk arrives, and publishes the changes', async () => {
   await send(records(0, clusterRecord, topicRecord('a'), topicRecord('b')));
   await send(snapshot(9, false, clusterRecord, topicRecord('b')));
-  expect([names(), published.length]).toEqual(['a,b', 1]);
+  expect([topicNames(), published.length]).toEqual(['a,b', 1]);
   await send(snapshot(9, true, topicRecord('c')));
-  expect([names(), follower.image.offset]).toEqual(['b,c', 9]);
+  expect([topicNames(), follower.image.offset]).toEqual(['b,c', 9]);
   const { changes } = published[1] ?? {};
   expect(changes?.changedTopics.map(({ topic }) => topic.name)).toEqual(['c']);
   expect([...(changes?.removedTopics.values() ?? [])].map(({ name }) => name)).toEqual(['a']);
   await send(records(9, topicRecord('d')));
-  expect(names()).toBe('b,c,d');
+  expect(topicNames()).toBe('b,c,d');
 });
 
 test('discards a partial snapshot when its stream ends', async () => {
@@ -163,13 +163,13 @@ test('discards a partial snapshot when its stream ends', async () => {
   network.time.advance(1000);
   await network.settle();
   await send(snapshot(7, true, clusterRecord, topicRecord('x')));
-  expect([names(), follower.image.offset]).toEqual(['x', 7]);
+  expect([topicNames(), follower.image.offset]).toEqual(['x', 7]);
 });
 
 test('ignores a snapshot that is older than the image', async () => {
   await send(records(0, clusterRecord, topicRecord('a'), topicRecord('b')));
   await send(snapshot(2, true, clusterRecord, topicRecord('a')));
-  expect([names(), follower.image.offset]).toEqual(['a,b', 3]);
+  expect([topicNames(), follower.image.offset]).toEqual(['a,b', 3]);
 });
 
 test('fails if a controller belongs to another cluster', async () => {

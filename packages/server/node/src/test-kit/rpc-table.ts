@@ -58,14 +58,14 @@ const SUBJECT = `${TOPIC}-value`;
 const schema = v1.Schema.create({ type: v1.SchemaType.AVRO, text: '"int"' });
 const NODE = 99;
 const [topic, partition] = [TOPIC, 0];
-const place = { topic, partition };
+const topicPartition = { topic, partition };
 const records = [{ value: Buffer.from('x') }];
 const produce = v1.ProduceRequest.create({
-  entries: [{ ...place, payload: { $case: 'records', records: { records } } }],
+  entries: [{ ...topicPartition, payload: { $case: 'records', records: { records } } }],
 });
 const clusterRequest = { clusterId: 'another' };
 const asNode = 'CLUSTER_ACTION CLUSTER';
-const configs = (type: v1.ConfigResourceType) => ({ resources: [{ type }] });
+const configsRequest = (type: v1.ConfigResourceType) => ({ resources: [{ type }] });
 const alterConfigs = (type: v1.ConfigResourceType) => ({ resources: [{ resource: { type } }] });
 const transaction = { transactionalId: GONE, producerId: NODE };
 const scaled = { scalerMetadata: { consumerGroup: GROUP, topic } };
@@ -77,11 +77,11 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
   ...rows(v1.LogServiceDefinition, {
     produce: [produce, 'WRITE TOPIC'],
     produceStream: [{ correlationId: 1, request: produce }, 'WRITE TOPIC'],
-    fetch: [{ request: { $case: 'subscribe', subscribe: { subscriptionId: 1, ...place } } }, 'READ TOPIC'],
+    fetch: [{ request: { $case: 'subscribe', subscribe: { subscriptionId: 1, ...topicPartition } } }, 'READ TOPIC'],
     consume: [{ topic, start: { position: { $case: 'earliest', earliest: true } }, stopAtEnd: true }, 'READ TOPIC'],
-    listOffsets: [{ entries: [{ ...place, spec: { $case: 'latest', latest: true } }] }, 'DESCRIBE TOPIC'],
+    listOffsets: [{ entries: [{ ...topicPartition, spec: { $case: 'latest', latest: true } }] }, 'DESCRIBE TOPIC'],
     initProducerId: [{}],
-    deleteRecords: [{ entries: [{ ...place, beforeOffset: 0 }] }, 'DELETE TOPIC'],
+    deleteRecords: [{ entries: [{ ...topicPartition, beforeOffset: 0 }] }, 'DELETE TOPIC'],
     readKey: [{ topic, key: Buffer.from('k') }, 'READ TOPIC'],
   }),
   ...rows(v1.TelemetryServiceDefinition, {
@@ -98,9 +98,12 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
       { groupId: GONE, memberId: 'm', memberEpoch: 7, subscription: { topics: [topic] } },
       ['READ GROUP', 'READ TOPIC'],
     ],
-    commitOffsets: [{ groupId: GROUP, offsets: [{ partition: place, offset: 0 }] }, ['READ GROUP', 'READ TOPIC']],
-    fetchOffsets: [{ groupId: GROUP, partitions: [place] }, ['DESCRIBE GROUP', 'DESCRIBE TOPIC']],
-    deleteOffsets: [{ groupId: GONE, partitions: [place] }, ['DELETE GROUP', 'READ TOPIC']],
+    commitOffsets: [
+      { groupId: GROUP, offsets: [{ partition: topicPartition, offset: 0 }] },
+      ['READ GROUP', 'READ TOPIC'],
+    ],
+    fetchOffsets: [{ groupId: GROUP, partitions: [topicPartition] }, ['DESCRIBE GROUP', 'DESCRIBE TOPIC']],
+    deleteOffsets: [{ groupId: GONE, partitions: [topicPartition] }, ['DELETE GROUP', 'READ TOPIC']],
     listGroups: [{}, 'DESCRIBE GROUP', GROUP],
     describeGroups: [{ groupIds: [GROUP] }, 'DESCRIBE GROUP'],
     deleteGroups: [{ groupIds: [GONE] }, 'DELETE GROUP'],
@@ -122,11 +125,11 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     ],
     listShareGroups: [{}, 'DESCRIBE GROUP', QUEUE],
     describeShareGroups: [{ groupIds: [QUEUE] }, 'DESCRIBE GROUP'],
-    alterShareGroupOffsets: [{ groupId: GONE, offsets: [place] }, ['READ GROUP', 'READ TOPIC']],
+    alterShareGroupOffsets: [{ groupId: GONE, offsets: [topicPartition] }, ['READ GROUP', 'READ TOPIC']],
     alterShareGroupConfig: [{ groupId: GONE }, 'ALTER_CONFIGS GROUP'],
     deleteShareGroups: [{ groupIds: [GONE] }, 'DELETE GROUP'],
     readShareGroupState: [{ groupId: QUEUE }, 'DESCRIBE GROUP'],
-    writeShareGroupState: [{ state: { groupId: GONE, partitions: [place] } }, ['READ GROUP', 'READ TOPIC']],
+    writeShareGroupState: [{ state: { groupId: GONE, partitions: [topicPartition] } }, ['READ GROUP', 'READ TOPIC']],
   }),
   ...rows(v1.SchemaServiceDefinition, {
     registerSchema: [{ subject: SUBJECT, schema }, 'WRITE TOPIC'],
@@ -166,23 +169,23 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
   ...rows(v1.TransactionServiceDefinition, {
     initTransactions: [{ transactionalId: 'secret-writes', transactionTimeoutMs: 60_000 }, 'WRITE TRANSACTIONAL_ID'],
     addParticipants: [
-      { transactionalId: GONE, producerId: NODE, partitions: [place] },
+      { transactionalId: GONE, producerId: NODE, partitions: [topicPartition] },
       ['WRITE TRANSACTIONAL_ID', 'WRITE TOPIC'],
     ],
     endTransaction: [{ transactionalId: GONE, producerId: NODE, commit: true }, 'WRITE TRANSACTIONAL_ID'],
     prepareTransaction: [{ transactionalId: GONE, producerId: NODE }, 'WRITE TRANSACTIONAL_ID'],
     completeTransaction: [{ transactionalId: GONE }, 'WRITE TRANSACTIONAL_ID'],
     transact: [
-      { transactionalId: 'secret-writes', records: [{ ...place, records }], commit: true },
+      { transactionalId: 'secret-writes', records: [{ ...topicPartition, records }], commit: true },
       ['WRITE TRANSACTIONAL_ID', 'WRITE TOPIC'],
     ],
     transactStream: [
-      { transactionalId: 'secret-writes', records: [{ ...place, records }], commit: true },
+      { transactionalId: 'secret-writes', records: [{ ...topicPartition, records }], commit: true },
       ['WRITE TRANSACTIONAL_ID', 'WRITE TOPIC'],
     ],
     listTransactions: [{}, 'DESCRIBE TRANSACTIONAL_ID', ID],
     describeTransactions: [{ transactionalIds: [ID] }, 'DESCRIBE TRANSACTIONAL_ID'],
-    describeProducers: [{ partitions: [place] }, 'READ TOPIC'],
+    describeProducers: [{ partitions: [topicPartition] }, 'READ TOPIC'],
     abortTransaction: [{ transactionalId: GONE }, 'ALTER CLUSTER'],
   }),
   ...rows(v1.MetadataServiceDefinition, {
@@ -278,12 +281,12 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
   }),
   ...special(v1.GroupServiceDefinition, ' in a transaction', {
     commitOffsets: [
-      { groupId: GONE, offsets: [{ partition: place }], transaction },
+      { groupId: GONE, offsets: [{ partition: topicPartition }], transaction },
       ['READ GROUP', 'READ TOPIC', 'WRITE TRANSACTIONAL_ID'],
     ],
   }),
   ...special(v1.GroupServiceDefinition, ' that commits', {
-    subscribe: [{ request: { $case: 'commit', commit: { positions: [place] } } }, 'READ TOPIC'],
+    subscribe: [{ request: { $case: 'commit', commit: { positions: [topicPartition] } } }, 'READ TOPIC'],
   }),
   ...special(v1.ShareServiceDefinition, ' with dead letters', {
     shareConsume: [
@@ -295,7 +298,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     createTopics: [{ topics: [{ name: GONE, mirror: { link: GONE, topic } }] }, ['CREATE TOPIC', 'ALTER CLUSTER']],
   }),
   ...special(v1.AdminServiceDefinition, ' of brokers', {
-    describeConfigs: [configs(v1.ConfigResourceType.BROKER), 'DESCRIBE_CONFIGS CLUSTER'],
+    describeConfigs: [configsRequest(v1.ConfigResourceType.BROKER), 'DESCRIBE_CONFIGS CLUSTER'],
     incrementalAlterConfigs: [alterConfigs(v1.ConfigResourceType.BROKER), 'ALTER_CONFIGS CLUSTER'],
   }),
   ...[
@@ -305,7 +308,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     v1.ConfigResourceType.TENANT,
   ].flatMap((type) =>
     special(v1.AdminServiceDefinition, ` of type ${type}`, {
-      describeConfigs: [configs(type), 'ALTER CLUSTER'],
+      describeConfigs: [configsRequest(type), 'ALTER CLUSTER'],
       incrementalAlterConfigs: [alterConfigs(type), 'ALTER CLUSTER'],
     }),
   ),

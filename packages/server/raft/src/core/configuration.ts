@@ -73,7 +73,7 @@ const VERSION = 1;
 export function encodeConfiguration({ voters, learners }: Configuration): Uint8Array {
   const bytes: number[] = [VERSION];
   const u16 = (value: number): void => void bytes.push((value >>> 8) & 0xff, value & 0xff);
-  const text = (value: string): void => {
+  const writeText = (value: string): void => {
     assert(isPlainText(value), 'a directory id or endpoint must be a short ASCII string', { value });
     u16(value.length);
     for (let index = 0; index < value.length; index++) bytes.push(value.charCodeAt(index));
@@ -83,8 +83,8 @@ export function encodeConfiguration({ voters, learners }: Configuration): Uint8A
     for (const { id, directoryId, endpoint } of members) {
       u16(id >>> 16);
       u16(id & 0xffff);
-      text(directoryId);
-      text(endpoint);
+      writeText(directoryId);
+      writeText(endpoint);
     }
   }
   return Uint8Array.from(bytes);
@@ -105,7 +105,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration | undefine
     return value ?? 0;
   };
   const u16 = (): number => u8() * 0x100 + u8();
-  const text = (): string => {
+  const readText = (): string => {
     let value = '';
     for (let remaining = u16(); remaining > 0 && isIntact; remaining--) value += String.fromCharCode(u8());
     return value;
@@ -113,7 +113,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration | undefine
   const members = (): Member[] => {
     const list: Member[] = [];
     for (let remaining = u16(); remaining > 0 && isIntact; remaining--) {
-      list.push({ id: u16() * 0x1_0000 + u16(), directoryId: text(), endpoint: text() });
+      list.push({ id: u16() * 0x1_0000 + u16(), directoryId: readText(), endpoint: readText() });
     }
     return list;
   };

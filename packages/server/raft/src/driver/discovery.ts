@@ -81,16 +81,16 @@ export class Discovery {
 
   #dialTargets(): DialTarget[] {
     const { self, bootstrapServers } = this.ports;
-    const others = (members: readonly Member[]): Member[] =>
+    const otherMembers = (members: readonly Member[]): Member[] =>
       members.filter(({ id, endpoint }) => id !== self.id && endpoint !== self.endpoint);
     if (this.#isActiveVoter)
-      return others(this.voters)
+      return otherMembers(this.voters)
         .filter(({ id }) => id > self.id)
         .map(target);
     const cache = new Map<string, DialTarget>();
     for (const endpoint of bootstrapServers)
       if (endpoint !== self.endpoint) cache.set(endpoint, { endpoint, id: undefined });
-    for (const member of [...others(this.voters), ...others(this.#reportedVoters)])
+    for (const member of [...otherMembers(this.voters), ...otherMembers(this.#reportedVoters)])
       cache.set(member.endpoint, target(member));
     return [...cache.values()];
   }

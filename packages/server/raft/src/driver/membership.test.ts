@@ -3,7 +3,7 @@ import { TestQuorum, turn } from '../test-kit/test-quorum.js';
 import type { QuorumNode } from '../test-kit/test-quorum.js';
 
 const bytes = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text));
-const texts = (count: number, prefix = 'c'): string[] =>
+const numberedTexts = (count: number, prefix = 'c'): string[] =>
   Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 const TIMEOUT = { timeoutMs: 10_000 };
 
@@ -57,7 +57,7 @@ describe('a node that joins', () => {
 describe('adding a voter', () => {
   it('grows a quorum from one voter to five while it keeps committing', async () => {
     quorum = await TestQuorum.started(1, { snapshotAfterBytes: 2_000, keepBehindSnapshotBytes: 0 });
-    await propose(...texts(100));
+    await propose(...numberedTexts(100));
     for (const id of [2, 3, 4, 5]) {
       await quorum.join(id, [1]);
       await untilObserved(id);
@@ -73,7 +73,7 @@ describe('adding a voter', () => {
     await quorum.crash(1);
     await quorum.crash(leader.id === 1 ? 2 : 3);
     await propose('after');
-    const expected = [...texts(100), ...[2, 3, 4, 5].map((id) => `while ${id} is added`), 'after'];
+    const expected = [...numberedTexts(100), ...[2, 3, 4, 5].map((id) => `while ${id} is added`), 'after'];
     for (const { stateMachine } of quorum.nodes.values()) {
       await quorum.until('all agree', () => stateMachine.commands.length === expected.length);
       expect(stateMachine.commands).toEqual(expected);
@@ -109,7 +109,7 @@ describe('adding a voter', () => {
   it('times out if the new voter does not catch up, and can be retried', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
-    await propose(...texts(10));
+    await propose(...numberedTexts(10));
     await quorum.join(9, [leader.id]);
     await untilObserved(9);
     quorum.network.cut(9);
@@ -193,7 +193,7 @@ describe('removing a voter', () => {
 describe('a node whose disk is lost', () => {
   it('a node that lost its disk rejoins as a new replica, and votes once the old replica is removed', async () => {
     quorum = await TestQuorum.started(3);
-    await propose(...texts(20));
+    await propose(...numberedTexts(20));
     const leader = await quorum.untilLeader();
     const lost = leader.id === 3 ? 2 : 3;
     const oldDirectory = quorum.get(lost).node.status.directoryId;

@@ -3,7 +3,7 @@ import { RecordingStateMachine } from '../test-kit/recording-state-machine.js';
 import { TestQuorum, turn } from '../test-kit/test-quorum.js';
 
 const bytes = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text));
-const texts = (count: number, prefix = 'c'): string[] =>
+const numberedTexts = (count: number, prefix = 'c'): string[] =>
   Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 
 describe('a quorum of one', () => {
@@ -60,7 +60,7 @@ describe('a quorum of one', () => {
     await turn();
     expect(writes).toBe(1);
     const others: Promise<unknown>[] = [];
-    for (const text of texts(200)) {
+    for (const text of numberedTexts(200)) {
       others.push(node.propose(bytes(text)));
       if (others.length % 50 === 0) await turn();
     }
@@ -68,7 +68,7 @@ describe('a quorum of one', () => {
     release();
     await Promise.all([first, ...others]);
     expect(writes).toBe(2);
-    expect(stateMachine.commands).toEqual(['first', ...texts(200)]);
+    expect(stateMachine.commands).toEqual(['first', ...numberedTexts(200)]);
     await quorum.stop();
   });
 
@@ -141,7 +141,7 @@ describe('local snapshots', () => {
   it('snapshots keep the log short, and are restored on restart', async () => {
     const quorum = await TestQuorum.started(1, small);
     const { node, stateMachine, store } = await quorum.untilLeader();
-    for (const text of texts(300)) await node.propose(bytes(text));
+    for (const text of numberedTexts(300)) await node.propose(bytes(text));
     await quorum.until('a snapshot', () => node.status.snapshotIndex > 200);
     await turn();
     const { entries } = await store.readChunk({ gte: Buffer.from('e'), lt: Buffer.from('f'), chunkBytes: 1e9 });
@@ -151,7 +151,7 @@ describe('local snapshots', () => {
     expect(restarted.stateMachine.restores).toBe(1);
     await quorum.untilLeader();
     expect(restarted.stateMachine.commands).toEqual(stateMachine.commands);
-    expect(restarted.stateMachine.commands).toEqual(texts(300));
+    expect(restarted.stateMachine.commands).toEqual(numberedTexts(300));
     await quorum.stop();
   });
 
@@ -161,7 +161,7 @@ describe('local snapshots', () => {
       const { node } = await quorum.untilLeader();
       const acknowledged: string[] = [];
       const crashAt = 40 + quorum.random.below(150);
-      for (const text of texts(200)) {
+      for (const text of numberedTexts(200)) {
         await node.propose(bytes(text));
         acknowledged.push(text);
         if (acknowledged.length === crashAt) break;
@@ -227,13 +227,13 @@ describe('a quorum of three', () => {
     const leader = await quorum.untilLeader();
     const laggingId = leader.id === 3 ? 2 : 3;
     await quorum.crash(laggingId);
-    for (const text of texts(200)) {
+    for (const text of numberedTexts(200)) {
       await quorum.settled(leader.node.propose(bytes(text)));
     }
     const restarted = await quorum.start(laggingId);
     await quorum.until('the node has caught up', () => restarted.stateMachine.commands.length === 200);
     expect(restarted.stateMachine.restores).toBe(1);
-    expect(restarted.stateMachine.commands).toEqual(texts(200));
+    expect(restarted.stateMachine.commands).toEqual(numberedTexts(200));
     expect(quorum.network.delivered.get('snapshotChunk')).toBeGreaterThan(3);
     // After a crash, the node starts from the received snapshot as it would from a local one.
     await quorum.crash(laggingId, { loseAll: true });
@@ -249,13 +249,13 @@ describe('a quorum of three', () => {
     const leader = await quorum.untilLeader();
     const laggingId = leader.id === 3 ? 2 : 3;
     await quorum.crash(laggingId);
-    for (const text of texts(100)) {
+    for (const text of numberedTexts(100)) {
       await quorum.settled(leader.node.propose(bytes(text)));
     }
     const restarted = await quorum.start(laggingId);
     quorum.network.lossOneIn = 8;
     await quorum.until('the node has caught up', () => restarted.stateMachine.commands.length === 100, 120_000);
-    expect(restarted.stateMachine.commands).toEqual(texts(100));
+    expect(restarted.stateMachine.commands).toEqual(numberedTexts(100));
     await quorum.stop();
   });
 });
@@ -267,7 +267,7 @@ describe('restoring the state machine', () => {
     const leader = await quorum.untilLeader();
     const laggingId = leader.id === 3 ? 2 : 3;
     await quorum.crash(laggingId);
-    for (const text of texts(100)) {
+    for (const text of numberedTexts(100)) {
       await quorum.settled(leader.node.propose(bytes(text)));
     }
     const restore = RecordingStateMachine.prototype.restore;
@@ -290,7 +290,7 @@ describe('restoring the state machine', () => {
     release?.();
     jest.restoreAllMocks();
     await quorum.until('the node has caught up', () => restarted.stateMachine.commands.length === 101);
-    expect(restarted.stateMachine.commands).toEqual([...texts(100), 'more']);
+    expect(restarted.stateMachine.commands).toEqual([...numberedTexts(100), 'more']);
     await quorum.stop();
   });
 });

@@ -104,14 +104,14 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
   const [first, ...others] = nodes.map(({ stateMachine }) => stateMachine.commands);
   for (const other of others) expect(other).toEqual(first);
   // Each acknowledged proposal appears once, after all those that were acknowledged before it was made.
-  const places = new Map(first?.map((text, index) => [text, index]));
+  const indexByText = new Map(first?.map((text, index) => [text, index]));
   let furthest = -1;
   const furthestOf = [
     furthest,
-    ...acknowledged.map((text) => (furthest = Math.max(furthest, places.get(text) ?? Infinity))),
+    ...acknowledged.map((text) => (furthest = Math.max(furthest, indexByText.get(text) ?? Infinity))),
   ];
   for (const text of acknowledged) {
-    expect(places.get(text)).toBeGreaterThan(furthestOf[acknowledgedBefore.get(text) ?? 0] ?? Infinity);
+    expect(indexByText.get(text)).toBeGreaterThan(furthestOf[acknowledgedBefore.get(text) ?? 0] ?? Infinity);
   }
   expect(new Set(first).size).toBe(first?.length);
   tally.acknowledged += acknowledged.length;

@@ -96,12 +96,13 @@ test('acls honours every repeated option, like kafka-acls', async () => {
 test('topics supports name patterns and shows topic-level overrides', async () => {
   await done('topics', 'create', 'visits.eu', 'visits.us');
   await done('topics', 'create', 'bills', '--config', 'retention.ms=60000');
-  const names = async (...argv: readonly string[]) => (await runJson('topics', ...argv)).map(({ name }) => name).sort();
-  expect(await names('list', 'visits.*')).toEqual(['visits.eu', 'visits.us']);
-  expect(await names('describe', '.*eu,bills')).toEqual(['bills', 'visits.eu']);
-  expect(await names('describe', '--with-overrides')).toEqual(['bills']);
+  const topicNames = async (...argv: readonly string[]) =>
+    (await runJson('topics', ...argv)).map(({ name }) => name).sort();
+  expect(await topicNames('list', 'visits.*')).toEqual(['visits.eu', 'visits.us']);
+  expect(await topicNames('describe', '.*eu,bills')).toEqual(['bills', 'visits.eu']);
+  expect(await topicNames('describe', '--with-overrides')).toEqual(['bills']);
   const [bills] = await runJson('topics', 'describe', 'bills');
-  expect(await names('describe', '--topic-id', String(bills?.['topicId']))).toEqual(['bills']);
+  expect(await topicNames('describe', '--topic-id', String(bills?.['topicId']))).toEqual(['bills']);
   expect((await barnabas('topics', 'describe', '--topic-id', 'none')).err).toContain('No topic has the id none');
   expect((await barnabas('topics', 'describe', 'bills', '--topic-id', 'none')).code).toBe(2);
   expect(await done('topics', 'describe', 'bills')).toMatch(/^bills: 1 partition, topic id \S+\n/);
@@ -124,8 +125,8 @@ test('configs merges lists that are given in several options', async () => {
   await done('topics', 'create', 'lists');
   const lists = ['--topic', 'lists', '--add-config', 'retention.ms=70000,segment.ms=80000', '--add-config'];
   await done('configs', 'alter', ...lists, 'max.message.bytes=9000');
-  const keys = async () => (await done('configs', 'describe', '--topic', 'lists')).match(/^[a-z.]+/gm) ?? [];
-  expect((await keys()).sort()).toEqual(['max.message.bytes', 'retention.ms', 'segment.ms']);
+  const describedKeys = async () => (await done('configs', 'describe', '--topic', 'lists')).match(/^[a-z.]+/gm) ?? [];
+  expect((await describedKeys()).sort()).toEqual(['max.message.bytes', 'retention.ms', 'segment.ms']);
   const describeAll = async (type: string) => done('configs', 'describe', '--entity-type', type);
   expect(await describeAll('topics')).toMatch(/^lists +retention\.ms +70000 +dynamic topic$/m);
   expect(await describeAll('topics')).not.toMatch(/^visits/m);

@@ -9,7 +9,7 @@ beforeEach(() => {
 });
 afterEach(() => cli.close());
 
-const empty = (brokerId: number) => {
+const emptyBroker = (brokerId: number) => {
   for (const partition of [0, 1]) {
     const { replicas } = cli.cluster.replicas.of(cli.partition('t', partition));
     cli.place(
@@ -52,7 +52,7 @@ test('brokers list prints the registered brokers', async () => {
 test('decommission finishes when the broker is empty, and unregister requires it to be stopped', async () => {
   let requested = 0;
   cli.cluster.intercept(({ method }) => {
-    if (method === 'DecommissionBroker' && ++requested === 3) empty(3);
+    if (method === 'DecommissionBroker' && ++requested === 3) emptyBroker(3);
     return undefined;
   });
   const { code, out, err } = await cli.run(['brokers', 'decommission', '3', '--interval-ms', '1'], {

@@ -21,11 +21,11 @@ export const decommission: Action<DecommissionFlags> = async (context, ids, flag
     });
   }
   let exitCode: number = EXIT_OK;
-  for (const brokerId of brokerIds) exitCode = Math.max(exitCode, await empty(context, brokerId, flags));
+  for (const brokerId of brokerIds) exitCode = Math.max(exitCode, await emptyBroker(context, brokerId, flags));
   return exitCode;
 };
 
-function empty(context: CommandContext, brokerId: number, flags: DecommissionFlags): Promise<number> {
+function emptyBroker(context: CommandContext, brokerId: number, flags: DecommissionFlags): Promise<number> {
   return context.withClient(async (client) => {
     const admin = client.admin();
     if (flags.cancel === true) {

@@ -383,11 +383,11 @@ test('a share group receives records of open transactions only while it is confi
 });
 
 test('share group configs override the settings that its consumers request', async () => {
-  const configs = (action: string, ...more: string[]) =>
+  const runConfigs = (action: string, ...more: string[]) =>
     barnabas(['configs', action, '--entity-type', 'groups', '--entity-name', 'parcels', ...more]);
   const added = 'share.delivery.count.limit=3,share.auto.offset.reset=latest,barnabas.share.retry.backoff.ms=0';
-  expect((await configs('alter', '--add-config', added)).out).toMatch(/^altered group parcels: /);
-  expect((await configs('alter', '--delete', 'share.auto.offset.reset')).code).toBe(0);
+  expect((await runConfigs('alter', '--add-config', added)).out).toMatch(/^altered group parcels: /);
+  expect((await runConfigs('alter', '--delete', 'share.auto.offset.reset')).code).toBe(0);
   client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   const queue = client.queue('parcels', { deliveryCountLimit: 1, recordLockDurationMs: 7_000 });
   const deliveries: number[] = [];
@@ -399,14 +399,14 @@ test('share group configs override the settings that its consumers request', asy
   await until(() => deliveries.length >= 3);
   await worker.close();
   expect(deliveries).toEqual([1, 2, 3]);
-  expect((await configs('describe')).out).toMatch(
+  expect((await runConfigs('describe')).out).toMatch(
     /^KEY +VALUE +SOURCE\nshare\.delivery\.count\.limit +3 +group\nbarnabas\.share\.retry\.backoff\.ms +0 +group\n$/,
   );
-  expect((await configs('describe', '--key', 'share.record.lock.duration.ms')).out).toMatch(
+  expect((await runConfigs('describe', '--key', 'share.record.lock.duration.ms')).out).toMatch(
     /^share\.record\.lock\.duration\.ms +7000 +consumers or default$/m,
   );
   for (const wrong of ['share.auto.offset.reset=middle', 'share.delivery.count.limit=0', 'retention.ms=1']) {
-    expect((await configs('alter', '--set', wrong)).code).toBe(2);
+    expect((await runConfigs('alter', '--set', wrong)).code).toBe(2);
   }
   await barnabas(['share-groups', 'delete', 'parcels']);
 });

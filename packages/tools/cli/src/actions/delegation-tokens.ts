@@ -8,7 +8,7 @@ interface CreateFlags {
   readonly maxLifetime?: number;
 }
 
-const time = (ms: number): string => new Date(ms).toISOString();
+const formatTime = (ms: number): string => new Date(ms).toISOString();
 
 function withTokenAdmin<T>(context: CommandContext, use: (tokens: DelegationTokenAdmin) => Promise<T>): Promise<T> {
   return context.withClient((client) => use(client.admin().delegationTokens()));
@@ -30,7 +30,7 @@ export const create: Action<CreateFlags> = async (context, _args, { owner, renew
   context.output.line(`sasl.username=${token.tokenId}`);
   context.output.line(`sasl.password=${token.hmac}`);
   context.note(
-    `the token authenticates as ${token.owner} until ${time(token.expiryTimestampMs)}, unless it is renewed`,
+    `the token authenticates as ${token.owner} until ${formatTime(token.expiryTimestampMs)}, unless it is renewed`,
   );
   return undefined;
 };
@@ -45,8 +45,8 @@ export const list: Action<{ readonly all?: boolean }> = async (context, _args, {
     token.tokenId,
     token.owner,
     token.renewers.join(', '),
-    time(token.expiryTimestampMs),
-    time(token.maxTimestampMs),
+    formatTime(token.expiryTimestampMs),
+    formatTime(token.maxTimestampMs),
   ]);
   context.output.table(['token', 'owner', 'renewers', 'expires', 'max expiry'], rows);
   return undefined;
@@ -54,7 +54,7 @@ export const list: Action<{ readonly all?: boolean }> = async (context, _args, {
 
 export const renew: Action<{ readonly for?: number }> = async (context, [id = ''], flags) => {
   const until = await withTokenAdmin(context, (tokens) => tokens.renew(id, flags.for));
-  context.output.line(`${id} is valid until ${time(until)}`);
+  context.output.line(`${id} is valid until ${formatTime(until)}`);
   return undefined;
 };
 
@@ -66,6 +66,6 @@ interface ExpireFlags {
 export const expire: Action<ExpireFlags> = async (context, [id = ''], flags) => {
   const { in: periodMs = 0, anyOwner = false } = flags;
   const until = await withTokenAdmin(context, (tokens) => tokens.expire(id, { periodMs, anyOwner }));
-  context.output.line(periodMs === 0 ? `${id} has expired` : `${id} expires at ${time(until)}`);
+  context.output.line(periodMs === 0 ? `${id} has expired` : `${id} expires at ${formatTime(until)}`);
   return undefined;
 };

@@ -34,8 +34,8 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
       findings: checkMachine(machine),
     },
   ];
-  const places = context.bootstrap.map((address): NodeAddress => ({ name: 'the bootstrap address', address }));
-  checkResults.push(await checkConnectivity(context, 'bootstrap', places));
+  const addresses = context.bootstrap.map((address): NodeAddress => ({ name: 'the bootstrap address', address }));
+  checkResults.push(await checkConnectivity(context, 'bootstrap', addresses));
   const facts = await factsOf(context);
   if (facts instanceof Error) {
     const advice = 'start a node with "barnabas start", or specify another address with --bootstrap host:port';

@@ -38,9 +38,9 @@ test.each(FILES)('a file with too many %s gets a clear error', async (_, text, m
 });
 
 test('internal topics of SQL and Connect are listed only on request', async () => {
-  const names = async (...flags: string[]) =>
+  const topicNames = async (...flags: string[]) =>
     ((await cli.json(['topics', 'list', ...flags])) as { name: string }[]).map(({ name }) => name).sort();
-  expect(await names()).toEqual(['db-changelog', 't']);
-  expect(await names('--internal')).toHaveLength(5);
-  expect(await names('connect-.*')).toEqual(['connect-offsets']);
+  expect(await topicNames()).toEqual(['db-changelog', 't']);
+  expect(await topicNames('--internal')).toHaveLength(5);
+  expect(await topicNames('connect-.*')).toEqual(['connect-offsets']);
 });

@@ -34,7 +34,7 @@ afterAll(async () => {
 const barnabas = (...argv: string[]) => run([...argv, '--bootstrap', node.bootstrap ?? '']);
 
 /** The directories of the partitions of clicks. */
-async function places(): Promise<Record<number, string>> {
+async function replicaDirectories(): Promise<Record<number, string>> {
   const { out } = await barnabas('log-dirs', 'describe', 'clicks', '--json');
   const [broker] = JSON.parse(out) as [{ logDirs: { path: string; replicas: { partition: number }[] }[] }];
   const found = broker.logDirs.flatMap((item) =>
@@ -46,7 +46,7 @@ async function places(): Promise<Record<number, string>> {
 const otherThan = (directory = '') => (directory === disks[0] ? disks[1] : disks[0]);
 
 test('log-dirs lists directories with their logs, and moves a log without losing records', async () => {
-  const before = await places();
+  const before = await replicaDirectories();
   expect(Object.values(before).sort()).toEqual([...disks]);
   const { out } = await barnabas('log-dirs', 'list');
   expect(out).toMatch(/^BROKER +DIRECTORY +LOGS +SIZE +DISK FREE +DISK\n/);
@@ -57,13 +57,13 @@ test('log-dirs lists directories with their logs, and moves a log without losing
     code: 0,
     out: `clicks-1 is in ${target}\n`,
   });
-  expect(await places()).toEqual({ 0: target, 1: target });
+  expect(await replicaDirectories()).toEqual({ 0: target, 1: target });
   const consumed = await barnabas('consume', 'clicks', '--from-beginning', '--max-messages', '20');
   expect(consumed.out.trim().split('\n').sort()).toEqual([...VALUES].sort());
 });
 
 test('a reassignment plan places logs in the given directories', async () => {
-  const before = await places();
+  const before = await replicaDirectories();
   const plan = path.join(root, 'plan.json');
   const partition = (number: number, directory: string) => ({
     topic: 'clicks',
@@ -74,8 +74,8 @@ test('a reassignment plan places logs in the given directories', async () => {
   const target = otherThan(before[0]);
   writeFileSync(plan, JSON.stringify({ version: 1, partitions: [partition(0, target), partition(1, 'any')] }));
   expect(await barnabas('reassign', 'execute', '--plan', plan)).toMatchObject({ code: 0 });
-  while ((await places())[0] !== target);
-  expect((await places())[1]).toBe(before[1]);
+  while ((await replicaDirectories())[0] !== target);
+  expect((await replicaDirectories())[1]).toBe(before[1]);
 
   writeFileSync(plan, JSON.stringify({ partitions: [{ ...partition(0, target), log_dirs: ['any', 'any'] }] }));
   expect((await barnabas('reassign', 'execute', '--plan', plan)).err).toContain('has 1 replicas but 2 log_dirs');

@@ -27,9 +27,9 @@ let kafkaPort = 0;
 let completion: ReturnType<typeof run>;
 
 function file(name: string, content: string | Buffer): string {
-  const place = path.join(root, name);
-  writeFileSync(place, content);
-  return place;
+  const entryPath = path.join(root, name);
+  writeFileSync(entryPath, content);
+  return entryPath;
 }
 
 const valueOf = (secret: string, key: string) =>

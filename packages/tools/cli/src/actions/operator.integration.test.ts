@@ -56,8 +56,8 @@ beforeAll(async () => {
   writeFileSync(ca ?? '', authority.certificate);
   const server = ['--kubernetes-url', await kubernetes.start(), '--kubernetes-token-file', token ?? ''];
   const connect = `http://127.0.0.1:${(workers.address() as AddressInfo).port}`;
-  const places = ['--bootstrap', node.bootstrap ?? '', '--connect-url', connect, '--kubernetes-ca-file', ca ?? ''];
-  completion = run(['operator', '--namespace', 'a', '--interval-ms', '1000', ...server, ...places], {
+  const targetArgs = ['--bootstrap', node.bootstrap ?? '', '--connect-url', connect, '--kubernetes-ca-file', ca ?? ''];
+  completion = run(['operator', '--namespace', 'a', '--interval-ms', '1000', ...server, ...targetArgs], {
     interrupted: interruption.signal,
   });
 }, 60_000);

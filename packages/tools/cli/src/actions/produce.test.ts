@@ -21,7 +21,7 @@ const withCluster = (options: RunOptions = {}): RunOptions => ({
 });
 const produce = (argv: readonly string[], stdin: readonly Buffer[] | RunOptions['stdin'] = []) =>
   run(['produce', ...argv, '--linger-ms', '0'], withCluster({ stdin }));
-const values = (topic: string, partition = 0) =>
+const valuesOf = (topic: string, partition = 0) =>
   cluster.records(topic, partition).map(({ value }) => Buffer.from(value ?? []).toString('latin1'));
 
 test('--encoding binary sends each line unchanged, however standard input is chunked', async () => {
@@ -30,15 +30,15 @@ test('--encoding binary sends each line unchanged, however standard input is chu
     fc.asyncProperty(arbitraryInput, fc.array(fc.nat(60), { maxLength: 4 }), async (bytes, cuts) => {
       const before = cluster.records('t').length;
       const input = Buffer.from(bytes);
-      const places = [0, ...cuts.map((cut) => Math.min(cut, input.length)), input.length].sort((a, b) => a - b);
-      const chunks = places.slice(1).map((place, index) => Buffer.from(input.subarray(places[index], place)));
+      const splitPoints = [0, ...cuts.map((cut) => Math.min(cut, input.length)), input.length].sort((a, b) => a - b);
+      const chunks = splitPoints.slice(1).map((place, index) => Buffer.from(input.subarray(splitPoints[index], place)));
       const { code, err } = await produce(
         ['t', '--encoding', 'binary'],
         chunks.filter((chunk) => chunk.length > 0),
       );
       const text = input.toString('latin1');
       const lines = text === '' ? [] : (text.endsWith('\n') ? text.slice(0, -1) : text).split('\n');
-      expect(values('t').slice(before)).toEqual(lines);
+      expect(valuesOf('t').slice(before)).toEqual(lines);
       expect(err).toMatch(new RegExp(`^${count(lines.length, 'record')} acknowledged, `));
       expect(code).toBe(0);
     }),
@@ -78,7 +78,7 @@ test('a line above the request size limit fails with the setting to raise', asyn
   expect(err).toContain("line 2 is longer than 1000 bytes. Raise --max-request-size and the topic's max.message.bytes");
   expect(err).toMatch(/\[MESSAGE_TOO_LARGE\]\n$/);
   expect(code).toBe(1);
-  expect(values('t')).toEqual(['ok']);
+  expect(valuesOf('t')).toEqual(['ok']);
 });
 
 test('produce succeeds only if every record was acknowledged', async () => {
@@ -93,12 +93,12 @@ test('retries after a lost response without writing duplicates', async () => {
   cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
   const { code } = await produce(['t'], [Buffer.from('a\nb\nc\n')]);
   expect(code).toBe(0);
-  expect(values('t')).toEqual(['a', 'b', 'c']);
+  expect(valuesOf('t')).toEqual(['a', 'b', 'c']);
 });
 
 test('produce honours --partition and --json', async () => {
   const { code, out, err } = await produce(['eight', '--partition', '5', '--json'], [Buffer.from('a\n')]);
-  expect(values('eight', 5)).toEqual(['a']);
+  expect(valuesOf('eight', 5)).toEqual(['a']);
   expect(JSON.parse(out)).toMatchObject({ records: 1, bytes: 2, interrupted: false });
   expect([code, err]).toEqual([0, '']);
 });
@@ -112,7 +112,7 @@ test('an interrupt stops reading, flushes pending records and exits with a nonze
   stdin.write('begun');
   interruption.abort();
   const { code, err } = await running;
-  expect(values('t')).toEqual(['first']);
+  expect(valuesOf('t')).toEqual(['first']);
   expect(err).toContain('1 record acknowledged before the interruption');
   expect(code).toBe(130);
 });
@@ -164,7 +164,7 @@ describe('input formats', () => {
     );
     expect(code).toBe(1);
     expect((await produce(['t', '--format', 'json', '--repartition'], input())).code).toBe(0);
-    expect(values('t')).toEqual(['a']);
+    expect(valuesOf('t')).toEqual(['a']);
   });
 
   test('adds headers to all records, and converts the null marker to null', async () => {
@@ -217,7 +217,7 @@ test('a conditional append writes all lines atomically, or none', async () => {
   expect(await produce(['t', '--partition', '0', '--expect-end-offset', '2'], [Buffer.from('3')])).toMatchObject({
     code: 0,
   });
-  expect(values('t')).toEqual(['1', '2', '3']);
+  expect(valuesOf('t')).toEqual(['1', '2', '3']);
 });
 
 describe('producing to a missing topic', () => {
@@ -240,7 +240,7 @@ describe('producing to a missing topic', () => {
     const lines = [0, 2, 1, 2].map((partition) => JSON.stringify({ value: `v${partition}`, partition }));
     const { code, err } = await produce(['copy', '--format', 'json'], [Buffer.from(lines.join('\n'))]);
     expect([code, err]).toEqual([0, expect.stringContaining('topic copy to 3 partitions') as string]);
-    expect([0, 1, 2].map((partition) => values('copy', partition))).toEqual([['v0'], ['v1'], ['v2', 'v2']]);
+    expect([0, 1, 2].map((partition) => valuesOf('copy', partition))).toEqual([['v0'], ['v1'], ['v2', 'v2']]);
   });
 
   test('does not create the topic for empty input, or if auto-creation is disabled', async () => {

@@ -200,8 +200,8 @@ class Sender {
   /** Fields are listed explicitly, because a spread would dominate the per-line cost. */
   #toOutgoingRecord({ key, value, headers, timestamp, partition }: InputRecord, line: number): OutgoingRecord {
     const { name: topic, partitions } = this.target;
-    const place = this.flags.partition ?? (this.flags.repartition === true ? undefined : partition);
-    if (partition !== undefined && place === partition && partition >= partitions) {
+    const targetPartition = this.flags.partition ?? (this.flags.repartition === true ? undefined : partition);
+    if (partition !== undefined && targetPartition === partition && partition >= partitions) {
       throw new CliError(
         `Line ${line} specifies partition ${partition}, but topic ${topic} has ${count(partitions, 'partition')}. Add partitions, or use --repartition to partition by key.`,
         undefined,
@@ -210,14 +210,14 @@ class Sender {
     }
     const added = this.flags.header;
     if (headers === undefined && timestamp === undefined && added === undefined) {
-      return place === undefined ? { topic, key, value } : { topic, partition: place, key, value };
+      return targetPartition === undefined ? { topic, key, value } : { topic, partition: targetPartition, key, value };
     }
     return {
       topic,
       key,
       value,
       headers: added === undefined ? (headers ?? []) : [...(headers ?? []), ...added],
-      ...(place === undefined ? {} : { partition: place }),
+      ...(targetPartition === undefined ? {} : { partition: targetPartition }),
       ...(timestamp === undefined ? {} : { timestamp }),
     };
   }

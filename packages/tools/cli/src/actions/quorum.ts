@@ -34,13 +34,13 @@ function statusLines(quorum: QuorumDescription): readonly string[] {
     ['high watermark', quorum.highWatermark],
     ['snapshot', quorum.snapshotOffset],
     ['max voter lag', greatestLag(voters)],
-    ['voters', names(voters)],
-    ['observers', observers.length === 0 ? 'none' : names(observers)],
+    ['voters', formatReplicas(voters)],
+    ['observers', observers.length === 0 ? 'none' : formatReplicas(observers)],
   ];
   return facts.map(([what, value]) => `${what.padEnd(24)} ${value}`);
 }
 
-function names(replicas: readonly QuorumReplica[]): string {
+function formatReplicas(replicas: readonly QuorumReplica[]): string {
   return replicas.map(({ id, address, directoryId }) => `${id}@${address}:${directoryId}`).join(', ');
 }
 

@@ -12,7 +12,7 @@ afterEach(() => cli.close());
 
 const rebalance = (...argv: string[]) => cli.run(['rebalance', '--measure-ms', '0', ...argv]);
 const replicasOf = (partition: number) => cli.cluster.replicas.of(cli.partition('a', partition)).replicas;
-const all = () => Array.from({ length: 6 }, (_, index) => replicasOf(index));
+const allReplicas = () => Array.from({ length: 6 }, (_, index) => replicasOf(index));
 
 test('moves replicas and leaders in batches until the brokers are balanced', async () => {
   cli.cluster.intercept(({ method }) => {
@@ -24,9 +24,9 @@ test('moves replicas and leaders in batches until the brokers are balanced', asy
   expect(out).toMatch(/\n +3 .* 0 → 4 +0 → 2\n/);
   expect(out).toMatch(/partitions changed\n$/);
   expect([code, err]).toEqual([0, expect.stringContaining('partitions and moves 4 replicas: 0 B to copy')]);
-  const counts = [1, 2, 3].map((id) => all().filter((replicas) => replicas.includes(id)).length);
+  const counts = [1, 2, 3].map((id) => allReplicas().filter((replicas) => replicas.includes(id)).length);
   expect(counts).toEqual([4, 4, 4]);
-  expect(new Set(all().map(([leader]) => leader))).toEqual(new Set([1, 2, 3]));
+  expect(new Set(allReplicas().map(([leader]) => leader))).toEqual(new Set([1, 2, 3]));
   const throttles = (await cli.run(['configs', 'describe', '--topic', 'a'])).out;
   expect(throttles).not.toContain('throttled');
   expect((await rebalance()).err).toContain('the brokers are balanced within 10 %');
@@ -35,7 +35,7 @@ test('moves replicas and leaders in batches until the brokers are balanced', asy
 test('rebalance changes nothing in a dry run, or when it only prints a plan', async () => {
   const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-rebalance-'));
   try {
-    const before = all();
+    const before = allReplicas();
     expect(await cli.json(['rebalance', '--measure-ms', '0', '--dry-run'])).toMatchObject({
       brokers: [{ id: 1, before: { replicas: 6 }, after: { replicas: 4 } }, { id: 2 }, { id: 3 }],
       copiedBytes: 0,
@@ -46,7 +46,7 @@ test('rebalance changes nothing in a dry run, or when it only prints a plan', as
       version: 1,
       partitions: expect.arrayContaining([expect.objectContaining({ topic: 'a' })]),
     });
-    expect(all()).toEqual(before);
+    expect(allReplicas()).toEqual(before);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -255,8 +255,8 @@ test('a materialized table emits one record for each row that a commit changes',
   );
   const total = 'SELECT sum(c) AS c, sum(s) AS s FROM sums';
   await until(async () => JSON.stringify(await rowsOf(admin, total)) === '[{"c":5000,"s":12497500}]');
-  const places = [0, 1].map((partition) => ({ topic: 'sums', partition, spec: 'latest' as const }));
-  const written = (await admin.admin().listOffsets(places)).reduce((sum, { offset }) => sum + offset, 0);
+  const offsetQueries = [0, 1].map((partition) => ({ topic: 'sums', partition, spec: 'latest' as const }));
+  const written = (await admin.admin().listOffsets(offsetQueries)).reduce((sum, { offset }) => sum + offset, 0);
   expect(written).toBeLessThan(500);
   await rowsOf(admin, 'DROP TABLE sums DELETE TOPIC; DROP STREAM many DELETE TOPIC');
 });
@@ -299,6 +299,6 @@ test('a materialized table stays up to date across a restart until it is dropped
   await expect(rowsOf(admin, other)).rejects.toThrow('is read by totals');
   await rowsOf(admin, 'DROP TABLE totals DELETE TOPIC; DROP STREAM clicks');
   // The query's internal resources are deleted too.
-  const names = async () => (await admin.admin().listTopics()).map(({ name }) => name);
-  await until(async () => !(await names()).some((name) => name.includes('totals')));
+  const topicNames = async () => (await admin.admin().listTopics()).map(({ name }) => name);
+  await until(async () => !(await topicNames()).some((name) => name.includes('totals')));
 });

@@ -138,11 +138,11 @@ class CsvView {
   begin(columns: readonly SqlColumn[]): void {
     if (this.#names !== undefined) this.context.output.line('');
     this.#names = columns.map(({ name }) => name);
-    this.#line(this.#names);
+    this.#writeCsvLine(this.#names);
   }
 
   add(row: Readonly<Record<string, unknown>>): void {
-    this.#line((this.#names ?? []).map((name) => cellOf(row[name])));
+    this.#writeCsvLine((this.#names ?? []).map((name) => cellOf(row[name])));
   }
 
   gone(key: Readonly<Record<string, unknown>>): void {
@@ -159,7 +159,7 @@ class CsvView {
     this.context.output.push();
   }
 
-  #line(cells: readonly (string | null)[]): void {
+  #writeCsvLine(cells: readonly (string | null)[]): void {
     this.context.output.line(csvLine(cells, this.delimiter));
     this.#push ??= setImmediate(() => this.end());
   }

@@ -23,8 +23,8 @@ const format = (argv: readonly string[], stdin: readonly string[] = []) =>
 test('users added by storage format can authenticate to the cluster', async () => {
   const port = await reservePort();
   const users = ['--add-scram', 'SCRAM-SHA-512=[name=klamm]', '--add-scram', 'SCRAM-SHA-256=[name=k,password="a,b"]'];
-  const place = ['--standalone', '--host', '127.0.0.1', '--controller-port', String(port)];
-  expect(await format([...place, ...users], ['brandy\n'])).toMatchObject({ code: 0 });
+  const locationArgs = ['--standalone', '--host', '127.0.0.1', '--controller-port', String(port)];
+  expect(await format([...locationArgs, ...users], ['brandy\n'])).toMatchObject({ code: 0 });
   expect(readFileSync(path.join(dataDir, 'meta', 'first-users.json'), 'utf8')).not.toMatch(/brandy|a,b/);
 
   const node = await startTestNode({

@@ -146,13 +146,13 @@ function initialVotersOf(config: ControllerConfig, flags: FormatFlags): readonly
 /** The address at which other controllers reach this one. */
 export function endpointOf(config: ControllerConfig): string {
   const self = config['controller.quorum.voters']?.find(({ id }) => id === config['node.id']);
-  const place = config['controller.advertised.listeners']?.[0] ?? self ?? config['controller.listeners'][0];
-  if (place === undefined || place.port === 0 || ['', '0.0.0.0', '::'].includes(place.host)) {
+  const address = config['controller.advertised.listeners']?.[0] ?? self ?? config['controller.listeners'][0];
+  if (address === undefined || address.port === 0 || ['', '0.0.0.0', '::'].includes(address.host)) {
     throw new UsageError(
       'Cannot determine the address of this controller. Set controller.listeners or controller.advertised.listeners to a host and port.',
     );
   }
-  return formatAddress(place);
+  return formatAddress(address);
 }
 
 function formattedAlready(directory: string): CliError {

@@ -22,11 +22,15 @@ export const copyTopic: Action<CopyFlags> = async (context, [from = '', to = '']
     noteRetention(context, config);
     const producer = client.producer();
     const delivery = new Delivery(producer);
-    const places = partitions.map(({ partition, leader }) => ({ topic: from, partition, hasLeader: leader >= 0 }));
+    const topicPartitions = partitions.map(({ partition, leader }) => ({
+      topic: from,
+      partition,
+      hasLeader: leader >= 0,
+    }));
     const progress = () => `${delivery.counts.acknowledged} copied`;
     try {
       const readOptions = { isolationLevel: 'read_committed' as const, since, progress };
-      await readWhole(context, client, places, readOptions, async (batch) => {
+      await readWhole(context, client, topicPartitions, readOptions, async (batch) => {
         for (const { key, value, headers, timestamp } of batch) {
           delivery.send({ topic: to, partition: batch.partition, key, value, headers, timestamp }, value?.length ?? 0);
         }

@@ -38,8 +38,8 @@ export const deleteRecords: Action<DeleteRecordsFlags> = async (context, args, f
     const deleted = cuts.filter(({ from, to }) => to > from);
     if (isDone && deleted.length > 0) {
       const offsets = deleted.reduce((sum, { from, to }) => sum + to - from, 0);
-      const places = deleted.map(({ topic, partition }) => `${topic}-${partition}`).join(' ');
-      await requireConfirmation(context, flags, `delete ${count(offsets, 'record')} of ${places}`);
+      const partitionNames = deleted.map(({ topic, partition }) => `${topic}-${partition}`).join(' ');
+      await requireConfirmation(context, flags, `delete ${count(offsets, 'record')} of ${partitionNames}`);
       const results = await client
         .admin()
         .deleteRecords(deleted.map(({ topic, partition, to }) => ({ topic, partition, beforeOffset: to })));
@@ -76,9 +76,11 @@ async function fromArguments(
       '--before-offset requires a single partition. Specify one, as in clicks:0, or use --before or --all.',
     );
   }
-  const places = partitions.map(({ topic, partition }) => ({ topic, partition }));
-  if (before === undefined) return places.map((place) => ({ ...place, beforeOffset: beforeOffset ?? -1 }));
-  const offsets = await client.admin().listOffsets(places.map((place) => ({ ...place, spec: { timestamp: before } })));
+  const topicPartitions = partitions.map(({ topic, partition }) => ({ topic, partition }));
+  if (before === undefined) return topicPartitions.map((place) => ({ ...place, beforeOffset: beforeOffset ?? -1 }));
+  const offsets = await client
+    .admin()
+    .listOffsets(topicPartitions.map((place) => ({ ...place, spec: { timestamp: before } })));
   // The offset is -1 if all records are older than the timestamp.
   return offsets.map(({ topic, partition, offset }) => ({ topic, partition, beforeOffset: offset }));
 }

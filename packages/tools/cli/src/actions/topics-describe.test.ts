@@ -13,7 +13,7 @@ beforeEach(() => {
 afterEach(() => cli.close());
 
 /** The output, split into lines and words. */
-async function lines(...argv: string[]): Promise<string[][]> {
+async function outputLines(...argv: string[]): Promise<string[][]> {
   const { code, out } = await cli.run(['topics', 'describe', ...argv]);
   expect(code).toBe(0);
   return out
@@ -26,7 +26,7 @@ test('topics describe shows leaders, replicas, ISR, ELR and lag', async () => {
   const { replicas } = cli.cluster;
   replicas.of(cli.partition('bad', 0)).lag.set(2, 7).set(3, 2);
   replicas.of(cli.partition('bad', 0)).eligibleLeaderReplicas = [3];
-  const [, head, ...rows] = await lines('bad');
+  const [, head, ...rows] = await outputLines('bad');
   expect(head).toEqual(['PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'ISR', 'ELR', 'LAG', 'BEGIN', 'END']);
   expect(rows).toEqual([
     ['0', '1', '1', '1,2,3', '1', '3', '7', '0', '0'],
@@ -62,7 +62,7 @@ test('shows a reassignment next to the replicas, and does not count it as under-
   set.target = [2, 3];
   set.replicas = [2, 3, 1];
   set.isr = [1, 2];
-  expect((await lines('moving'))[2]?.[3]).toBe('2,3,1 (+3,-1)');
+  expect((await outputLines('moving'))[2]?.[3]).toBe('2,3,1 (+3,-1)');
   expect((await cli.run(['topics', 'describe', 'moving', '--under-replicated'])).out).toBe('');
 });
 
@@ -79,7 +79,7 @@ test.each([
   for (const topic of ['good', 'bad']) {
     await cli.run(['configs', 'alter', '--topic', topic, '--set', 'min.insync.replicas=2']);
   }
-  const [title, , ...rows] = await lines(...flags);
+  const [title, , ...rows] = await outputLines(...flags);
   expect(title?.[0]).toContain(`bad: ${partitions.length} partition`);
   expect(rows.map(([partition]) => partition)).toEqual(partitions);
 });

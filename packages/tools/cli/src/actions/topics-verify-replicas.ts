@@ -78,12 +78,12 @@ async function verify(
   { since, timeoutMs }: VerifyFlags,
 ): Promise<Verified> {
   const { topic, topicId, partition, leader } = requested;
-  const place = { topic, partition };
+  const topicPartition = { topic, partition };
   for (let attempt = 1; ; attempt++) {
     let range = { fromOffset: -1, endOffset: -1 };
     try {
       const from = since === undefined ? ('earliest' as const) : { timestamp: since };
-      const questions = [from, 'latest' as const].map((spec) => ({ ...place, topicId, spec }));
+      const questions = [from, 'latest' as const].map((spec) => ({ ...topicPartition, topicId, spec }));
       const [start, end] = await admin.listOffsets(questions, { timeoutMs });
       const endOffset = end?.offset ?? 0;
       // A negative offset means that no record is that recent.
@@ -92,12 +92,13 @@ async function verify(
         (await admin.listOffsets(questions.slice(1), { timeoutMs }))[0]?.offset ?? 0;
       const replicas = await verifyPartition(
         { ...requested, ...range, latestOffset, isLastAttempt: attempt === ATTEMPTS },
-        (brokerId, offset) => admin.readReplica({ ...place, topicId, brokerId, offset }, { idleMs: timeoutMs }),
+        (brokerId, offset) =>
+          admin.readReplica({ ...topicPartition, topicId, brokerId, offset }, { idleMs: timeoutMs }),
       );
-      return { ...place, leader, ...range, replicas };
+      return { ...topicPartition, leader, ...range, replicas };
     } catch (error) {
       if (hasCode(error, 'OFFSET_OUT_OF_RANGE') && attempt < ATTEMPTS) continue;
-      return { ...place, leader, ...range, replicas: [], error: error as Error };
+      return { ...topicPartition, leader, ...range, replicas: [], error: error as Error };
     }
   }
 }

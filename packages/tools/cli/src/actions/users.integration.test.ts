@@ -84,26 +84,28 @@ test('reads a password file correctly in any text encoding', async () => {
 });
 
 test('sets quotas with kafka-configs options, and describes them by entity', async () => {
-  const configs = async (...argv: string[]) => {
+  const runConfigs = async (...argv: string[]) => {
     const { code, out, err } = await run(['configs', ...argv, '--bootstrap', node.bootstrap ?? '']);
     return { code, text: out + err };
   };
   const olga = ['--entity-type', 'users', '--entity-name', 'olga'];
   const pair = ['--entity-type', 'users', '--entity-type', 'clients', '--entity-default', '--entity-name', 'web'];
-  expect(await configs('alter', ...olga, '--add-config', 'producer_byte_rate=1024,request_percentage=12.5')).toEqual({
-    code: 0,
-    text: 'altered quotas of users/olga: producer_byte_rate, request_percentage\n',
-  });
-  await configs('alter', ...pair, '--add-config', 'consumer_byte_rate=1');
-  await configs('alter', '--user', 'olga', '--delete-config', 'request_percentage');
-  expect((await configs('describe', '--entity-type', 'users')).text).toMatch(
+  expect(await runConfigs('alter', ...olga, '--add-config', 'producer_byte_rate=1024,request_percentage=12.5')).toEqual(
+    {
+      code: 0,
+      text: 'altered quotas of users/olga: producer_byte_rate, request_percentage\n',
+    },
+  );
+  await runConfigs('alter', ...pair, '--add-config', 'consumer_byte_rate=1');
+  await runConfigs('alter', '--user', 'olga', '--delete-config', 'request_percentage');
+  expect((await runConfigs('describe', '--entity-type', 'users')).text).toMatch(
     /^USER +CLIENT ID +ADDRESS +QUOTA +VALUE\nolga +producer_byte_rate +1024\n$/,
   );
-  expect((await configs('describe', '--user-defaults', '--client', 'web')).text).toMatch(
+  expect((await runConfigs('describe', '--user-defaults', '--client', 'web')).text).toMatch(
     /\n<default> +web +consumer_byte_rate +1\n$/,
   );
-  const rejected = await configs('alter', '--ip', '127.0.0.1', '--set', 'producer_byte_rate=1');
+  const rejected = await runConfigs('alter', '--ip', '127.0.0.1', '--set', 'producer_byte_rate=1');
   expect(rejected).toMatchObject({ code: 1, text: expect.stringContaining('does not apply to IP addresses') });
-  expect((await configs('alter', '--entity-type', 'users', '--set', 'producer_byte_rate=1')).code).toBe(2);
-  expect((await configs('describe', '--entity-type', 'people')).code).toBe(2);
+  expect((await runConfigs('alter', '--entity-type', 'users', '--set', 'producer_byte_rate=1')).code).toBe(2);
+  expect((await runConfigs('describe', '--entity-type', 'people')).code).toBe(2);
 });

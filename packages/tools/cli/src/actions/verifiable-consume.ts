@@ -79,9 +79,9 @@ function emitRecords(emit: EmitEvent, records: readonly ConsumerRecord[], isVerb
   const partitions = [...sets.values()];
   emit('records_consumed', { count: records.length, partitions });
   if (isVerbose) {
-    const text = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString());
+    const toText = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString());
     for (const { key, value, topic, partition, offset } of records)
-      emit('record_data', { key: text(key), value: text(value), topic, partition, offset });
+      emit('record_data', { key: toText(key), value: toText(value), topic, partition, offset });
   }
   return partitions.map(({ topic, partition, maxOffset }) => ({ topic, partition, offset: maxOffset + 1 }));
 }

@@ -47,20 +47,24 @@ test('the verifiable consumer reads and commits the records that the producer ha
   ]);
 
   const read = await events('consume', 't', '--group', 'g', '-n', '2', '--verbose');
-  const place = { topic: 't', partition };
+  const topicPartition = { topic: 't', partition };
   const partitions = [0, 1].map((item) => ({ topic: 't', partition: item }));
   expect(read).toEqual([
     0,
     { name: 'startup_complete' },
     { name: 'partitions_assigned', partitions },
-    { name: 'records_consumed', count: 2, partitions: [{ ...place, count: 2, minOffset: 0, maxOffset: 1 }] },
-    ...[0, 1].map((offset) => ({ name: 'record_data', key: '0', value: `7.${offset}`, ...place, offset })),
-    { name: 'offsets_committed', offsets: [{ ...place, offset: 2 }], success: true },
+    { name: 'records_consumed', count: 2, partitions: [{ ...topicPartition, count: 2, minOffset: 0, maxOffset: 1 }] },
+    ...[0, 1].map((offset) => ({ name: 'record_data', key: '0', value: `7.${offset}`, ...topicPartition, offset })),
+    { name: 'offsets_committed', offsets: [{ ...topicPartition, offset: 2 }], success: true },
     { name: 'partitions_revoked', partitions },
     { name: 'shutdown_complete' },
   ]);
   const rest = await events('consume', 't', '--group', 'g', '-n', '1');
-  expect(rest).toContainEqual({ name: 'offsets_committed', offsets: [{ ...place, offset: 3 }], success: true });
+  expect(rest).toContainEqual({
+    name: 'offsets_committed',
+    offsets: [{ ...topicPartition, offset: 3 }],
+    success: true,
+  });
 });
 
 test('a rejected record is reported as an event and fails the command', async () => {

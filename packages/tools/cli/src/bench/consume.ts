@@ -23,8 +23,11 @@ export interface ConsumePlan {
 }
 
 export async function measureConsume(consumer: Consumer, plan: ConsumePlan): Promise<ConsumeMeasurement> {
-  const places = plan.partitions.map((partition) => ({ topic: plan.topic, partition }));
-  const targetCount = Math.min(plan.records ?? Number.POSITIVE_INFINITY, await countAvailableRecords(consumer, places));
+  const topicPartitions = plan.partitions.map((partition) => ({ topic: plan.topic, partition }));
+  const targetCount = Math.min(
+    plan.records ?? Number.POSITIVE_INFINITY,
+    await countAvailableRecords(consumer, topicPartitions),
+  );
   const stop = () => void consumer.close();
   plan.stop.addEventListener('abort', stop);
   const started = performance.now();
@@ -32,7 +35,7 @@ export async function measureConsume(consumer: Consumer, plan: ConsumePlan): Pro
   let bytes = 0;
   let firstRecordMs = 0;
   try {
-    await consumer.assign(places.map((place) => ({ ...place, position: 'earliest' as const })));
+    await consumer.assign(topicPartitions.map((place) => ({ ...place, position: 'earliest' as const })));
     if (targetCount > 0) {
       for await (const batch of consumer.batches()) {
         if (records === 0) firstRecordMs = performance.now() - started;

@@ -10,20 +10,20 @@ const program = createProgram({
   writeError: ignore,
   json: false,
 });
-const values = (...words: readonly string[]) => complete(program, words).candidates.map(({ value }) => value);
+const completions = (...words: readonly string[]) => complete(program, words).candidates.map(({ value }) => value);
 const wanted = (...words: readonly string[]) => complete(program, words).wanted;
 
 test('completes commands, options and option values', () => {
-  expect(values('top')).toEqual(['topics']);
-  expect(values('')).not.toContain('completion-words');
-  expect(values('topics', 'cr')).toEqual(['create']);
-  expect(values('-b', 'x:1', 'topics', 'create', 't', '--re')).toEqual([
+  expect(completions('top')).toEqual(['topics']);
+  expect(completions('')).not.toContain('completion-words');
+  expect(completions('topics', 'cr')).toEqual(['create']);
+  expect(completions('-b', 'x:1', 'topics', 'create', 't', '--re')).toEqual([
     '--replication-factor',
     '--replica-assignment',
   ]);
-  expect(values('produce', 't', '--boot')).toEqual(['--bootstrap']);
-  expect(values('produce', 't', '--compression', 'z')).toEqual(['zstd']);
-  expect(values('completion', '')).toEqual(['bash', 'zsh', 'fish']);
+  expect(completions('produce', 't', '--boot')).toEqual(['--bootstrap']);
+  expect(completions('produce', 't', '--compression', 'z')).toEqual(['zstd']);
+  expect(completions('completion', '')).toEqual(['bash', 'zsh', 'fish']);
 });
 
 test('completes names from the cluster and from the file system', () => {

@@ -30,11 +30,11 @@ export function formatOffsets(
 /** `where` identifies the file in error messages. Throws only CliError. */
 export function parseOffsets(text: string, where: string): readonly FileOffset[] {
   const offsets = dataOf(rowsOf(text, where)).map(({ row, columns }) => offsetOf(row, columns, where));
-  if (offsets.length === 0) throw bad(where, 'it is empty');
+  if (offsets.length === 0) throw formatError(where, 'it is empty');
   const seen = new Set<string>();
   for (const { groupId = '', topic, partition } of offsets) {
     const key = JSON.stringify([groupId, topic, partition]);
-    if (seen.has(key)) throw bad(where, `${topic}-${partition} appears twice`);
+    if (seen.has(key)) throw formatError(where, `${topic}-${partition} appears twice`);
     seen.add(key);
   }
   return offsets;
@@ -44,7 +44,7 @@ function rowsOf(text: string, where: string): readonly CsvRow[] {
   try {
     return parseCsv(text);
   } catch (error) {
-    if (error instanceof CsvError) throw bad(where, error.message);
+    if (error instanceof CsvError) throw formatError(where, error.message);
     throw error;
   }
 }
@@ -87,7 +87,7 @@ function offsetOf({ cells, line }: CsvRow, columns: Columns, where: string): Fil
   const offset = wholeNumberCell(cells[columns.offset] ?? '');
   const isTooLong = columns === MULTI_GROUP_COLUMNS && cells.length > 4;
   if (topic === '' || partition === undefined || offset === undefined || isTooLong) {
-    throw bad(where, `line ${line} is ${JSON.stringify(cells.join(','))}${lostDigits(cells)}`);
+    throw formatError(where, `line ${line} is ${JSON.stringify(cells.join(','))}${lostDigits(cells)}`);
   }
   return {
     groupId: columns.group === -1 ? undefined : withoutFormulaGuard(cells[columns.group] ?? ''),
@@ -102,7 +102,7 @@ function lostDigits(cells: readonly string[]): string {
   return short === undefined ? '' : `, in which a spreadsheet has rounded ${short} (export the file again)`;
 }
 
-function bad(where: string, problem: string): CliError {
+function formatError(where: string, problem: string): CliError {
   const form = 'topic,partition,offset, or group,topic,partition,offset for several groups';
   return new CliError(
     `${where} is not a valid offsets file: ${problem}. Each line must be ${form}, as printed by --export.`,

@@ -33,7 +33,7 @@ const partition = (isr: readonly number[]) => ({
   removingReplicas: [],
 });
 
-function facts(changes: Partial<ClusterFacts> = {}): ClusterFacts {
+function clusterFacts(changes: Partial<ClusterFacts> = {}): ClusterFacts {
   const quorum = { clusterId: 'c', leaderId: 1, leaderEpoch: 1, highWatermark: 1, snapshotOffset: 0, observers: [] };
   return {
     brokers: [broker(1, false)],
@@ -45,10 +45,10 @@ function facts(changes: Partial<ClusterFacts> = {}): ClusterFacts {
   };
 }
 const checks = (changes: Partial<ClusterFacts>) =>
-  diagnose(facts(changes)).map(({ check, severity }) => `${severity} ${check}`);
+  diagnose(clusterFacts(changes)).map(({ check, severity }) => `${severity} ${check}`);
 
 test('reports each kind of problem, and nothing for a healthy cluster', () => {
-  expect(diagnose(facts())).toEqual([]);
+  expect(diagnose(clusterFacts())).toEqual([]);
   expect(checks({ brokers: [] })).toEqual(['critical brokers']);
   expect(checks({ brokers: [broker(1, false), broker(2, true)] })).toEqual(['warning fenced-brokers']);
   expect(checks({ quorum: undefined })).toEqual(['critical quorum']);
@@ -65,16 +65,18 @@ test('reports a partition as offline, once, if its leader accepts no records', (
   const dead = { ...partition([1, 2, 3]), partition: 1, leader: -1 };
   const topics = [{ name: 't', topicId: '', internal: false, partitions: [partition([1, 2, 3]), dead] }];
   const offline = [0, 1].map((number) => ({ topic: 't', partition: number, reason }));
-  expect(diagnose(facts({ topics, offline })).map(({ check, items }) => [check, items])).toEqual([
+  expect(diagnose(clusterFacts({ topics, offline })).map(({ check, items }) => [check, items])).toEqual([
     ['offline-partitions', ['t-1']],
     ['offline-partitions', ['t-0']],
   ]);
 });
 
 test('reports an unresponsive controller, and that the quorum cannot tolerate another failure', () => {
-  const { quorum } = facts();
+  const { quorum } = clusterFacts();
   if (quorum === undefined) throw new Error('there is one');
-  const silent = diagnose(facts({ quorum: { ...quorum, voters: [voter(1, 0), voter(2, 11_000), voter(3, 100)] } }));
+  const silent = diagnose(
+    clusterFacts({ quorum: { ...quorum, voters: [voter(1, 0), voter(2, 11_000), voter(3, 100)] } }),
+  );
   expect(silent.map(({ text }) => text)).toEqual([
     '1 controller (2) unresponsive for 10 s; one more failure would lose the quorum',
   ]);
@@ -85,17 +87,17 @@ test('reports replicas that share one machine when another machine is available'
     machines.map((machine, index) => ({ ...broker(index + 1, false), machine }));
   const spread = { ...partition([1, 2, 3]), partition: 1, replicas: [1, 4], isr: [1, 4] };
   const topics = [{ name: 't', topicId: '', internal: false, partitions: [partition([1, 2, 3]), spread] }];
-  const findings = diagnose(facts({ topics, brokers: brokersOn(['a', 'a', 'a', 'b']) }));
+  const findings = diagnose(clusterFacts({ topics, brokers: brokersOn(['a', 'a', 'a', 'b']) }));
   expect(findings.map(({ check, severity, items }) => [check, severity, items])).toEqual([
     ['one-machine', 'warning', ['t-0']],
   ]);
-  expect(diagnose(facts({ topics, brokers: brokersOn(['a', 'a', 'a', 'a']) }))).toEqual([]);
+  expect(diagnose(clusterFacts({ topics, brokers: brokersOn(['a', 'a', 'a', 'a']) }))).toEqual([]);
 });
 
 test('reports each stalled background task once, with the reason for its longest stall', () => {
   const stall = { task: 'tiering', topic: 't', partition: 0, brokerId: 1, stalledMs: 5, reason: 'timeout' };
   const stalled = [stall, { ...stall, brokerId: 2, stalledMs: 9, reason: 'denied' }, { ...stall, task: 'compaction' }];
-  expect(diagnose(facts({ stalled }))).toMatchObject([
+  expect(diagnose(clusterFacts({ stalled }))).toMatchObject([
     { check: 'tiering-stalled', items: ['t-0 on broker 2', 't-0 on broker 1'], advice: 't-0 on broker 2: denied' },
     { check: 'compaction-stalled', severity: 'warning' },
   ]);

@@ -69,7 +69,7 @@ export class MetadataShell {
   readonly #commands = new Map<string, Command>([
     ['ls', { usage: 'ls [PATH…]', does: 'list a directory', run: (words) => this.#list(words) }],
     ['cd', { usage: 'cd [PATH]', does: 'change the current directory', run: (words) => this.#changeDirectory(words) }],
-    ['pwd', { usage: 'pwd', does: 'print the current directory', run: () => [this.#line(pathOf(this.#at))] }],
+    ['pwd', { usage: 'pwd', does: 'print the current directory', run: () => [this.#formatLine(pathOf(this.#at))] }],
     [
       'cat',
       { usage: 'cat PATH…', does: 'print a file or a whole directory as JSON', run: (words) => this.#show(words) },
@@ -88,19 +88,19 @@ export class MetadataShell {
   ]);
 
   *#list(words: readonly string[]): Generator<string> {
-    const places = this.#places(words);
+    const places = this.#resolvePaths(words);
     for (const { names, node } of places) {
       if (node.kind === 'file') {
-        yield this.#line(pathOf(names));
+        yield this.#formatLine(pathOf(names));
         continue;
       }
       if (places.length > 1 && !this.#json) yield `${pathOf(names)}:`;
-      for (const name of node.children.keys()) yield this.#line(name);
+      for (const name of node.children.keys()) yield this.#formatLine(name);
     }
   }
 
   #changeDirectory(words: readonly string[]): readonly string[] {
-    const [place, ...more] = words.length === 0 ? [{ names: [], node: this.root }] : this.#places(words);
+    const [place, ...more] = words.length === 0 ? [{ names: [], node: this.root }] : this.#resolvePaths(words);
     if (place === undefined || more.length > 0) throw new UsageError('cd takes one directory');
     if (place.node.kind === 'file')
       throw new UsageError(`${pathOf(place.names)} is not a directory. Use "cat" to show it.`);
@@ -110,7 +110,7 @@ export class MetadataShell {
 
   *#show(words: readonly string[]): Generator<string> {
     if (words.length === 0) throw new UsageError('cat requires a path. Use "ls" to list paths.');
-    for (const { node } of this.#places(words)) {
+    for (const { node } of this.#resolvePaths(words)) {
       const value = valueOf(node);
       if (this.#json) yield stringifyJson(value);
       else yield typeof value === 'string' ? value : JSON.stringify(value, undefined, 2);
@@ -118,11 +118,11 @@ export class MetadataShell {
   }
 
   *#tree(words: readonly string[]): Generator<string> {
-    for (const { names, node } of this.#places(words)) {
+    for (const { names, node } of this.#resolvePaths(words)) {
       for (const place of descendants({ names, node })) {
         const depth = place.names.length - names.length;
         const name = depth === 0 ? pathOf(names) : (place.names.at(-1) ?? '');
-        yield this.#json ? this.#line(pathOf(place.names)) : `${'  '.repeat(depth)}${name}`;
+        yield this.#json ? this.#formatLine(pathOf(place.names)) : `${'  '.repeat(depth)}${name}`;
       }
     }
   }
@@ -133,16 +133,16 @@ export class MetadataShell {
     if (pattern === undefined || more.length > 0)
       throw new UsageError('-name must come last, followed by one pattern such as orders*');
     const matcher = patternOf(pattern);
-    for (const start of this.#places(index === -1 ? words : words.slice(0, index))) {
+    for (const start of this.#resolvePaths(index === -1 ? words : words.slice(0, index))) {
       for (const { names } of descendants(start)) {
-        if (matcher.test(names.at(-1) ?? '')) yield this.#line(pathOf(names));
+        if (matcher.test(names.at(-1) ?? '')) yield this.#formatLine(pathOf(names));
       }
     }
   }
 
   *#help(): Generator<string> {
-    for (const { usage, does } of this.#commands.values()) yield this.#line(`${usage.padEnd(30)} ${does}`);
-    yield this.#line('In paths, * matches any characters and ? matches one. Use quotes around spaces.');
+    for (const { usage, does } of this.#commands.values()) yield this.#formatLine(`${usage.padEnd(30)} ${does}`);
+    yield this.#formatLine('In paths, * matches any characters and ? matches one. Use quotes around spaces.');
   }
 
   #exit(): readonly string[] {
@@ -151,7 +151,7 @@ export class MetadataShell {
   }
 
   /** Resolves the paths to all matching nodes. Without a path, returns the working directory. */
-  #places(paths: readonly string[]): readonly Place[] {
+  #resolvePaths(paths: readonly string[]): readonly Place[] {
     return (paths.length === 0 ? ['.'] : paths).flatMap((path) => {
       const found = this.#find(path);
       if (found.length === 0) {
@@ -163,25 +163,25 @@ export class MetadataShell {
   }
 
   #find(path: string): readonly Place[] {
-    let places = [this.#place(path.startsWith('/') ? [] : this.#at)];
+    let places = [this.#resolvePath(path.startsWith('/') ? [] : this.#at)];
     for (const part of path.split('/')) {
       if (part === '' || part === '.') continue;
       places =
         part === '..'
-          ? places.map(({ names }) => this.#place(names.slice(0, -1)))
+          ? places.map(({ names }) => this.#resolvePath(names.slice(0, -1)))
           : places.flatMap((place) => matchingPlaces(place, part));
     }
     return places;
   }
 
   /** Resolves a path that is known to exist. */
-  #place(names: readonly string[]): Place {
+  #resolvePath(names: readonly string[]): Place {
     let node: MetadataNode = this.root;
     for (const name of names) if (node.kind === 'directory') node = node.children.get(name) ?? node;
     return { names, node };
   }
 
-  #line(text: string): string {
+  #formatLine(text: string): string {
     return this.#json ? JSON.stringify(text) : text;
   }
 }

@@ -35,16 +35,16 @@ export function formatPlan(partitions: readonly PartitionReplicas[]): string {
 
 /** `where` identifies the file in error messages. Throws only CliError. */
 export function parsePlan(text: string, where: string): readonly PartitionReplicas[] {
-  const { partitions } = parseJson(planText(text), planSchema, (problem) => bad(where, problem));
+  const { partitions } = parseJson(planText(text), planSchema, (problem) => formatError(where, problem));
   const seen = new Set<string>();
   for (const { topic, partition, replicas, log_dirs: logDirs = replicas } of partitions) {
     const name = `${topic}-${partition}`;
-    if (seen.has(name)) throw bad(where, `${name} appears twice`);
+    if (seen.has(name)) throw formatError(where, `${name} appears twice`);
     seen.add(name);
     if (new Set(replicas).size < replicas.length)
-      throw bad(where, `${name} lists a broker twice: ${replicas.join(',')}`);
+      throw formatError(where, `${name} lists a broker twice: ${replicas.join(',')}`);
     if (logDirs.length !== replicas.length) {
-      throw bad(where, `${name} has ${replicas.length} replicas but ${logDirs.length} log_dirs`);
+      throw formatError(where, `${name} has ${replicas.length} replicas but ${logDirs.length} log_dirs`);
     }
   }
   return partitions.map(({ topic, partition, replicas, log_dirs: logDirs = [] }) => ({
@@ -65,7 +65,7 @@ function planText(text: string): string {
   return title === null ? text : text.slice(title.index + title[0].length);
 }
 
-function bad(where: string, problem: string): CliError {
+function formatError(where: string, problem: string): CliError {
   const form = '{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}';
   return new CliError(
     `${where} is not a valid plan: ${problem}. The expected format is ${form}, as printed by "barnabas reassign generate".`,

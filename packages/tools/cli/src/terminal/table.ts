@@ -19,8 +19,8 @@ export function formatTable(head: Row, rows: readonly Row[]): string {
   const titles = head.map((title) => title.toUpperCase());
   const widths = columnWidths(titles, rows);
   const isNumeric = head.map((_, column) => rows.length > 0 && rows.every((row) => NUMBER.test(row[column] ?? '')));
-  const line = (cells: Row) => formatRow(cells, widths, isNumeric);
-  return [line(titles), ...rows.map(line)].join('\n');
+  const formatLine = (cells: Row) => formatRow(cells, widths, isNumeric);
+  return [formatLine(titles), ...rows.map(formatLine)].join('\n');
 }
 
 /** The display width of each column. */

@@ -60,12 +60,12 @@ export class CsvRecords {
     const fields = fieldsOf(record);
     if (this.#known !== undefined) {
       this.#noteNewFields(fields, this.#known, `${place.topic}-${place.partition} offset ${record.offset}`);
-      this.#line(columns.map((name) => cellOf(memberOf(fields, name))));
+      this.#writeCsvLine(columns.map((name) => cellOf(memberOf(fields, name))));
       return;
     }
     this.flush();
     const partOf = (name: string) => (Object.hasOwn(PARTS, name) ? PARTS[name]?.[1] : undefined);
-    this.#line(columns.map((name) => partOf(name)?.(record, place) ?? cellOf(fieldAt(fields, name))));
+    this.#writeCsvLine(columns.map((name) => partOf(name)?.(record, place) ?? cellOf(fieldAt(fields, name))));
   };
 
   /** Prints the header and the records that were held back. */
@@ -74,14 +74,15 @@ export class CsvRecords {
     if (this.#hasHeader || (this.#columns === undefined && this.#held.length === 0)) return;
     this.#hasHeader = true;
     if (this.#columns !== undefined) {
-      this.#line(this.#columns.map((name) => (Object.hasOwn(PARTS, name) ? (PARTS[name]?.[0] ?? name) : name)));
+      this.#writeCsvLine(this.#columns.map((name) => (Object.hasOwn(PARTS, name) ? (PARTS[name]?.[0] ?? name) : name)));
       return;
     }
     this.#known = new Set(this.#held.flatMap((fields) => Object.keys(fields)));
     const columns = this.#known.size === 0 ? ['value'] : [...this.#known];
     this.#columns = columns;
-    this.#line(columns);
-    for (const fields of this.#held.splice(0)) this.#line(columns.map((name) => cellOf(memberOf(fields, name))));
+    this.#writeCsvLine(columns);
+    for (const fields of this.#held.splice(0))
+      this.#writeCsvLine(columns.map((name) => cellOf(memberOf(fields, name))));
     this.output.push();
   };
 
@@ -103,7 +104,7 @@ export class CsvRecords {
     }
   }
 
-  #line(cells: readonly (string | number | null)[]): void {
+  #writeCsvLine(cells: readonly (string | number | null)[]): void {
     this.output.line(csvLine(cells, this.delimiter));
   }
 }

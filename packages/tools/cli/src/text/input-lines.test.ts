@@ -4,10 +4,12 @@ import { InputError, InputLines } from './input-lines.js';
 /** The lines of the input, fed in chunks that end at the given positions. */
 function linesOf(input: Buffer, encoding = 'auto', cuts: readonly number[] = []): string[] {
   const lines = new InputLines(encoding, 1000);
-  const places = [0, ...cuts.map((cut) => Math.min(cut, input.length)), input.length].sort((one, other) => one - other);
+  const splitPoints = [0, ...cuts.map((cut) => Math.min(cut, input.length)), input.length].sort(
+    (one, other) => one - other,
+  );
   const results: string[] = [];
-  places.slice(1).forEach((place, index) => {
-    const chunk = Buffer.from(input.subarray(places[index], place));
+  splitPoints.slice(1).forEach((place, index) => {
+    const chunk = Buffer.from(input.subarray(splitPoints[index], place));
     for (const line of lines.push(chunk)) results.push(line.toString('latin1'));
   });
   for (const line of lines.end()) results.push(line.toString('latin1'));

@@ -19,8 +19,8 @@ const arbitraryInput = fc
 test('yields the same lines, without losing bytes, however the input is chunked', () => {
   fc.assert(
     fc.property(arbitraryInput, fc.array(fc.nat(300)), (input, cuts) => {
-      const places = [0, ...cuts.map((cut) => Math.min(cut, input.length)), input.length].sort((a, b) => a - b);
-      const chunks = places.slice(1).map((place, index) => Buffer.from(input.subarray(places[index], place)));
+      const splitPoints = [0, ...cuts.map((cut) => Math.min(cut, input.length)), input.length].sort((a, b) => a - b);
+      const chunks = splitPoints.slice(1).map((place, index) => Buffer.from(input.subarray(splitPoints[index], place)));
       const lines = splitAll(chunks);
 
       // The expected lines: the bytes between newlines, with no empty line after a final newline.

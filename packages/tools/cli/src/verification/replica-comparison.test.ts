@@ -73,10 +73,10 @@ test('reports a difference only after both logs have been read past it', () => {
 });
 
 test('replica comparison ignores empty batches, but reports records that one replica has emptied', () => {
-  const empty = (baseOffset: number, lastOffset: number) =>
+  const emptyBatch = (baseOffset: number, lastOffset: number) =>
     fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch: 0 });
-  expect(compare([empty(0, 3), C], [empty(0, 1), empty(2, 3), C], 6)).toEqual([]);
-  expect(compare([A, B], [A, empty(2, 3)], 4)).toEqual(['2-3 the replica has no such batch']);
+  expect(compare([emptyBatch(0, 3), C], [emptyBatch(0, 1), emptyBatch(2, 3), C], 6)).toEqual([]);
+  expect(compare([A, B], [A, emptyBatch(2, 3)], 4)).toEqual(['2-3 the replica has no such batch']);
 });
 
 describe('replicas of a compacted topic', () => {

@@ -28,7 +28,7 @@ export interface Kind {
   readonly columns: readonly string[];
 }
 
-const text = (doc: string): Field => ({ type: 'text', doc });
+const textField = (doc: string): Field => ({ type: 'text', doc });
 const MAX_REPLICAS = 32_767;
 
 const topic: ObjectField = {
@@ -55,12 +55,12 @@ const rule: ObjectField = {
   type: 'object',
   doc: 'An ACL. The fields match the options of "barnabas acls add".',
   fields: {
-    topic: text('Topic name, or * for all topics.'),
-    group: text('Group id, or * for all groups.'),
-    transactionalId: text('Transactional id, or * for all ids.'),
+    topic: textField('Topic name, or * for all topics.'),
+    group: textField('Group id, or * for all groups.'),
+    transactionalId: textField('Transactional id, or * for all ids.'),
     cluster: { type: 'boolean', doc: 'Whether the ACL applies to the cluster resource.' },
     operation: { type: 'text', words: OPERATIONS, doc: 'Comma-separated operations: read, write, create, …, or all.' },
-    host: text('Client address that the ACL applies to. Default: any.'),
+    host: textField('Client address that the ACL applies to. Default: any.'),
     prefixed: { type: 'boolean', doc: 'Whether the resource name is a prefix.' },
     deny: { type: 'boolean', doc: 'Whether the ACL denies access. Deny takes precedence over allow.' },
   },
@@ -85,14 +85,14 @@ const user: ObjectField = {
         secretKeyRef: {
           type: 'object',
           doc: 'Reads the password from a Secret in the same namespace.',
-          fields: { name: text('Name of the Secret.'), key: text('Key in the Secret. Default: password.') },
+          fields: { name: textField('Name of the Secret.'), key: textField('Key in the Secret. Default: password.') },
           required: ['name'],
         },
         file: {
-          ...text('Reads the password from the first line of this file, relative to the document.'),
+          ...textField('Reads the password from the first line of this file, relative to the document.'),
           inFilesOnly: true,
         },
-        env: { ...text('Reads the password from this environment variable.'), inFilesOnly: true },
+        env: { ...textField('Reads the password from this environment variable.'), inFilesOnly: true },
         none: {
           type: 'boolean',
           doc: 'Whether the user has no password and authenticates with a certificate or token.',
@@ -104,7 +104,7 @@ const user: ObjectField = {
       type: 'list',
       maxItems: 1_000,
       doc: 'Groups of the user, to which ACLs for Group:NAME apply. The user leaves groups that are not listed.',
-      items: text('Name of a group.'),
+      items: textField('Name of a group.'),
     },
     quotas: settings('Per-node quotas of the user. Quotas that are not listed are removed.', quotaConfig),
     acls: {
@@ -124,7 +124,7 @@ const schema: ObjectField = {
   fields: {
     type: { type: 'text', choices: ['AVRO', 'JSON', 'PROTOBUF'], doc: 'Schema type. Default: AVRO.' },
     schema: { type: 'text', maxLength: 1_000_000, doc: 'Text of the schema.' },
-    file: { ...text('Path of the schema file, relative to the document.'), inFilesOnly: true },
+    file: { ...textField('Path of the schema file, relative to the document.'), inFilesOnly: true },
     references: {
       type: 'list',
       maxItems: 100,
@@ -133,10 +133,10 @@ const schema: ObjectField = {
         type: 'object',
         doc: 'A schema reference.',
         fields: {
-          name: text(
+          name: textField(
             'Name used for the reference in the schema: a fully qualified type name, a URI or an import path.',
           ),
-          subject: text('Subject of the referenced schema.'),
+          subject: textField('Subject of the referenced schema.'),
           version: {
             type: 'whole',
             min: 1,
@@ -160,9 +160,9 @@ const clientQuota: ObjectField = {
   type: 'object',
   doc: 'Per-node quotas for a user, a client id, a combination of both, or an IP address.',
   fields: {
-    user: text('User name, or <default> for all users without their own quota.'),
-    clientId: text('Client id, or <default>.'),
-    ip: text('IP address, or <default>. It cannot be combined with user or clientId.'),
+    user: textField('User name, or <default> for all users without their own quota.'),
+    clientId: textField('Client id, or <default>.'),
+    ip: textField('IP address, or <default>. It cannot be combined with user or clientId.'),
     quotas: settings('Quotas of this entity. Quotas that are not listed are removed.', quotaConfig),
   },
   required: ['quotas'],
@@ -218,7 +218,7 @@ const sqlStatement: ObjectField = {
   doc: 'The defining statement: CREATE STREAM, CREATE TABLE, or INSERT INTO … SELECT for a query with this name.',
   fields: {
     statement: { type: 'text', maxLength: 1_000_000, doc: 'Text of the statement.' },
-    file: { ...text('Path of the statement file, relative to the document.'), inFilesOnly: true },
+    file: { ...textField('Path of the statement file, relative to the document.'), inFilesOnly: true },
   },
   fieldCount: { names: ['statement', 'file'], min: 1, max: 1 },
 };
@@ -292,7 +292,7 @@ const TABLE = {
 export type KindName = keyof typeof TABLE;
 
 const NAME: ObjectField['fields'] = {
-  name: text('Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name.'),
+  name: textField('Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name.'),
 };
 const DELETION: ObjectField['fields'] = {
   deletionPolicy: {

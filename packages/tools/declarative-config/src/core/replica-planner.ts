@@ -83,7 +83,7 @@ class Planner {
   add(topic: string, partition: number, replicas: readonly number[], wanted: number): Draft {
     const draft: Draft = { topic, partition, wanted, limits: this.#limitsFor(wanted), replicas: [] };
     for (const id of new Set(replicas)) {
-      if (draft.replicas.length < wanted && this.#mayAdd(draft, id)) this.#place(draft, id);
+      if (draft.replicas.length < wanted && this.#mayAdd(draft, id)) this.#placeReplica(draft, id);
     }
     return draft;
   }
@@ -95,7 +95,7 @@ class Planner {
         const next = this.#leastLoaded((id) => this.#mayAdd(draft, id));
         // RP2: any placement within the limits leaves capacity for the remaining replicas.
         if (next === undefined) throw new Error(`Not enough brokers for ${draft.wanted} replicas`);
-        this.#place(draft, next);
+        this.#placeReplica(draft, next);
       }
     }
   }
@@ -158,7 +158,7 @@ class Planner {
     return isWithin(this.#machines, limits.machines) && isWithin(this.#racks, limits.racks);
   }
 
-  #place(draft: Draft, id: number): void {
+  #placeReplica(draft: Draft, id: number): void {
     draft.replicas.push(id);
     this.#count(id, 1);
   }

@@ -13,14 +13,14 @@ interface StrimziMapping {
   readonly translate: (given: Values) => Values;
 }
 
-const text = (doc: string): Field => ({ type: 'text', doc });
+const textField = (doc: string): Field => ({ type: 'text', doc });
 
 const resource: ObjectField = {
   type: 'object',
   doc: 'The resource that the ACL applies to.',
   fields: {
     type: { type: 'text', choices: ['topic', 'group', 'cluster', 'transactionalId'], doc: 'Resource type.' },
-    name: text('Resource name. Omit it for the cluster.'),
+    name: textField('Resource name. Omit it for the cluster.'),
     patternType: {
       type: 'text',
       choices: ['literal', 'prefix'],
@@ -54,7 +54,7 @@ const password: ObjectField = {
         secretKeyRef: {
           type: 'object',
           doc: 'Reads the password from a Secret in the same namespace.',
-          fields: { name: text('Name of the Secret.'), key: text('Key in the Secret.') },
+          fields: { name: textField('Name of the Secret.'), key: textField('Key in the Secret.') },
           required: ['name', 'key'],
         },
       },
@@ -89,7 +89,7 @@ const authorization: ObjectField = {
             doc: 'Operations that the ACL applies to.',
             items: { type: 'text', words: OPERATIONS, doc: 'Read, Write, Create and so on, or All.' },
           },
-          host: text('Client address that the ACL applies to. Default: any.'),
+          host: textField('Client address that the ACL applies to. Default: any.'),
         },
         required: ['resource', 'operations'],
       },
@@ -122,7 +122,7 @@ function ruleOf({ type, resource: { type: kind, name = '*', patternType }, opera
 const STRIMZI_MAPPINGS: Readonly<Record<string, StrimziMapping>> = {
   Topic: {
     fields: {
-      topicName: text('Topic name in the cluster. Equivalent to spec.name.'),
+      topicName: textField('Topic name in the cluster. Equivalent to spec.name.'),
       replicas: {
         type: 'whole',
         min: 1,
@@ -149,7 +149,7 @@ const STRIMZI_MAPPINGS: Readonly<Record<string, StrimziMapping>> = {
   },
   Connector: {
     fields: {
-      class: text('Connector class. Equivalent to connector.class in spec.config.'),
+      class: textField('Connector class. Equivalent to connector.class in spec.config.'),
       tasksMax: {
         type: 'whole',
         min: 1,
@@ -186,13 +186,13 @@ export function toNativeFields(
   const config = isConnector ? (rest['config'] ?? {}) : rest;
   if (!isValues(config)) return { spec: rest, problems };
   const duplicateKeys = own.filter(([name]) => config[name] !== undefined).map(([name]) => name);
-  const place = isConnector ? 'spec.config' : 'spec';
+  const fieldPath = isConnector ? 'spec.config' : 'spec';
   const all = { ...config, ...Object.fromEntries(own) };
   return {
     spec: isConnector ? { ...rest, config: all } : all,
     problems: duplicateKeys.map((name) => ({
       path: ['spec'],
-      text: `${place} already sets ${name}; specify it only once`,
+      text: `${fieldPath} already sets ${name}; specify it only once`,
     })),
   };
 }

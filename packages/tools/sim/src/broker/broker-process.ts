@@ -248,7 +248,7 @@ export class BrokerProcess {
   }
 
   #logger(): Logger {
-    const note = (level: string) => (message: string, facts?: Readonly<Record<string, unknown>>) => {
+    const logAt = (level: string) => (message: string, facts?: Readonly<Record<string, unknown>>) => {
       const error = facts?.error instanceof Error ? ` (${facts.error.message})` : '';
       this.world.trace.note(`  ${level} ${message}${error}`);
       if (level !== 'info') this.world.counters.count(`${level}: ${message}`);
@@ -257,9 +257,9 @@ export class BrokerProcess {
       debug: (message) => {
         if (message.includes('from its checkpoint')) this.world.counters.count('logs resumed from a checkpoint');
       },
-      info: note('info'),
-      warn: note('warn'),
-      error: note('error'),
+      info: logAt('info'),
+      warn: logAt('warn'),
+      error: logAt('error'),
       child: () => logger,
     };
     return logger;

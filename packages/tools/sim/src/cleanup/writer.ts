@@ -21,7 +21,7 @@ export class CleanupWriter {
     const [keys, oddShare] = [rng.pick([3, 20]), rng.pick([0.1, 0.5, 1])];
     const send = async (): Promise<void> => {
       const topic = rng.pick([TABLE, TABLE, EVENTS, ARCHIVE]);
-      const value = topic === TABLE && rng.chance(0.3) ? null : this.#value();
+      const value = topic === TABLE && rng.chance(0.3) ? null : this.#randomValue();
       const timestamp = rng.chance(oddShare) ? this.#oddTimestamp() : scheduler.clock().now();
       await producer.send({ topic, partition: 0, key: `key-${rng.below(keys)}`, value, timestamp });
       counters.count(value === null ? 'tombstones' : 'records acknowledged');
@@ -49,7 +49,7 @@ export class CleanupWriter {
   }
 
   /** Filled with spaces, because the cluster's checks treat the text before the first space as a record tag. */
-  #value(): Buffer {
+  #randomValue(): Buffer {
     const { rng, counters } = this.world;
     if (this.#large >= MAX_LARGE_RECORDS || !rng.chance(0.03)) return Buffer.alloc(rng.pick([10, 500, 5000]), ' ');
     this.#large += 1;

@@ -93,7 +93,7 @@ export function planCluster(rng: Rng, needs: readonly RunRequirement[]): Cluster
       fullAtBytes: rng.pick([2_000, 100_000]),
     },
     idleCloseMs: rng.between(500, 10_000),
-    ...configs(rng, controllers),
+    ...nodeConfigs(rng, controllers),
   };
 }
 
@@ -105,7 +105,7 @@ function faultsOf(rng: Rng, needs: readonly RunRequirement[]): readonly ClusterF
   return CLUSTER_FAULTS.filter((fault) => rng.chance(0.4) || needs.includes(fault));
 }
 
-function configs(rng: Rng, controllers: number) {
+function nodeConfigs(rng: Rng, controllers: number) {
   const voters = Array.from({ length: controllers }, (_, index) => `${index + 1}@controller-${index + 1}:7800`).join(
     ',',
   );

@@ -104,22 +104,27 @@ export class QueueLedger {
 
   #verifyOne({ groupId, options }: QueueGroupPlan, partition: number, record: v1.ConsumedRecord): void {
     const { offset } = record;
-    const place = { partition, offset };
-    const { requested, given, acceptedAt } = this.#history(groupId, place);
+    const partitionOffset = { partition, offset };
+    const { requested, given, acceptedAt } = this.#history(groupId, partitionOffset);
     const deliveries = Math.max(0, ...given.map(({ deliveryCount }) => deliveryCount));
     const facts = { groupId, partition, offset, deliveries };
     const mayBeDead =
       requested.has('REJECT') ||
       deliveries >= options.deliveryCountLimit ||
       timeIn(record, 'barnabas.expires.at.ms') > 0;
-    const deadLetters = this.committed.deadLetters.filter((deadLetter) => isDeadLetterOf(deadLetter, groupId, place));
+    const deadLetters = this.committed.deadLetters.filter((deadLetter) =>
+      isDeadLetterOf(deadLetter, groupId, partitionOffset),
+    );
     if (deadLetters.length > 0) {
       if (!mayBeDead) throw new Violation('dead-letters', 'a record was dead-lettered without a reason', facts);
       if (acceptedAt < Infinity)
         throw new Violation('dead-letters', 'an accepted record was also dead-lettered', facts);
-      const isWhole = deadLetters.every((deadLetter) => text(deadLetter.value) === text(record.value));
+      const isWhole = deadLetters.every((deadLetter) => toText(deadLetter.value) === toText(record.value));
       if (!isWhole) {
-        const values = { value: text(record.value), deadLetters: deadLetters.map(({ value }) => text(value)).join() };
+        const values = {
+          value: toText(record.value),
+          deadLetters: deadLetters.map(({ value }) => toText(value)).join(),
+        };
         throw new Violation('dead-letters', 'a dead letter differs from the original record', { ...facts, ...values });
       }
       return;
@@ -133,11 +138,11 @@ export class QueueLedger {
   #checkOrder(groupId: string, { partition, offset }: DeliveredRecord): void {
     const records = this.committed.records.get(partition) ?? [];
     const record = this.#recordAt({ partition, offset });
-    const key = text(record?.key);
+    const key = toText(record?.key);
     if (record?.key === undefined || isDelayed(record)) return;
     for (const earlier of records) {
       if (earlier.offset >= offset) return;
-      if (earlier.key === undefined || text(earlier.key) !== key || isDelayed(earlier)) continue;
+      if (earlier.key === undefined || toText(earlier.key) !== key || isDelayed(earlier)) continue;
       if (this.committed.isDone(groupId, partition, earlier.offset)) continue;
       throw new Violation('order', 'a record was delivered before an earlier record with the same key', {
         groupId,
@@ -163,13 +168,13 @@ export class QueueLedger {
   }
 }
 
-function text(bytes: Uint8Array | undefined): string {
+function toText(bytes: Uint8Array | undefined): string {
   return bytes === undefined ? '' : Buffer.from(bytes).toString();
 }
 
 function headerOf(record: v1.ConsumedRecord | undefined, name: string): string | undefined {
   const header = record?.headers.find(({ key }) => key === name);
-  return header === undefined ? undefined : text(header.value);
+  return header === undefined ? undefined : toText(header.value);
 }
 
 function timeIn(record: v1.ConsumedRecord | undefined, name: string): number {

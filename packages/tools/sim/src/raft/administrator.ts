@@ -71,13 +71,13 @@ export class Administrator {
   async #add(raft: RaftNode, { voters, observers }: RaftStatus): Promise<void> {
     if (observers.length === 0 || voters.length >= MAX_VOTERS) return;
     const { id, directoryId } = this.quorum.rng.pick(observers);
-    this.#note(`node ${id} (${directoryId}) is added as a voter`);
+    this.#addTrace(`node ${id} (${directoryId}) is added as a voter`);
     await this.#change(raft.addVoter({ id, directoryId }, this.#callOptions()));
     this.quorum.counters.count('voters added');
   }
 
   async #remove(raft: RaftNode, { nodeId }: RaftStatus, { id, directoryId }: ReplicaStatus): Promise<void> {
-    this.#note(`node ${id} (${directoryId}) is removed as a voter`);
+    this.#addTrace(`node ${id} (${directoryId}) is removed as a voter`);
     await this.#change(raft.removeVoter({ id, directoryId }, this.#callOptions()));
     const { counters } = this.quorum;
     counters.count(id === nodeId ? 'leaders removed' : 'voters removed');
@@ -87,7 +87,7 @@ export class Administrator {
   async #transfer(raft: RaftNode): Promise<void> {
     const { rng, nodes, counters } = this.quorum;
     const to = rng.chance(0.5) ? undefined : rng.pick(nodes).id;
-    this.#note(`leadership is transferred to ${to ?? 'the voter with the longest log'}`);
+    this.#addTrace(`leadership is transferred to ${to ?? 'the voter with the longest log'}`);
     await raft.transferLeadership(to, this.#callOptions());
     counters.count('leadership transfers');
   }
@@ -101,7 +101,7 @@ export class Administrator {
     const isWhole = voters.every(({ directoryId }) => !this.#lost.has(directoryId));
     if (!this.#isSettled || !agree || !isWhole || voters.length < 3) return;
     const { id, directoryId } = rng.pick(voters);
-    this.#note(`node ${id} loses its disk (${directoryId})`);
+    this.#addTrace(`node ${id} loses its disk (${directoryId})`);
     this.#lost.add(directoryId);
     nodes.find((node) => node.id === id)?.loseDisk();
     counters.count('disks lost');
@@ -117,7 +117,7 @@ export class Administrator {
     return { timeoutMs: this.quorum.rng.between(100, 2000) };
   }
 
-  #note(what: string): void {
+  #addTrace(what: string): void {
     this.quorum.trace.note(`  administrator: ${what}`);
   }
 

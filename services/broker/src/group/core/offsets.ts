@@ -243,9 +243,14 @@ export function expireOffsets(plan: Plan, groupId: string, now: Now, context: As
     if (!isSubscribedTo(group, committed, context)) plan.add(offsetTombstone(groupId, committed));
   }
   expireTransactions(plan, groupId, now);
-  const left = plan.find(groupId);
-  if (left === undefined || left.members.size + left.offsets.size + left.transactions.size > 0) return;
-  if (now.wallMs - left.emptySinceMs >= context.settings.offsetsRetentionMs) plan.add(...groupTombstones(left));
+  const remainingGroup = plan.find(groupId);
+  if (
+    remainingGroup === undefined ||
+    remainingGroup.members.size + remainingGroup.offsets.size + remainingGroup.transactions.size > 0
+  )
+    return;
+  if (now.wallMs - remainingGroup.emptySinceMs >= context.settings.offsetsRetentionMs)
+    plan.add(...groupTombstones(remainingGroup));
 }
 
 /**

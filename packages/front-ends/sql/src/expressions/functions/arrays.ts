@@ -45,7 +45,7 @@ const toJsonText: FunctionFactory = (given, at) => {
   return strict(given, VARCHAR, ([value]) => stringifyJson(toJson(value, type)));
 };
 
-const keys = (value: unknown): unknown => (isObject(value) ? Object.keys(value) : undefined);
+const keysOf = (value: unknown): unknown => (isObject(value) ? Object.keys(value) : undefined);
 
 const TEXTS: SqlType = { kind: 'ARRAY', element: VARCHAR };
 type List = readonly unknown[];
@@ -74,10 +74,10 @@ const positionIn: FunctionFactory = (given, at) => {
       const [items, one] = [array.evaluate(row), value.evaluate(row)];
       if (!Array.isArray(items)) return null;
       // NULL can be searched for too.
-      const place = items.findIndex((item) =>
+      const itemIndex = items.findIndex((item) =>
         item === null || one === null ? item === one : orderOf(item, one) === 0,
       );
-      return place === -1 ? null : place + 1;
+      return itemIndex === -1 ? null : itemIndex + 1;
     },
   };
 };
@@ -209,7 +209,7 @@ export const ARRAYS: readonly FunctionDefinition[] = [
     'JSON_KEYS',
     'object',
     'The keys of the object.',
-    fixed([JSON_TYPE], { kind: 'ARRAY', element: VARCHAR }, keys),
+    fixed([JSON_TYPE], { kind: 'ARRAY', element: VARCHAR }, keysOf),
   ),
   define('ARRAY_CONTAINS', 'array, value', 'Whether the array contains the value.', contains),
   define(

@@ -5,7 +5,7 @@ const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' 
 const DAY_MS = 86_400_000;
 
 const twoDigits = (value: number): string => String(value).padStart(2, '0');
-const name = (names: readonly string[], at: number): string => names[at] ?? '';
+const nameAt = (names: readonly string[], at: number): string => names[at] ?? '';
 
 /** The Thursday of a date's week, which determines the ISO year. */
 const thursdayOf = (date: Date): Date => new Date(date.getTime() + (4 - (date.getUTCDay() || 7)) * DAY_MS);
@@ -36,18 +36,18 @@ const PARTS: Readonly<Record<string, (date: Date, zone: () => string) => string>
   am: (date) => (date.getUTCHours() < 12 ? 'am' : 'pm'),
   pm: (date) => (date.getUTCHours() < 12 ? 'am' : 'pm'),
   // Full names are padded to the longest one, unless prefixed with FM.
-  Month: (date) => name(MONTHS, date.getUTCMonth()).padEnd(9),
-  MONTH: (date) => name(MONTHS, date.getUTCMonth()).toUpperCase().padEnd(9),
-  month: (date) => name(MONTHS, date.getUTCMonth()).toLowerCase().padEnd(9),
-  Mon: (date) => name(MONTHS, date.getUTCMonth()).slice(0, 3),
-  MON: (date) => name(MONTHS, date.getUTCMonth()).slice(0, 3).toUpperCase(),
-  mon: (date) => name(MONTHS, date.getUTCMonth()).slice(0, 3).toLowerCase(),
-  Day: (date) => name(DAYS, date.getUTCDay()).padEnd(9),
-  DAY: (date) => name(DAYS, date.getUTCDay()).toUpperCase().padEnd(9),
-  day: (date) => name(DAYS, date.getUTCDay()).toLowerCase().padEnd(9),
-  Dy: (date) => name(DAYS, date.getUTCDay()).slice(0, 3),
-  DY: (date) => name(DAYS, date.getUTCDay()).slice(0, 3).toUpperCase(),
-  dy: (date) => name(DAYS, date.getUTCDay()).slice(0, 3).toLowerCase(),
+  Month: (date) => nameAt(MONTHS, date.getUTCMonth()).padEnd(9),
+  MONTH: (date) => nameAt(MONTHS, date.getUTCMonth()).toUpperCase().padEnd(9),
+  month: (date) => nameAt(MONTHS, date.getUTCMonth()).toLowerCase().padEnd(9),
+  Mon: (date) => nameAt(MONTHS, date.getUTCMonth()).slice(0, 3),
+  MON: (date) => nameAt(MONTHS, date.getUTCMonth()).slice(0, 3).toUpperCase(),
+  mon: (date) => nameAt(MONTHS, date.getUTCMonth()).slice(0, 3).toLowerCase(),
+  Day: (date) => nameAt(DAYS, date.getUTCDay()).padEnd(9),
+  DAY: (date) => nameAt(DAYS, date.getUTCDay()).toUpperCase().padEnd(9),
+  day: (date) => nameAt(DAYS, date.getUTCDay()).toLowerCase().padEnd(9),
+  Dy: (date) => nameAt(DAYS, date.getUTCDay()).slice(0, 3),
+  DY: (date) => nameAt(DAYS, date.getUTCDay()).slice(0, 3).toUpperCase(),
+  dy: (date) => nameAt(DAYS, date.getUTCDay()).slice(0, 3).toLowerCase(),
   TZ: (_, zone) => zone(),
   tz: (_, zone) => zone().toLowerCase(),
 };

@@ -75,7 +75,7 @@ export class Reader {
     isSubscribing = true,
   ) {
     if (isSubscribing) {
-      const note = (what: string) => (partitions: readonly { partition: number }[]) => {
+      const recordEvent = (what: string) => (partitions: readonly { partition: number }[]) => {
         this.events.push(
           `${what} ${partitions
             .map(({ partition }) => partition)
@@ -83,7 +83,7 @@ export class Reader {
             .join('')}`,
         );
       };
-      consumer.subscribe('t', { onAssigned: note('+'), onRevoked: note('-'), onLost: note('!') });
+      consumer.subscribe('t', { onAssigned: recordEvent('+'), onRevoked: recordEvent('-'), onLost: recordEvent('!') });
     }
     this.ended = this.#read(handle);
   }

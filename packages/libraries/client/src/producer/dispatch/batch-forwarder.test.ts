@@ -30,7 +30,7 @@ function batch(value: number, baseSequence?: number): Buffer {
     : builder.build({ producerId: 7, producerEpoch: 0, baseSequence });
 }
 
-function values(partition = 0): number[] {
+function storedValues(partition = 0): number[] {
   return harness.cluster.records('t', partition).map(({ value }) => Number(Buffer.from(value ?? '').toString()));
 }
 
@@ -66,7 +66,7 @@ test('requests that wait for replication delay other partitions only briefly', a
     'appended',
   );
   expect(clock.monotonic() - before).toBeLessThan(500);
-  expect(values()).toEqual([0, 1, 2, 3, 4, 5]);
+  expect(storedValues()).toEqual([0, 1, 2, 3, 4, 5]);
   await harness.run(Promise.all(stuck));
 });
 
@@ -75,7 +75,7 @@ test('forwards batches to their leader in order and returns their offsets', asyn
   const sender = forwarder.forPartition('t', 1, v1.Acks.ALL);
   const results = await harness.run(Promise.all([0, 1, 2].map((value) => sender.append(batch(value), 5_000))));
   expect(results.map(({ baseOffset }) => baseOffset)).toEqual([0, 1, 2]);
-  expect(values(1)).toEqual([0, 1, 2]);
+  expect(storedValues(1)).toEqual([0, 1, 2]);
 });
 
 test('appends several batches of one entry together', async () => {
@@ -95,7 +95,7 @@ test('follows a leader change without reordering batches', async () => {
   await settle(10);
   harness.cluster.thawMetadata();
   await harness.run(Promise.all(sent));
-  expect(values()).toEqual([0, 1, 2]);
+  expect(storedValues()).toEqual([0, 1, 2]);
 });
 
 test('resends a batch with an unknown outcome only if the leader can deduplicate it', async () => {
@@ -105,7 +105,7 @@ test('resends a batch with an unknown outcome only if the leader can deduplicate
   expect(await harness.run(attempt(plain))).toBe('NETWORK_EXCEPTION');
   const numbered = forwarder.forPartition('t', 0, v1.Acks.ALL).append(batch(1, 0), 5_000);
   expect(await harness.run(attempt(numbered))).toBe('appended');
-  expect(values()).toEqual([0, 1]);
+  expect(storedValues()).toEqual([0, 1]);
 });
 
 test('resends a non-idempotent batch in order if it is known not to be written', async () => {
@@ -118,7 +118,7 @@ test('resends a non-idempotent batch in order if it is known not to be written',
     await settle(1);
   }
   await harness.run(Promise.all(sent));
-  expect(values()).toEqual([0, 1, 2, 3, 4]);
+  expect(storedValues()).toEqual([0, 1, 2, 3, 4]);
 });
 
 test.each<ErrorName>(['KAFKA_STORAGE_ERROR', 'NOT_ENOUGH_REPLICAS'])(
@@ -146,7 +146,7 @@ test('fails only the rejected batch of an entry with several batches', async () 
   const sender = forwarder.forPartition('t', 0, v1.Acks.LEADER);
   const small = [batch(0), batch(1), large.build(), batch(2)].map((bytes) => attempt(sender.append(bytes, 5_000)));
   expect(await harness.run(Promise.all(small))).toEqual(['appended', 'appended', 'MESSAGE_TOO_LARGE', 'appended']);
-  expect(values()).toEqual([0, 1, 2]);
+  expect(storedValues()).toEqual([0, 1, 2]);
 });
 
 test('reports a sequence gap caused by the client, but not one caused by an internal retry', async () => {
@@ -157,7 +157,7 @@ test('reports a sequence gap caused by the client, but not one caused by an inte
   harness.cluster.intercept(rejectFirst(1, 'NOT_ENOUGH_REPLICAS'));
   const sent = [1, 2, 3].map((value) => sender.append(batch(value, value), 5_000));
   await harness.run(Promise.all(sent));
-  expect(values()).toEqual([0, 1, 2, 3]);
+  expect(storedValues()).toEqual([0, 1, 2, 3]);
 });
 
 test.each<ErrorName>(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'MESSAGE_TOO_LARGE'])(
@@ -174,7 +174,7 @@ test.each<ErrorName>(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'MESSAGE_TOO_LARGE'])(
     });
     expect(await harness.run(attempt(sender.append(batch(0, 0), 5_000)))).toBe('NETWORK_EXCEPTION');
     expect(await harness.run(attempt(sender.append(batch(0, 0), 5_000)))).toBe('appended');
-    expect(values()).toEqual([0]);
+    expect(storedValues()).toEqual([0]);
   },
 );
 
@@ -200,5 +200,5 @@ test('with acks 0, resolves as soon as the batch is sent', async () => {
   const result = await harness.run(forwarder.forPartition('t', 0, v1.Acks.NONE).append(batch(5), 1_000));
   expect(result.baseOffset).toBe(-1);
   await settle();
-  expect(values()).toEqual([5]);
+  expect(storedValues()).toEqual([5]);
 });

@@ -155,16 +155,16 @@ test('tracks transactions and the binlog position to resume from', () => {
   expect([transactions.current, transactions.position.gtids]).toEqual([undefined, '0-7-9']);
   const start = { file: 'log.000009', position: 500 };
   const one = { start, gtid: undefined, timeMs: 0, events: 0 };
-  const places = [
+  const positions = [
     { file: 'log.000010', position: 4 },
     { file: 'log.000009', position: 500 },
   ];
-  expect(places.map((place) => transactions.isBefore(one, place))).toEqual([true, false]);
+  expect(positions.map((place) => transactions.isBefore(one, place))).toEqual([true, false]);
 });
 
 describe('transactions without an ordinary commit', () => {
   const uuid = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
-  const rows = (table: number): BinlogEvent => ({ kind: 'rows', change: 'insert', table, body: Buffer.alloc(0) });
+  const rowsEvent = (table: number): BinlogEvent => ({ kind: 'rows', change: 'insert', table, body: Buffer.alloc(0) });
   const statement = (text: string): BinlogEvent => ({ kind: 'statement', schema: 'shop', text });
 
   /** The table numbers of the emitted rows, each after the event that confirmed them. */
@@ -188,33 +188,33 @@ describe('transactions without an ordinary commit', () => {
 
   test('treats CREATE TABLE ... SELECT as one transaction', () => {
     const create = statement('CREATE TABLE `report` (\n  `id` int DEFAULT NULL\n) START TRANSACTION');
-    const open = follow(gtid, create, rows(1));
+    const open = follow(gtid, create, rowsEvent(1));
     expect([open.found, open.transactions.current?.events]).toEqual([[], 1]);
-    expect(follow(gtid, create, rows(1), commit).found).toEqual([1]);
+    expect(follow(gtid, create, rowsEvent(1), commit).found).toEqual([1]);
     expect(follow(gtid, statement('CREATE TABLE a (id int)')).transactions.current).toBeUndefined();
   });
 
   test('omits binlog rows that were rolled back', () => {
-    expect(follow(gtid, begin, rows(1), statement('ROLLBACK')).found).toEqual([]);
-    const rollbackEvents = [statement('SAVEPOINT `a`'), rows(2), statement('ROLLBACK TO `a`'), rows(3)];
-    expect(follow(gtid, begin, rows(1), ...rollbackEvents, commit).found).toEqual([1, 3]);
+    expect(follow(gtid, begin, rowsEvent(1), statement('ROLLBACK')).found).toEqual([]);
+    const rollbackEvents = [statement('SAVEPOINT `a`'), rowsEvent(2), statement('ROLLBACK TO `a`'), rowsEvent(3)];
+    expect(follow(gtid, begin, rowsEvent(1), ...rollbackEvents, commit).found).toEqual([1, 3]);
     expect(
-      follow(gtid, begin, rows(1), ...rollbackEvents, statement('ROLLBACK TO `a`'), statement('COMMIT')).found,
+      follow(gtid, begin, rowsEvent(1), ...rollbackEvents, statement('ROLLBACK TO `a`'), statement('COMMIT')).found,
     ).toEqual([1]);
   });
 
   test('warns when a transaction that was too large to buffer is rolled back', () => {
     const large: BinlogEvent = { kind: 'rows', change: 'insert', table: 1, body: Buffer.alloc(11) };
-    const { found, warnings } = follow(gtid, begin, large, rows(2), statement('ROLLBACK'));
+    const { found, warnings } = follow(gtid, begin, large, rowsEvent(2), statement('ROLLBACK'));
     expect([found, warnings.length]).toEqual([[1], 1]);
   });
 
   test('emits the rows of a prepared XA transaction only on commit, and holds its position until then', () => {
-    const prepared = [gtid, statement("XA START X'61',X'',1"), rows(1), statement("XA END X'61',X'',1")];
+    const prepared = [gtid, statement("XA START X'61',X'',1"), rowsEvent(1), statement("XA END X'61',X'',1")];
     const { found, transactions } = follow(...prepared, { kind: 'prepare' });
     expect(found).toEqual([]);
-    const place = { file: 'log.000001', position: 4, gtids: `${uuid}:1-5` };
-    expect(transactions.position.prepared).toEqual({ "X'61',X'',1": place });
+    const position = { file: 'log.000001', position: 4, gtids: `${uuid}:1-5` };
+    expect(transactions.position.prepared).toEqual({ "X'61',X'',1": position });
     expect(resumePointOf(offsetOf({ position: transactions.position, step: FIRST_STEP })).position).toEqual(
       transactions.position,
     );

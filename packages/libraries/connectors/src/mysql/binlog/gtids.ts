@@ -90,17 +90,17 @@ export class MysqlGtids implements Gtids {
 
   /** Encodes the set for COM_BINLOG_DUMP_GTID, in which interval ends are exclusive. */
   encode(): Buffer {
-    const number = (value: bigint): Buffer => {
+    const encodeNumber = (value: bigint): Buffer => {
       const bytes = Buffer.alloc(8);
       bytes.writeBigUInt64LE(value);
       return bytes;
     };
     return Buffer.concat([
-      number(BigInt(this.#servers.size)),
+      encodeNumber(BigInt(this.#servers.size)),
       ...[...this.#servers].flatMap(([server, intervals]) => [
         Buffer.from(server.replaceAll('-', ''), 'hex'),
-        number(BigInt(intervals.length)),
-        ...intervals.flatMap(([first, last]) => [number(first), number(last + 1n)]),
+        encodeNumber(BigInt(intervals.length)),
+        ...intervals.flatMap(([first, last]) => [encodeNumber(first), encodeNumber(last + 1n)]),
       ]),
     ]);
   }

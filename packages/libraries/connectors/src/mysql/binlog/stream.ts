@@ -168,7 +168,7 @@ export class BinlogStream {
 }
 
 export function dumpRequest({ file, position, gtids }: LogPosition, isMariaDb: boolean, serverId: number): Buffer {
-  const number = (value: number, size: number): Buffer => {
+  const encodeNumber = (value: number, size: number): Buffer => {
     const bytes = Buffer.alloc(size);
     bytes.writeUIntLE(value, 0, Math.min(size, 6));
     return bytes;
@@ -176,17 +176,23 @@ export function dumpRequest({ file, position, gtids }: LogPosition, isMariaDb: b
   if (gtids !== undefined && !isMariaDb) {
     const set = new MysqlGtids(gtids).encode();
     return Buffer.concat([
-      ...[number(COMMAND.dumpGtids, 1), number(0, 2), number(serverId, 4), number(0, 4), number(4, 8)],
-      ...[number(set.length, 4), set],
+      ...[
+        encodeNumber(COMMAND.dumpGtids, 1),
+        encodeNumber(0, 2),
+        encodeNumber(serverId, 4),
+        encodeNumber(0, 4),
+        encodeNumber(4, 8),
+      ],
+      ...[encodeNumber(set.length, 4), set],
     ]);
   }
   // MariaDB locates the file from the GTIDs set in the session.
   const [name, from] = gtids === undefined ? [file, position] : ['', 4];
   return Buffer.concat([
-    number(COMMAND.dump, 1),
-    number(from, 4),
-    number(0, 2),
-    number(serverId, 4),
+    encodeNumber(COMMAND.dump, 1),
+    encodeNumber(from, 4),
+    encodeNumber(0, 2),
+    encodeNumber(serverId, 4),
     Buffer.from(name),
   ]);
 }

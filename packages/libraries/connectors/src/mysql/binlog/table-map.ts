@@ -152,12 +152,12 @@ const PART = {
 function readHead(bytes: Bytes): Pick<TableMap, 'id' | 'schema' | 'name'> {
   const id = bytes.uint(6);
   bytes.take(2);
-  const name = (): string => {
+  const readName = (): string => {
     const text = bytes.text(bytes.uint(1));
     bytes.take(1);
     return text;
   };
-  return { id, schema: name(), name: name() };
+  return { id, schema: readName(), name: readName() };
 }
 
 /** Reads only the name, so that it also works for tables with unsupported column types. */
@@ -191,7 +191,7 @@ export function readTableMap(body: Buffer, isMariaDb: boolean): TableMap {
     return { ...shape, isUnsigned, collation, values: values ?? [] };
   });
   const names = parts.get(PART.names);
-  const listed = names === undefined ? undefined : all(names, () => names.text(names.length()));
+  const listed = names === undefined ? undefined : readUntilEnd(names, () => names.text(names.length()));
   if (listed !== undefined && listed.length !== columns.length) {
     throw new BinlogError(
       `The table map for ${schema}.${table} has ${columns.length} columns, but ${listed.length} column names`,
@@ -200,13 +200,14 @@ export function readTableMap(body: Buffer, isMariaDb: boolean): TableMap {
   return { id, schema, name: table, columns, names: listed, key: keyOf(parts) };
 }
 
-function all<T>(bytes: Bytes, next: () => T): T[] {
+function readUntilEnd<T>(bytes: Bytes, next: () => T): T[] {
   const results: T[] = [];
   while (bytes.left > 0) results.push(next());
   return results;
 }
 
-const numbers = (bytes: Bytes | undefined): number[] => (bytes === undefined ? [] : all(bytes, () => bytes.length()));
+const numbers = (bytes: Bytes | undefined): number[] =>
+  bytes === undefined ? [] : readUntilEnd(bytes, () => bytes.length());
 
 /** The collation of each text column: a default with exceptions, or a list. */
 function collations(byDefault: Bytes | undefined, bytes: Bytes | undefined): (index: number) => number {
@@ -220,7 +221,7 @@ function collations(byDefault: Bytes | undefined, bytes: Bytes | undefined): (in
 /** For each ENUM or SET column, its values. */
 function listsOf(bytes: Bytes | undefined): Buffer[][] {
   if (bytes === undefined) return [];
-  return all(bytes, () => {
+  return readUntilEnd(bytes, () => {
     const values: Buffer[] = [];
     for (let remaining = bytes.length(); remaining > 0; remaining--) values.push(bytes.take(bytes.length()));
     return values;

@@ -160,13 +160,13 @@ describe('memory accounting of entries', () => {
 });
 
 describe('a request that times out in the queue', () => {
-  const large = (rig: Rig) =>
+  const produceLarge = (rig: Rig) =>
     rig.handler.produce(request([batchEntry(Buffer.alloc(600_000))]), { caller: CALLER, peer: 'local' });
 
   it('rejects a queued produce request as soon as its timeout expires', async () => {
     const rig = new Rig();
-    const first = large(rig);
-    const late = large(rig);
+    const first = produceLarge(rig);
+    const late = produceLarge(rig);
     rig.time.advance(30_000);
     await expect(late).rejects.toMatchObject({ errorName: 'THROTTLING_QUOTA_EXCEEDED' });
     rig.respond(0);
@@ -177,9 +177,9 @@ describe('a request that times out in the queue', () => {
 
   it('does not write a queued request that is admitted just as its timeout expires', async () => {
     const rig = new Rig();
-    const first = large(rig);
+    const first = produceLarge(rig);
     rig.time.after(30_000, () => rig.respond(0));
-    const late = large(rig);
+    const late = produceLarge(rig);
     rig.time.advance(30_000);
     await first;
     await expect(late).rejects.toMatchObject({ errorName: 'THROTTLING_QUOTA_EXCEEDED' });

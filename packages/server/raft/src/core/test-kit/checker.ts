@@ -182,8 +182,8 @@ export class Checker {
     if (entry.index <= snapshot.index) return;
     const after = present(decodeConfiguration(entry.command), 'configuration');
     const before = node.core.configurationAt(entry.index - 1);
-    const names = ({ voters }: Configuration): string[] => voters.map(({ directoryId }) => directoryId);
-    const [old, now] = [names(before), names(after)];
+    const directoryIds = ({ voters }: Configuration): string[] => voters.map(({ directoryId }) => directoryId);
+    const [old, now] = [directoryIds(before), directoryIds(after)];
     // A node that replicates the log from the start does not know the initial voters.
     if (old.length === 0) return;
     const difference = [...old.filter((name) => !now.includes(name)), ...now.filter((name) => !old.includes(name))];

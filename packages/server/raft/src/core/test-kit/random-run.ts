@@ -217,7 +217,7 @@ class RandomRun {
     if (typeof next === 'string' || !this.#hasMajority(next)) return;
     if (typeof node.core.changeMembership(change) === 'string') return;
     this.#changes++;
-    this.#note(() => [`${node.id} begins to ${change.kind}`]);
+    this.#addTrace(() => [`${node.id} begins to ${change.kind}`]);
     this.#pass(node);
   }
 
@@ -235,7 +235,7 @@ class RandomRun {
       this.#random.below(2) === 0 ? undefined : 1 + this.#random.below(this.#nodes.length),
     );
     if (typeof target === 'string') return;
-    this.#note(() => [`${node.id} transfers leadership to ${target}`]);
+    this.#addTrace(() => [`${node.id} transfers leadership to ${target}`]);
     this.#pass(node);
   }
 
@@ -249,7 +249,7 @@ class RandomRun {
       return voters.length === 0 || remainingVoters.length >= majorityOf(voters.length);
     });
     if (!survives) return;
-    this.#note(() => [`${node.id} loses its disk`]);
+    this.#addTrace(() => [`${node.id} loses its disk`]);
     this.#lostDisks++;
     this.#checker.lost(node);
   }
@@ -268,13 +268,13 @@ class RandomRun {
 
   #crash(node: TestNode): void {
     const stored = this.#random.below(2) === 0;
-    this.#note(() => [`${node.id} crashes${stored ? ', group stored' : ''}`]);
+    this.#addTrace(() => [`${node.id} crashes${stored ? ', group stored' : ''}`]);
     node.crash(stored);
   }
 
   #start(node: TestNode): void {
     if (node.running) return;
-    this.#note(() => [`${node.id} starts`]);
+    this.#addTrace(() => [`${node.id} starts`]);
     node.start();
     this.#checker.restarted(node);
     this.#pass(node);
@@ -303,7 +303,7 @@ class RandomRun {
 
   #pass(node: TestNode): void {
     const ready = node.ready();
-    this.#note(() => describeReady(ready).map((line) => `${node.id} ${line}`));
+    this.#addTrace(() => describeReady(ready).map((line) => `${node.id} ${line}`));
     this.#checker.ready(node, ready);
     this.#checker.check(node);
     if (ready.restore !== undefined) this.#restores++;
@@ -341,7 +341,7 @@ class RandomRun {
     if (fate === 1) return;
     const to = present(this.#nodes[packet.message.to - 1], 'node');
     if (!to.running || this.#cut.has(to.id)) return;
-    this.#note(() => [`deliver ${describeMessage(packet.message)}`]);
+    this.#addTrace(() => [`deliver ${describeMessage(packet.message)}`]);
     to.receive(packet);
     this.#pass(to);
   }
@@ -384,7 +384,7 @@ class RandomRun {
     assert(false, 'a healed quorum makes progress', { states: states.join('; ') });
   }
 
-  #note(line: () => readonly string[]): void {
+  #addTrace(line: () => readonly string[]): void {
     this.trace.push(line);
     if (this.trace.length > TRACED_EVENTS) this.trace.shift();
   }

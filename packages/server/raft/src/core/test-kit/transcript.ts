@@ -96,7 +96,7 @@ export class TranscriptRun {
     if (verb === 'settle') return this.#settle(words.length === 0 ? this.#runningNodeIds() : words.map(Number));
     if (verb === 'log' || verb === 'status' || verb === 'members') {
       const ids = words.length === 0 ? this.#runningNodeIds() : words.map(Number);
-      const show = { log: this.#log, status: this.#status, members: this.#members }[verb];
+      const show = { log: this.#log, status: this.#statusLines, members: this.#members }[verb];
       return ids.flatMap((id) => show.call(this, this.#node(id)));
     }
     if (verb === 'deliver') return this.#take(words).flatMap((packet) => this.#deliver(packet));
@@ -112,7 +112,7 @@ export class TranscriptRun {
       case 'timeout':
         for (let ticks = 0; ticks < 2 * ELECTION_TICKS && node.core.status.role === 'follower'; ticks++)
           node.core.tick();
-        return this.#status(node);
+        return this.#statusLines(node);
       case 'propose': {
         const proposal = node.core.propose(words.map(bytesOf));
         return [
@@ -150,11 +150,11 @@ export class TranscriptRun {
         return [];
       case 'start':
         node.start();
-        return this.#status(node);
+        return this.#statusLines(node);
       case 'disk':
         node.replaceDisk();
         node.start();
-        return this.#status(node);
+        return this.#statusLines(node);
       default:
         throw new Error(`no such command: ${verb}`);
     }
@@ -285,7 +285,7 @@ export class TranscriptRun {
     ];
   }
 
-  #status({ id, core }: TestNode): string[] {
+  #statusLines({ id, core }: TestNode): string[] {
     const { role, term, votedFor, leaderId, lastIndex, commitIndex } = core.status;
     const leader = leaderId === undefined ? 'no leader' : leaderId;
     return [

@@ -86,7 +86,7 @@ export abstract class RoleNode {
     const { network } = this.env;
     this.#incarnationCount += 1;
     const scope = new Scope(this.env.scheduler, `${this.name}#${this.#incarnationCount}`);
-    const role = this.make(this.#parts(scope));
+    const role = this.make(this.#dependenciesOf(scope));
     const process: NodeProcess = { scope, role, isServing: false, isStopping: false };
     this.#process = process;
     const port = this.kind === 'controller' ? 7800 : 7700;
@@ -137,7 +137,7 @@ export abstract class RoleNode {
   /** Called when the process has ended. */
   protected abstract forget(): void;
 
-  #parts(scope: Scope): ProcessDependencies {
+  #dependenciesOf(scope: Scope): ProcessDependencies {
     const { env, host } = this;
     const logger = simulatedLogger(env, this.name);
     const { clock } = this;

@@ -7,7 +7,7 @@ import type { Simulation } from '../../kernel/simulation.js';
 type Facts = Readonly<Record<string, unknown>>;
 
 export function simulatedLogger(sim: Simulation, name: string): Logger {
-  const note = (level: string) => (message: string, facts?: Facts) => {
+  const logAt = (level: string) => (message: string, facts?: Facts) => {
     const error = facts?.error;
     const reason = error instanceof Error ? ` (${error.message})` : '';
     sim.trace.note(`  ${name} ${level}: ${message}${reason}`);
@@ -16,9 +16,9 @@ export function simulatedLogger(sim: Simulation, name: string): Logger {
   };
   const logger: Logger = {
     debug: () => {},
-    info: note('info'),
-    warn: note('warn'),
-    error: note('error'),
+    info: logAt('info'),
+    warn: logAt('warn'),
+    error: logAt('error'),
     child: () => logger,
   };
   return logger;

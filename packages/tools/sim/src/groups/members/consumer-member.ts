@@ -100,9 +100,9 @@ export class ConsumerMember implements GroupMember, Worker {
 
   #onAssigned(partitions: readonly TopicPartition[]): void {
     const { world } = this.parts;
-    const places = partitions.map((partition) => resolveTopicId(this.parts.world, this, partition));
-    world.ledger.released(this, places.map(nameOf));
-    world.runCheck(() => world.ledger.assigned(this, places));
+    const topicPartitions = partitions.map((partition) => resolveTopicId(this.parts.world, this, partition));
+    world.ledger.released(this, topicPartitions.map(nameOf));
+    world.runCheck(() => world.ledger.assigned(this, topicPartitions));
   }
 
   async #run(): Promise<void> {

@@ -70,8 +70,8 @@ export class Ledger {
   /** Records an assignment to the worker. `starts` gives the offsets at which it will resume, if known. */
   assigned(worker: Worker, places: readonly PartitionId[]): void {
     const work = this.#assignmentsOf(worker);
-    for (const place of places) {
-      const name = nameOf(place);
+    for (const topicPartition of places) {
+      const name = nameOf(topicPartition);
       if (work.has(name) && worker.isProcessing(name)) {
         throw new Violation('assigned-twice', 'a member was assigned a partition that it already has', {
           ...describe(worker),
@@ -79,8 +79,8 @@ export class Ledger {
         });
       }
       this.parts.count('partitions assigned');
-      if (worker.isThinClient !== true && this.#isCurrentMember(worker)) this.#checkSoleOwner(worker, place);
-      work.set(name, { ...place, next: undefined, starts: this.#starts(worker, place) });
+      if (worker.isThinClient !== true && this.#isCurrentMember(worker)) this.#checkSoleOwner(worker, topicPartition);
+      work.set(name, { ...topicPartition, next: undefined, starts: this.#starts(worker, topicPartition) });
     }
   }
 
