@@ -14,6 +14,7 @@ const MIB = 1024 * 1024;
  */
 export const DEFAULT_LOG_LIMITS: LogLimits = Object.freeze({
   maxOpenDatabases: 1000,
+  eagerDatabases: 32,
   idleCloseMs: 10 * 60_000,
   tailCacheBytes: 32 * MIB,
   writeBufferBytes: 4 * MIB,

@@ -446,6 +446,8 @@ export type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
 export interface LogLimits {
   /** Databases open at once (barnabas.log.max.open.partitions); those in use are never closed. */
   readonly maxOpenDatabases: number;
+  /** While fewer databases are open, any flush opens its own, so that a small broker's first reads need not wait. */
+  readonly eagerDatabases: number;
   /** A database unused for this long is closed. */
   readonly idleCloseMs: number;
   /** Recent batches kept in memory, over all logs. */

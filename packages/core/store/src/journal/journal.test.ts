@@ -40,6 +40,7 @@ const SYNCED = { sync: true, appends: true } as const;
 function poolOf(factory: Pick<StoreFactory, 'open'>, open: Map<string, Promise<KeyValueStore>>): DatabasePool {
   return {
     isFull: true,
+    hasFewOpen: false,
     isOpen: (location) => open.has(location),
     use: async (location, work) => {
       const store = open.get(location) ?? factory.open(location);

@@ -24,6 +24,8 @@ import { StoredKeys } from './stored-keys.js';
 export interface DatabasePool {
   /** Opening another database would close one. */
   readonly isFull: boolean;
+  /** Few databases are open, so even a small write may open another. */
+  readonly hasFewOpen: boolean;
   /** False once it is closing. */
   isOpen(location: string): boolean;
   use<T>(location: string, work: (store: KeyValueStore) => Promise<T>): Promise<T>;
@@ -167,13 +169,15 @@ export class WriteBackDatabase {
 
   /**
    * Syncs an append without the journal. No other append may be in flight. A closed database stays closed if the pool is
-   * full or the append has at most `maxClosedBytes`, because opening it would cost far more than the append.
+   * full, or if many are open and the append has at most `maxClosedBytes`: opening costs far more than the append.
    */
   appendDirectly(puts: readonly StoreOperation[], beginsStretch: boolean, maxClosedBytes: number): Promise<void> {
     this.stored.include([puts[0], puts.at(-1)]);
     const { pool, maySeal } = this.parts;
     const mayStayClosed =
-      this.failure === undefined && !this.isOpen && (pool.isFull || (maySeal() && sizeOf(puts) <= maxClosedBytes));
+      this.failure === undefined &&
+      !this.isOpen &&
+      (pool.isFull || (maySeal() && !pool.hasFewOpen && sizeOf(puts) <= maxClosedBytes));
     const appendOpen = (): Promise<void> =>
       this.#writeOpen((store) => store.write(puts, { sync: 'this', appends: true, beginsStretch }));
     if (!mayStayClosed) return this.#change(appendOpen);

@@ -137,7 +137,7 @@ export function openStoresOf(
   maxOpen: number,
   onClosed?: (location: string) => void,
 ): OpenStores {
-  const { idleCloseMs, writeBufferBytes, totalWriteBufferBytes } = { ...DEFAULT_LOG_LIMITS, ...limits };
+  const { eagerDatabases, idleCloseMs, writeBufferBytes, totalWriteBufferBytes } = { ...DEFAULT_LOG_LIMITS, ...limits };
   const onCloseError = (location: string, error: unknown): void =>
     logger.error('Failed to close a partition database', {
       location,
@@ -154,6 +154,7 @@ export function openStoresOf(
     clock,
     timers,
     maxOpen,
+    eagerDatabases,
     idleCloseMs,
     writeBufferBytes,
     totalWriteBufferBytes,

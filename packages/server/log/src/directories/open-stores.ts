@@ -21,6 +21,8 @@ export interface OpenStoresOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly maxOpen: number;
+  /** See LogLimits.eagerDatabases. */
+  readonly eagerDatabases?: number;
   readonly idleCloseMs: number;
   readonly writeBufferBytes: number;
   readonly totalWriteBufferBytes: number;
@@ -67,6 +69,10 @@ export class OpenStores {
 
   get isFull(): boolean {
     return this.#open.size >= this.options.maxOpen;
+  }
+
+  get hasFewOpen(): boolean {
+    return this.#open.size < (this.options.eagerDatabases ?? 0);
   }
 
   /** True while the database is opening, and false once it is closing. */

@@ -20,7 +20,7 @@ import {
 } from '../test-support.js';
 import { decodeStateCheckpoint, encodeStateCheckpoint } from './state-checkpoint.js';
 
-const limits = { journalBytes: 1_000_000 };
+const limits = { journalBytes: 1_000_000, eagerDatabases: 0 };
 const opens = async (world: World) => Number((await world.memory.stampOf(ORDERS_LOCATION)) ?? 0);
 
 async function advance(world: World, ms: number) {

@@ -220,7 +220,14 @@ export class BrokerProcess {
     const minJournaledWrites = 1 + (idleCloseMs % 3);
     // One broker process may write value files that the next one only reads.
     const minValueFileBytes = hasValueFiles(idleCloseMs) ? 300 : Infinity;
-    const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minValueFileBytes };
+    const limits = {
+      ...options.limits,
+      eagerDatabases: idleCloseMs % 4,
+      idleCloseMs,
+      maxWriteBytes: 1000,
+      minJournaledWrites,
+      minValueFileBytes,
+    };
     // The hook for encryption is the only one above the journal. It also wraps the checkpoints' factory, which has no resume().
     const encrypt = (stores: StoreFactory): StoreFactory =>
       ('resume' in stores ? this.bug.journaled?.(stores, this.world) : undefined) ?? stores;

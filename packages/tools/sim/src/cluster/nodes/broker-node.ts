@@ -66,7 +66,14 @@ export class BrokerNode extends RoleNode {
     const { idleCloseMs } = plan;
     // In some clusters, logs alternate between the journal and their own syncs.
     const minJournaledWrites = 1 + (idleCloseMs % 3);
-    const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minValueFileBytes: 300 };
+    const limits = {
+      ...options.limits,
+      eagerDatabases: idleCloseMs % 4,
+      idleCloseMs,
+      maxWriteBytes: 1000,
+      minJournaledWrites,
+      minValueFileBytes: 300,
+    };
     const stores = hasValueFiles(idleCloseMs) ? factory : withoutValueFiles(factory);
     // The checks expect a record at every offset.
     const own = { factory: stores, limits, skipsUnknownOffsets: false };
