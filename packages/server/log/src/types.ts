@@ -439,8 +439,7 @@ export interface LogManagerOptions {
   readonly onOffline?: (log: PartitionLog, error: BarnabasError) => void;
 }
 
-/** Identifies a log even if its topic's name is not known. */
-export type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
+export type { LogId } from './directories/checkpoints.js';
 
 /** Broker-wide size and time limits. */
 export interface LogLimits {

@@ -14,7 +14,12 @@ import type { OpenedCheckpoints } from './checkpoint-repair.js';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
-import type { LogId } from '../types.js';
+
+/** Identifies a log even if its topic's name is not known. */
+export interface LogId {
+  readonly topicId: string;
+  readonly partition: number;
+}
 
 export interface Checkpoint {
   readonly highWatermark: number;
