@@ -59,6 +59,10 @@ const REPLACED_LEADER_GRACE_MS = 100;
 /** Extra time beyond the request's timeout, so that the leader's own REQUEST_TIMED_OUT can arrive. */
 const RESPONSE_GRACE_MS = 1_000;
 
+/** Limits on the wait for more records after a response. Its own delivery to the callers takes about three turns. */
+const GATHER_TURNS = 7;
+const MAX_GATHER_MS = 10;
+
 /** Interval between warnings about a full disk. */
 const DISK_WARNING_INTERVAL_MS = 30_000;
 
@@ -75,6 +79,11 @@ export class ProduceDispatcher {
   readonly #awaitingResponse = new Set<Draft>();
   readonly #stopListening: () => void;
   #isPassDue = false;
+  /** A response is being passed to its senders. */
+  #isSettling = false;
+  /** The next pass waits for this many more turns, but not beyond this time. */
+  #turnsToGather = 0;
+  #gatherUntilMs = 0;
   #replacedLeaderTimer: Timer | undefined;
   #isClosed = false;
   #wakeTimer: Timer | undefined;
@@ -95,6 +104,7 @@ export class ProduceDispatcher {
   ready(sender: PartitionSender, deadlineMs: number): void {
     if (this.#isClosed) return;
     this.#senders.add(sender);
+    if (this.#isSettling) this.#gather();
     if (deadlineMs < this.#expiryAtMs) this.#armExpiry(deadlineMs);
     this.#requestPass();
   }
@@ -122,7 +132,25 @@ export class ProduceDispatcher {
     else queueMicrotask(this.#runPass);
   }
 
+  /**
+   * A response has released a batch that was waiting for it. The callers that get this response usually send their next
+   * records within a few turns, and would then wait for that batch in turn. So let them join it. The turns of an idle
+   * event loop take only microseconds.
+   */
+  #gather(): void {
+    if (this.#turnsToGather > 0 || this.#options.gathersTurn !== true) return;
+    if (this.#router.environment.timers.afterIo === undefined) return;
+    this.#turnsToGather = GATHER_TURNS;
+    this.#gatherUntilMs = this.#now() + MAX_GATHER_MS;
+  }
+
   readonly #runPass = (): void => {
+    if (this.#turnsToGather > 1 && this.#now() < this.#gatherUntilMs) {
+      this.#turnsToGather -= 1;
+      atEndOfTurn(this.#router.environment.timers, this.#runPass);
+      return;
+    }
+    this.#turnsToGather = 0;
     this.#isPassDue = false;
     this.#pass();
   };
@@ -213,10 +241,12 @@ export class ProduceDispatcher {
       for (const part of draft.parts) this.#settle(part, response);
     } else {
       this.#router.reportAnswer(draft.endpoint);
+      this.#isSettling = true;
       for (const result of response.results) {
         const part = draft.parts[result.entry];
         if (part !== undefined) this.#settle(part, outcomeOf(result));
       }
+      this.#isSettling = false;
       // Fail the entries that no part of the response covered.
       if (isLast) for (const part of draft.parts) if (!part.isSettled) this.#settle(part, outcomeOf(undefined));
     }
