@@ -82,6 +82,8 @@ export class JournaledStores implements StoreFactory {
     this.#ledger = found.ledger;
     this.journal = new Journal(found, () => Math.ceil(this.#maxBytes / FILES), {
       onWritten: (weight) => {
+        // A nearly empty journal needs no flushes, least of all just after a start.
+        if (this.journal.bytes < this.#maxBytes / FILES) return;
         this.#parts.schedule.advance(weight / (this.#maxBytes * FLUSH_INTERVAL_SHARE || 1), (due) =>
           this.#due.add(due),
         );
