@@ -6,7 +6,7 @@ test.each([
   [[0, 1, 1, 2, 3], ['1 duplicated: 1']],
   [[2, 1, 0, 3], ['1 reordered: 0']],
   [[0, 1, 2, 3, 4], ['1 unexpected: 4']],
-])('checks the sequence %j for exactly-once delivery with two keys', (seen, expected) => {
+])('the conformance checker evaluates the sequence %j for exactly-once delivery with two keys', (seen, expected) => {
   expect(violations(seen, { sent: 4, exactlyOnceWithKeys: 2 })).toEqual(expected);
 });
 

@@ -59,12 +59,12 @@ test('retried requests to create, grow and delete a topic succeed', async () => 
   expect(responses - before).toBe(6);
 });
 
-test('a retry still reports a topic that existed before the call', async () => {
+test('a retried topic creation still reports a topic that existed before the first attempt', async () => {
   await admin.createTopics([{ name: 'taken' }]);
   await expect(admin.createTopics([{ name: 'taken' }])).rejects.toMatchObject({ errorName: 'TOPIC_ALREADY_EXISTS' });
 });
 
-test('a request id matches only the same request, whatever its timeout and the order of its configs', async () => {
+test('an admin request id matches only the same request, regardless of its timeout and the order of its configs', async () => {
   const stub = connector.channel(addressOf(node, 'gateway')).client(v1.AdminServiceDefinition);
   const create = async (name: string, configs: Record<string, string>, timeoutMs: number) => {
     const request = v1.CreateTopicsRequest.create({ topics: [{ name, configs }], timeoutMs });

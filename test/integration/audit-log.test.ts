@@ -437,7 +437,7 @@ test('SQL definitions and auto-created topics write one audit record each', asyn
   }).finally(() => postgres.end());
 }, 120_000);
 
-test('an audit record has the outcome, and retries and validate-only requests write none', async () => {
+test('an audit record states the outcome, and retries and validate-only requests write no audit record', async () => {
   const service = secured.channel(basic('admin')).client(v1.AdminServiceDefinition);
   const create = (names: string[], more = {}) =>
     service.createTopics(v1.CreateTopicsRequest.create({ topics: names.map((name) => ({ name })), ...more }), {

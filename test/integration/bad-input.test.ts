@@ -104,7 +104,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     expect(outcome.text).toMatch(text);
   }
 
-  test('rejects a message whose declared length is too large, without waiting for its body', async () => {
+  test('a node rejects a message whose declared length is too large, without waiting for its body', async () => {
     const prefix = Buffer.alloc(5);
     prefix.writeUInt32BE(0x7fff_ffff, 1);
     const stream = wire.open(`${LOG}/Produce`);
@@ -113,34 +113,34 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     expectError(await outcome, RESOURCE_EXHAUSTED, undefined, /larger than max/);
   });
 
-  test('rejects a batch above max.message.bytes, and accepts the other batch in the request', async () => {
+  test('a node rejects a batch above max.message.bytes, and accepts the other batch in the request', async () => {
     const [large, small] = await produce(batchEntry(batchOf('x'.repeat(2 * MiB))), batchEntry(batchOf('small')));
     expect(large?.error?.code).toBe(ERRORS.MESSAGE_TOO_LARGE.code);
     expect(large?.error?.message).toMatch(/max\.message\.bytes|1048588/);
     expect(small?.error).toBeUndefined();
   });
 
-  test('rejects bytes that are not a valid message', async () => {
+  test('a node rejects bytes that are not a valid message', async () => {
     for (const body of [Buffer.from([0xff, 0xff, 0xff, 0xff]), Buffer.from([0x1a, 0x7f, 0x01]), Buffer.alloc(99, 7)]) {
       const text = /Cannot decode the request of barnabas\.v1\.LogService\/Produce/;
       expectError(await call('Produce', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
     }
   });
 
-  test('rejects a 64-bit integer outside the safe integer range', async () => {
+  test('a node rejects a 64-bit integer outside the safe integer range', async () => {
     const entry = Buffer.concat([Buffer.from([0x0a, 4]), Buffer.from('good'), Buffer.from([0x28]), HUGE_VARINT]);
     const body = Buffer.concat([Buffer.from([0x0a, entry.length]), entry]);
     const text = /decode the request of .*ListOffsets: .*(safe|larger|exceeds|MAX_SAFE_INTEGER)/i;
     expectError(await call('ListOffsets', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
   });
 
-  test('rejects calls to an unknown method or service', async () => {
+  test('a node rejects calls to an unknown method or service', async () => {
     expectError(await call('Explode', Buffer.alloc(0)), UNIMPLEMENTED, undefined, /does not implement/);
     const outcome = await wire.call('no.such.Service/Method', framed(Buffer.alloc(0)));
     expectError(outcome, UNIMPLEMENTED, undefined, /does not implement/);
   });
 
-  test('rejects empty requests and impossible arguments', async () => {
+  test('a node rejects empty requests and impossible arguments', async () => {
     const { ProduceRequest } = v1;
     const entry = batchEntry(batchOf('x'));
     const rejections: readonly (readonly [Partial<v1.ProduceRequest>, ErrorName, RegExp])[] = [
@@ -158,7 +158,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     });
   });
 
-  test('rejects a batch with a wrong CRC, and other malformed batches', async () => {
+  test('a node rejects a batch with a wrong CRC, and other malformed batches', async () => {
     expect(await produceError(batchEntry(corruptBatch(batchOf('value'))))).toEqual({
       name: 'CORRUPT_MESSAGE',
       text: expect.stringMatching(/CRC/i) as string,
@@ -170,7 +170,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     }
   });
 
-  test('reports unknown topics and partitions by name', async () => {
+  test('a node reports unknown topics and partitions by name', async () => {
     const batch = batchOf('x');
     const unknown = { name: 'UNKNOWN_TOPIC_OR_PARTITION', text: expect.stringContaining('nowhere') as string };
     expect(await produceError(batchEntry(batch, 'nowhere'))).toEqual(unknown);
@@ -183,7 +183,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     expectError(await call('Consume', request), 5, 'UNKNOWN_TOPIC_OR_PARTITION', /nowhere/);
   });
 
-  test('rejects illegal topic names in every request', async () => {
+  test('a node rejects illegal topic names in every request', async () => {
     const illegal = ['', '.', '..', 'a/b', 'a b', 'ü', 'x'.repeat(250)];
     const request = v1.CreateTopicsRequest.create({ topics: illegal.map((name) => v1.NewTopic.create({ name })) });
     const created = await wire.call(
@@ -212,7 +212,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     subscribe: v1.FetchSubscribe.create({ subscriptionId: 1, topic: 'good', ...fields }),
   });
 
-  test('fails invalid subscriptions individually and keeps the stream open', async () => {
+  test('a node fails invalid subscriptions individually and keeps the stream open', async () => {
     const bad = [
       [{ offset: -7 }, 'OFFSET_OUT_OF_RANGE', /must not be negative/],
       [{ offset: Number.MAX_SAFE_INTEGER }, 'OFFSET_OUT_OF_RANGE', /out of range/],
@@ -235,7 +235,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     bad.forEach(([, , text], id) => expect(ended[id]?.error?.message).toMatch(text));
   });
 
-  test('closes a fetch stream that reuses an id or sends an empty message', async () => {
+  test('a node closes a fetch stream that reuses an id or sends an empty message', async () => {
     expectEnd(await fetch(subscribe({}), subscribe({ partition: 1 })), /Subscription id 1 is already in use/);
     expectEnd(await fetch(undefined), /subscribe, unsubscribe or grant credit/);
 
@@ -245,13 +245,13 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     }
   });
 
-  test('accepts repeated grants of the maximum flow-control credit', async () => {
+  test('a node accepts repeated grants of the maximum flow-control credit', async () => {
     const credit = { $case: 'credit', credit: { bytes: 0xffff_ffff } } as const;
     const { status, ended } = await fetch(...Array.from({ length: 100 }, () => credit), subscribe({ partition: 7 }));
     expect([status, ended.length]).toEqual([0, 1]);
   });
 
-  test('cleans up after clients that disconnect mid-message on a produce stream', async () => {
+  test('a node cleans up after clients that disconnect mid-message on a produce stream', async () => {
     const request = { correlationId: 1, answerEarly: false, request: produceRequest(batchEntry(batchOf('half'))) };
     const message = framed(v1.ProduceStreamRequest.encode(request).finish());
     for (const cut of [3, 5, message.length - 1, message.length]) {
@@ -266,7 +266,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     await until(async () => (await metric(node, 'barnabas_gateway_produce_streams')) === 0);
   });
 
-  test('cleans up after clients that disconnect during a fetch stream or a consume call', async () => {
+  test('a node cleans up after clients that disconnect during a fetch stream or a consume call', async () => {
     const print = (request: v1.FetchRequest['request']) => framed(v1.FetchRequest.encode({ request }).finish());
     const openings: readonly (readonly [string, Buffer])[] = [
       ['Fetch', Buffer.concat([print(subscribe({})), print({ $case: 'credit', credit: { bytes: MiB } })])],
@@ -290,7 +290,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     await until(async () => (await metric(node, 'barnabas_gateway_readers')) === 0);
   });
 
-  test('closes connections that do not speak HTTP/2', async () => {
+  test('a node closes connections that do not speak HTTP/2', async () => {
     for (const text of [
       'GET / HTTP/1.1\r\nHost: x\r\n\r\n',
       '\0\0\0\0',

@@ -34,7 +34,7 @@ function writePackage(): string {
   return folder;
 }
 
-test('the connector from the guide works from a directory outside the repository', async () => {
+test('the example connector in the connector guide works from a directory outside the repository', async () => {
   const node = await nodes.start({ name: 'node', config: { 'offsets.topic.num.partitions': 1 } });
   const bootstrap = addressOf(node, 'broker');
   worker = new NodeProcess({

@@ -49,7 +49,7 @@ test.each([
   ['HttpSourceConnector', 'oauth2.token.url', 'https://login.example.org'],
   ['HttpSinkConnector', 'auth.type', 'BASIC'],
   ['SyslogSourceConnector', 'syslog.ssl.key.path', 'key.pem'],
-])('%s rejects %s=%s', async (className, name, value) => {
+])('the connector %s rejects the setting %s=%s', async (className, name, value) => {
   expect(await errorsOf(className, name, value)).toEqual([expect.stringMatching(`${name}.* is not supported\\. \\w`)]);
 });
 
@@ -62,11 +62,11 @@ test.each([
   ['MqttSinkConnector', 'ssl.keystore.location', 'client.pem'],
   ['S3SinkConnector', 'storage.class', 'io.confluent.connect.s3.storage.S3Storage'],
   ['IcebergSinkConnector', 'iceberg.tables.write-props.write.target-file-size-bytes', '100000000'],
-])('%s accepts %s=%s', async (className, name, value) => {
+])('the connector %s accepts the setting %s=%s', async (className, name, value) => {
   expect(await errorsOf(className, name, value)).toEqual([]);
 });
 
-test('a stored configuration with an unsupported key starts, and an update must remove the key', async () => {
+test('a stored connector configuration with an unsupported key still starts, but an update must remove the key', async () => {
   const { operations } = worker;
   const files = path.join(nodes.root, 'app.log');
   fs.writeFileSync(files, 'line\n');

@@ -47,48 +47,51 @@ async function consume(node: RunningNode, role: RoleName, partition: number) {
 test.each([
   ['the last batch', 9],
   ['a batch in the middle', 4],
-])('handles on-disk corruption of %s', async (_, at) => {
-  const first = await nodes.start({ name: 'node' });
-  const client = nodes.client(first);
-  await client.admin().createTopics([{ name: 'rot', partitions: 2 }]);
-  const producer = client.producer({ lingerMs: 0 });
-  for (let n = 0; n < 10; n++) {
-    const value = n === at ? CORRUPT_VALUE : `sound ${n}`;
-    // Sends the records one by one, so that each has its own batch.
-    expect((await producer.send({ topic: 'rot', partition: 0, value })).offset).toBe(n);
-  }
-  await producer.send({ topic: 'rot', partition: 1, value: 'beside' });
-  await client.close();
-  await nodes.stop('node');
+])(
+  'on-disk corruption of %s fails reads of that partition with the corrupt offset, and other partitions keep working',
+  async (_, at) => {
+    const first = await nodes.start({ name: 'node' });
+    const client = nodes.client(first);
+    await client.admin().createTopics([{ name: 'rot', partitions: 2 }]);
+    const producer = client.producer({ lingerMs: 0 });
+    for (let n = 0; n < 10; n++) {
+      const value = n === at ? CORRUPT_VALUE : `sound ${n}`;
+      // Sends the records one by one, so that each has its own batch.
+      expect((await producer.send({ topic: 'rot', partition: 0, value })).offset).toBe(n);
+    }
+    await producer.send({ topic: 'rot', partition: 1, value: 'beside' });
+    await client.close();
+    await nodes.stop('node');
 
-  const logs = path.join(nodes.directory('node'), 'broker');
-  const location = path.join(logs, readdirSync(logs).find((name) => name.startsWith('rot-0.')) ?? 'missing');
-  await flip(location, CORRUPT_VALUE);
+    const logs = path.join(nodes.directory('node'), 'broker');
+    const location = path.join(logs, readdirSync(logs).find((name) => name.startsWith('rot-0.')) ?? 'missing');
+    await flip(location, CORRUPT_VALUE);
 
-  const dumped = await barnabas('log', 'dump', location);
-  expect(dumped.out).toMatch(new RegExp(`^CORRUPT at ${at}: `, 'm'));
-  expect(dumped.err).toMatch(/1 corrupt, \d gaps.*\[CORRUPT_MESSAGE\]/);
-  expect(dumped.code).toBe(1);
+    const dumped = await barnabas('log', 'dump', location);
+    expect(dumped.out).toMatch(new RegExp(`^CORRUPT at ${at}: `, 'm'));
+    expect(dumped.err).toMatch(/1 corrupt, \d gaps.*\[CORRUPT_MESSAGE\]/);
+    expect(dumped.code).toBe(1);
 
-  const second = await nodes.start({ name: 'node' });
-  for (const role of ['broker', 'gateway'] as const) {
-    const { error, text, values } = await consume(second, role, 0);
-    expect(error).toBe('KAFKA_STORAGE_ERROR');
-    expect(text).toContain(`rot-0 is corrupt at offset ${at}:`);
-    expect(values).toEqual([]);
-    expect((await consume(second, role, 1)).values).toEqual(['beside']);
-  }
-  const reader = nodes.client(second);
-  const consumer = reader.consumer();
-  await consumer.assign([{ topic: 'rot', partition: 0, position: { offset: 0 } }]);
-  await expect(consumer[Symbol.asyncIterator]().next()).rejects.toMatchObject({
-    errorName: 'KAFKA_STORAGE_ERROR',
-    message: expect.stringContaining(`rot-0 is corrupt at offset ${at}:`) as string,
-  });
-  await consumer.close();
+    const second = await nodes.start({ name: 'node' });
+    for (const role of ['broker', 'gateway'] as const) {
+      const { error, text, values } = await consume(second, role, 0);
+      expect(error).toBe('KAFKA_STORAGE_ERROR');
+      expect(text).toContain(`rot-0 is corrupt at offset ${at}:`);
+      expect(values).toEqual([]);
+      expect((await consume(second, role, 1)).values).toEqual(['beside']);
+    }
+    const reader = nodes.client(second);
+    const consumer = reader.consumer();
+    await consumer.assign([{ topic: 'rot', partition: 0, position: { offset: 0 } }]);
+    await expect(consumer[Symbol.asyncIterator]().next()).rejects.toMatchObject({
+      errorName: 'KAFKA_STORAGE_ERROR',
+      message: expect.stringContaining(`rot-0 is corrupt at offset ${at}:`) as string,
+    });
+    await consumer.close();
 
-  expect((await reader.producer().send({ topic: 'rot', partition: 1, value: 'more' })).offset).toBe(1);
-  await reader.admin().createTopics([{ name: 'new', partitions: 1 }]);
-  await reader.producer().send({ topic: 'new', value: 'new' });
-  expect((await readAll(reader, 'new', 1)).map(({ value }) => value)).toEqual(['new']);
-});
+    expect((await reader.producer().send({ topic: 'rot', partition: 1, value: 'more' })).offset).toBe(1);
+    await reader.admin().createTopics([{ name: 'new', partitions: 1 }]);
+    await reader.producer().send({ topic: 'new', value: 'new' });
+    expect((await readAll(reader, 'new', 1)).map(({ value }) => value)).toEqual(['new']);
+  },
+);

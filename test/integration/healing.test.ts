@@ -5,7 +5,7 @@ import { addressOf, Nodes, readAll, until } from '../support/nodes.js';
 const nodes = new Nodes();
 afterAll(() => nodes.close());
 
-test('an upgraded cluster self-heals once enabled, and moves manually placed replicas only when allowed', async () => {
+test('an upgraded cluster self-heals once self-healing is enabled, and moves manually placed replicas only when allowed', async () => {
   const settings = { 'barnabas.healing.delay.ms': 1_000, 'barnabas.healing.disk.usage.percentage': 100 };
   const first = await nodes.start({ name: '1', config: settings });
   const join = (id: number) => {

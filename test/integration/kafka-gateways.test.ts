@@ -95,7 +95,7 @@ afterEach(async () => {
 
 afterAll(() => nodes.close());
 
-test('gateways divide the partitions, and only those of a joining or leaving gateway move', async () => {
+test('gateways divide the partitions among themselves, and only the partitions of a joining or leaving gateway move', async () => {
   const first = await startGateway();
   expect(await brokersAt(first)).toEqual([{ nodeId: 1, host: '127.0.0.1', port: first.port }]);
   const second = await startGateway();

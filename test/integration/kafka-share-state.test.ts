@@ -55,7 +55,7 @@ test.each([
   ['whose offsets decrease', batch(3, 2, 2, 1)],
   ['of too many offsets', batch(0, 2 ** 40, 2, 1)],
 ])(
-  'rejects a share state batch %s',
+  'writing share group state rejects a state batch %s',
   async (_what, wrong) => {
     expect(await write(0, wrong)).toBe(v1.ErrorCode.INVALID_REQUEST);
   },

@@ -233,7 +233,7 @@ test('a producer bumps its epoch on any node, and is fenced once another one has
   expect(await p.readUpTo('b')).toEqual(['a', 'b']);
 }, 60_000);
 
-test('a producer from below transaction.version 6 continues when the level is raised', async () => {
+test('a producer that started below transaction.version 6 continues after the feature level is raised', async () => {
   const setLevel = async (level: number): Promise<void> => {
     await client.admin().updateFeatures([{ name: 'transaction.version', level, allowDowngrade: true }]);
     // The broker has applied the level once it leads a topic that was created after it.

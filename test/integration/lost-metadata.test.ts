@@ -32,7 +32,7 @@ async function producerIdOf(node: RunningNode): Promise<number> {
   return producerId;
 }
 
-test('a node that ran with an empty controller keeps its logs and metadata copy, and recovers from them', async () => {
+test('a node whose controller data was wiped keeps its logs and its broker’s metadata copy, and recovers from them', async () => {
   const start = () => nodes.start({ name: 'node', config: DELETE_IMMEDIATELY });
   const first = await start();
   await fill(first, 'orders');

@@ -13,7 +13,7 @@ beforeAll(async () => {
 }, 180_000);
 afterAll(() => nodes.close(), 180_000);
 
-test('the messaging example retries payments, dead-letters a stolen card, and sends reminders', async () => {
+test('the messaging example retries payments, dead-letters a payment with a stolen card, and sends reminders', async () => {
   const output: string[] = [];
   let charges = 0;
   const bank = async ({ card }: { readonly card: string }): Promise<void> => {

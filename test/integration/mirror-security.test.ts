@@ -67,7 +67,7 @@ async function allow(...words: readonly string[]): Promise<void> {
   expect([code, err]).toEqual([0, '']);
 }
 
-test('mirrors over TLS with a password and the documented ACLs', async () => {
+test('mirroring works over TLS with password authentication and the documented ACLs', async () => {
   await west.admin().createTopics([{ name: 'orders', partitions: 1, replicationFactor: 1 }]);
   const producer = west.producer();
   await producer.send({ topic: 'orders', partition: 0, value: 'paid' });

@@ -74,7 +74,7 @@ async function send(client: BarnabasClient, topic: string, values: readonly stri
   await producer.close();
 }
 
-test('groups resume on a promoted mirror, and the old cluster then mirrors it', async () => {
+test('consumer groups resume on a promoted mirror, and the old cluster then mirrors the promoted topic', async () => {
   await west
     .admin()
     .createTopics([{ name: 'orders', partitions: 1, replicationFactor: 1, configs: { 'retention.ms': '86400000' } }]);
@@ -165,7 +165,7 @@ test('bidirectional mirrors use topic prefixes, and a mirror follows a truncated
   expect(await readAll(east, 'west.clicks', 1)).toEqual(await readAll(north, 'clicks', 1));
 }, 180_000);
 
-test('a link skips excluded topics and configs', async () => {
+test('a cluster link does not mirror excluded topics and configs', async () => {
   const configs = { 'retention.ms': '86400000', 'cleanup.policy': 'compact' };
   await west.admin().createTopics(['kept', 'kept-out'].map((name) => ({ name, partitions: 1, configs })));
   const excluded = { 'topics.exclude': '.*-out', 'config.properties.exclude': 'retention.*' };
@@ -180,7 +180,7 @@ test('a link skips excluded topics and configs', async () => {
   expect((await north.admin().listTopics()).map(({ name }) => name)).not.toContain('kept-out');
 }, 180_000);
 
-test('queue workers resume on a promoted mirror, even after delayed records', async () => {
+test('queue workers resume on a promoted mirror, even if the queue holds delayed records', async () => {
   const options = { retryBackoffMs: 3_600_000, retryBackoffMaxMs: 3_600_000 };
   const jobs = west.queue('jobs', options);
   await jobs.send({ value: 'delayed', delayMs: 3_600_000 });

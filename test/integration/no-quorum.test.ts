@@ -6,7 +6,7 @@ import { addressOf, Nodes, readAll } from '../support/nodes.js';
 const nodes = new Nodes();
 afterAll(() => nodes.close());
 
-test('without a controller, calls that change no metadata work, and the others explain their failure', async () => {
+test('without a controller, calls that change no metadata work, and other calls fail with an explanation', async () => {
   const controller = await nodes.start({ name: 'c', roles: ['controller'] });
   const config = { 'node.id': 1, 'controller.quorum.bootstrap.servers': addressOf(controller, 'controller') };
   const broker = await nodes.start({ name: 'b', roles: ['broker'], config });

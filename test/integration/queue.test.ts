@@ -18,7 +18,7 @@ beforeEach(async () => {
 }, 120_000);
 afterEach(() => nodes?.close(), 120_000);
 
-test('a handler accepts by returning and releases by throwing, and abandoned records are dead-lettered', async () => {
+test('a queue handler accepts a record by returning and releases it by throwing, and abandoned records are dead-lettered', async () => {
   const queue = client.queue('payments', { retryBackoffMs: 1, deliveryCountLimit: 2 });
   const calls: string[] = [];
   const worker = queue.process(async (record) => {
@@ -66,7 +66,7 @@ test('a delivery attempt counts when its consumer disconnects, but not when it c
   expect(counts).toEqual([1, 2, 2, 3]);
 }, 120_000);
 
-test('a request gets the reply of its handler, and a delayed record is delivered when due', async () => {
+test('a request sent to a queue gets its handler’s reply, and a delayed record is delivered when due', async () => {
   const queue = client.queue('sums', { groupId: 'calculators' });
   queue.process(({ value }) => String(Number(value) + 1), { concurrency: 4, lowerPriority: ['reports'] });
   const responses = await Promise.all([1, 2, 3].map((number) => queue.request({ value: `${number}` })));

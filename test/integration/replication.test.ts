@@ -77,7 +77,7 @@ async function corrupt(brokerId: number, topic: string, value: string): Promise<
 
 const numbers = (to: number) => Array.from({ length: to }, (_, n) => `${n}`);
 
-test('no acknowledged record is lost when the leader dies, and it later rejoins the ISR', async () => {
+test('no acknowledged record is lost when the leader dies, and that broker later rejoins the ISR', async () => {
   await client
     .admin()
     .createTopics([{ name: 'orders', partitions: 1, replicationFactor: 3, configs: { 'min.insync.replicas': '2' } }]);

@@ -65,7 +65,7 @@ describe('a single node', () => {
     expect(await readValues(await start())).toEqual(['a', 'd']);
   });
 
-  test('a node with an older metadata log keeps its records, and does not treat new ones as duplicates', async () => {
+  test('a node whose metadata log was restored from a backup keeps its records, and does not treat new ones as duplicates', async () => {
     const node = await restored('controller');
     await produce(node, 'd');
     expect(await readValues(node)).toEqual(['a', 'b', 'c', 'd']);
@@ -104,12 +104,12 @@ describe('with two replicas and a restored first leader', () => {
     return copyOf('broker-1', path.join('broker', name ?? ''));
   }
 
-  test('loses no record when the leader has a copy of its directory that was taken while it ran', () =>
+  test('no record is lost when the leader restarts from a copy of its directory that was taken while it ran', () =>
     check(() => copyOf('broker-1', 'broker')));
 
-  test('loses no record when the leader has an older copy of the partition', () => check(copyOfPartition));
+  test('no record is lost when the leader restarts from an older copy of the partition', () => check(copyOfPartition));
 
-  test('loses no record when the leader has an older copy of the partition and no checkpoint to reveal it', () =>
+  test('no record is lost when the leader restarts from an older copy of the partition, with no checkpoint to reveal that', () =>
     check(() => {
       const restore = copyOfPartition();
       return async () => {

@@ -242,7 +242,7 @@ const OTHER_FRONT_ENDS: Readonly<Record<string, (subject: Subject) => Opened | P
 const put = (topic: string, word: string) =>
   secured.text('admin', `/v1/topics/${topic}/records`, JSON.stringify({ word }));
 
-test('every streaming RPC has a revocation scenario', () => {
+test('every streaming RPC is covered by an access revocation test', () => {
   expect(Object.keys(GRPC).sort()).toEqual(STREAMING.sort());
 });
 
@@ -258,7 +258,7 @@ const REVOCATIONS: Readonly<Record<string, (user: string) => Promise<unknown>>> 
 };
 
 test.each(Object.entries(REVOCATIONS))(
-  'every open stream of the user "%s" loses access on revocation',
+  'every open stream of the user "%s" loses access when that user’s access is revoked',
   async (user, revoke) => {
     const topic = `${user}.words`;
     const all = { patternType: 'PREFIXED', resourceName: user, operation: 'ALL' } as const;

@@ -45,7 +45,7 @@ async function fill(topic: string, values: number): Promise<void> {
   await producer.close();
 }
 
-test('the scaler requests workers while a consumer group lags, and none once it has caught up', async () => {
+test('the autoscaler requests workers while a consumer group lags, and none once it has caught up', async () => {
   await client.admin().createTopics([{ name: 'orders', partitions: 2 }]);
   const metadata = { consumerGroup: 'billing', topic: 'orders', lagThreshold: '4' };
   // The scaler must request a first worker, or the group would never start.
@@ -73,7 +73,7 @@ test('the scaler requests workers while a consumer group lags, and none once it 
   stream.cancel();
 }, 60_000);
 
-test('the scaler uses the queue depth of a share group, before and after its first consumer', async () => {
+test('the autoscaler uses the queue depth of a share group, before and after its first consumer', async () => {
   await client.admin().createTopics([{ name: 'jobs', partitions: 2 }]);
   await fill('jobs', 30);
   const metadata = { shareGroup: 'jobs', topic: 'jobs' };
@@ -90,7 +90,7 @@ test('the scaler uses the queue depth of a share group, before and after its fir
   await until(async () => (await request({ shareGroup: 'jobs' }))[1] === 3);
 }, 60_000);
 
-test('the scaler rejects an unknown topic, a missing topic and an unknown key', async () => {
+test('the autoscaler rejects an unknown topic, a missing topic and an unknown key', async () => {
   const expectRejection = (metadata: Record<string, string>) =>
     expect(scaler().isActive(scaledObject(metadata))).rejects;
   await expectRejection({ consumerGroup: 'g', topic: 'nowhere' }).toMatchObject({

@@ -86,7 +86,7 @@ test.each([
   expect(barnabas().out).toBe('one');
 });
 
-test('a missing npm and a syntax error are reported, and neither counts as a build', () => {
+test('setup reports a missing npm and a syntax error, and does not record a failed build as complete', () => {
   expect(barnabas({ PATH: work })).toMatchObject({ status: 1, err: expect.stringContaining('Cannot run npm') });
   write(SOURCE, 'const = ;');
   for (const _ of [1, 2]) {
@@ -94,7 +94,7 @@ test('a missing npm and a syntax error are reported, and neither counts as a bui
   }
 });
 
-test('recompiles a changed source with an old timestamp, and one whose output is empty or deleted', () => {
+test('setup recompiles a changed source with an old timestamp, and one whose output is empty or deleted', () => {
   barnabas();
   write(SOURCE, "console.log('two');");
   fs.utimesSync(path.join(clone, SOURCE), 0, 0);
@@ -106,7 +106,7 @@ test('recompiles a changed source with an old timestamp, and one whose output is
   expect(installations()).toBe(1);
 });
 
-test('removes the build output and links of moved packages, and links them in their new folders', () => {
+test('setup removes the build output and links of moved packages, and links them in their new folders', () => {
   barnabas();
   const scope = path.join(clone, 'node_modules', '@barnabas');
   fs.mkdirSync(scope);
@@ -145,7 +145,7 @@ test('an already built checkout runs without write access and without developmen
   }
 });
 
-test('the version script updates every file, and its check names a file that disagrees', () => {
+test('the version script updates the version in every file, and its check names a file with another version', () => {
   const tracked = spawnSync('git', ['ls-files', '-z'], { cwd: repository, encoding: 'utf8' }).stdout.split('\0');
   const files = tracked.filter((file) => /(package(-lock)?\.json|version\.ts|\.toml|\.md)$|^k8s\/|^compose/.test(file));
   for (const file of files) fs.cpSync(path.join(repository, file), path.join(clone, file));

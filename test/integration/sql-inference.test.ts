@@ -34,7 +34,7 @@ const repeatValue = (count: number, value: string): string[] => Array.from({ len
 const typesOf = async (topic: string): Promise<readonly unknown[]> =>
   (await sql(`DESCRIBE ${topic}`)).flatMap((line) => (JSON.parse(line) as { type?: string }).type ?? []);
 
-test('older records refine the column types inferred from the newest ones', async () => {
+test('SQL refines the column types inferred from a topic’s newest records by reading older ones', async () => {
   await fill('refined', ['{"a":0.75,"b":5,"c":9007199254740993}', ...repeatValue(200, '{"a":1,"b":null,"c":0.5}')]);
   expect(await typesOf('refined')).toEqual(['DOUBLE', 'BIGINT', 'JSON']);
   expect(await sql('SELECT * FROM refined LIMIT 1')).toEqual(['{"a":0.75,"b":5,"c":9007199254740993}']);
@@ -60,7 +60,7 @@ test('a push query reports a skipped record at once', async () => {
   expect(seen).toEqual(expect.arrayContaining([1, 2, expect.stringMatching(/^skipped a record.*fraction/)]));
 });
 
-test('a stored stream reports a fraction in an integer column instead of truncating it', async () => {
+test('a persistent SQL query reports a fraction in an integer column instead of truncating it', async () => {
   await fill('stored', repeatValue(3, '{"a":1}'));
   await sql('CREATE STREAM stored; CREATE STREAM copied AS SELECT a FROM stored');
   await client.producer().send({ topic: 'stored', value: '{"a":0.75}' });
@@ -76,16 +76,19 @@ test.each([
   ],
   ['JSON', '{"type":"object","properties":{"a":{"type":"number"},"b":{"type":["integer","null"]}}}'],
   ['PROTOBUF', 'syntax = "proto3"; message R { double a = 1; optional int64 b = 2; }'],
-] as const)('a %s schema decides the types, even before there are records', async (type, text) => {
-  const topic = `typed_${type.toLowerCase()}`;
-  await fill(topic, []);
-  await client.admin().schemas().register(`${topic}-value`, { type, text });
-  expect(await typesOf(topic)).toEqual(['DOUBLE', 'BIGINT']);
-  await client.producer().send({ topic, value: await new SchemaSerde(client).encode(`${topic}-value`, { a: 2 }) });
-  expect(await typesOf(topic)).toEqual(['DOUBLE', 'BIGINT']);
-});
+] as const)(
+  'a %s schema determines a topic’s SQL column types, even before the topic has records',
+  async (type, text) => {
+    const topic = `typed_${type.toLowerCase()}`;
+    await fill(topic, []);
+    await client.admin().schemas().register(`${topic}-value`, { type, text });
+    expect(await typesOf(topic)).toEqual(['DOUBLE', 'BIGINT']);
+    await client.producer().send({ topic, value: await new SchemaSerde(client).encode(`${topic}-value`, { a: 2 }) });
+    expect(await typesOf(topic)).toEqual(['DOUBLE', 'BIGINT']);
+  },
+);
 
-test('the catalog has the columns of every topic that a query can return', async () => {
+test('the SQL catalog lists the columns of every topic that a query can return', async () => {
   const names = Array.from({ length: 105 }, (_, index) => `many_${index}`);
   await client.admin().createTopics(names.map((name) => ({ name, partitions: 1 })));
   const producer = client.producer();
@@ -100,6 +103,6 @@ test.each([
   'SELECT p.oid AS poid, p.*, d.description FROM pg_proc p LEFT JOIN pg_description d ON d.objoid = p.oid ORDER BY p.proname',
   'SELECT * FROM pg_policies',
   "SELECT oid FROM pg_type WHERE typreceive = 0 OR (typinput = 'pg_catalog.array_in'::regproc) <> (typelem > 0)",
-])('%s returns no rows', async (text) => {
+])('the PostgreSQL catalog query %s returns no rows', async (text) => {
   expect(await sql(text)).toEqual([]);
 });

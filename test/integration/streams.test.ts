@@ -58,7 +58,7 @@ async function silenceable(network: FaultyNetwork): Promise<Connector> {
 }
 
 test.each(['dies', 'falls silent, and comes back'])(
-  'counts each record once even if an instance %s',
+  'a streams application counts each record once even if an instance %s',
   async (how) => {
     const client = nodes.client({ bootstrap });
     await client.admin().createTopics([
@@ -128,7 +128,7 @@ test.each(['dies', 'falls silent, and comes back'])(
   120_000,
 );
 
-test('resumes after the cluster aborts its transaction and fences its producer', async () => {
+test('a streams application resumes after the cluster aborts its transaction and fences its producer', async () => {
   const client = nodes.client({ bootstrap });
   await client.admin().createTopics(['in', 'out'].map((name) => ({ name, partitions: 1 })));
   const streams = new Streams(countingTopology(), {
@@ -160,7 +160,7 @@ test('resumes after the cluster aborts its transaction and fences its producer',
   await streams.close(5_000);
 }, 180_000);
 
-test('starts with a global table whose topic ends with a transaction', async () => {
+test('a streams application starts with a global table whose topic ends with a transaction', async () => {
   const client = nodes.client({ bootstrap });
   await client.admin().createTopics(['in', 'rates', 'out'].map((name) => ({ name, partitions: 1 })));
   const producer = client.producer({ transactionalId: 'rates' });

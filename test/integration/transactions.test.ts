@@ -55,7 +55,7 @@ async function committedIn(topic: string): Promise<string[]> {
   return values.sort();
 }
 
-test('each input has exactly one output despite failures', async () => {
+test('a transactional processor writes exactly one output for each input despite failures', async () => {
   const inputs = Array.from({ length: 300 }, (_, index) => `${index}`);
   const source = client.producer({ lingerMs: 0, batchSize: 200 });
   await Promise.all(inputs.map((value) => source.send({ topic: 'in', key: value, value })));

@@ -122,7 +122,7 @@ describe('groups that another user may join', () => {
     expect(await join('ann', 'shop.second', 'shop.jobs')).toBe(DENIED);
   });
 
-  test('a Subscribe stream gets no topic that another user adds to its member', async () => {
+  test('a Subscribe stream gets no records from a topic that another user adds to its member’s subscription', async () => {
     const stream = secured.channel(basic('bob')).client(v1.GroupServiceDefinition).subscribe();
     const seen: v1.SubscribeResponse[] = [];
     let failure: string | undefined;
@@ -194,7 +194,7 @@ describe('authentication', () => {
   const step = (role: 'gateway' | 'broker', message: string, state = '', mechanism = 'SCRAM-SHA-512') =>
     secured.channel('', role).client(v1.AuthenticationServiceDefinition).authenticate({ mechanism, message, state });
 
-  test('a SCRAM exchange yields one token on all listeners together', async () => {
+  test('a SCRAM exchange can be redeemed for a token only once, across all listeners', async () => {
     await admin().users().setPassword('carl', 'pencil');
     const client = new ScramClient('SCRAM-SHA-512', 'carl', 'pencil');
     const { message, state } = await step('gateway', client.first);
@@ -204,7 +204,7 @@ describe('authentication', () => {
       await expect(step(role, final, state)).rejects.toMatchObject(rejected);
   });
 
-  test('the salt of an unknown user is the same on all listeners, and differs by mechanism', async () => {
+  test('the SCRAM salt of an unknown user is the same on all listeners, and differs by mechanism', async () => {
     const saltAt = async (role: 'gateway' | 'broker', mechanism?: string) =>
       (await step(role, 'n,,n=nobody,r=abc', '', mechanism)).message.split(',')[1];
     expect(await saltAt('broker')).toBe(await saltAt('gateway'));

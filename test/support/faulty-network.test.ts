@@ -50,7 +50,7 @@ async function connectClient() {
   return { client, server, got };
 }
 
-it('forwards bytes and the connection close in both directions', async () => {
+it('the fault-injecting network forwards bytes and the connection close in both directions', async () => {
   const { client, server, got } = await connectClient();
   client.write('ping');
   await until(() => got.server === 'ping');
@@ -61,7 +61,7 @@ it('forwards bytes and the connection close in both directions', async () => {
   expect(got.server).toBe('pingbye');
 });
 
-it('buffers traffic in the cut direction only, and delivers it when the link is restored', async () => {
+it('the fault-injecting network buffers traffic in the cut direction only, and delivers it when the link is restored', async () => {
   const { client, server, got } = await connectClient();
   network.link('a', 'b').cut();
   client.write('held');
@@ -73,7 +73,7 @@ it('buffers traffic in the cut direction only, and delivers it when the link is 
   await until(() => got.server === 'held');
 });
 
-it('restores a link only after all overlapping cuts are removed', async () => {
+it('the fault-injecting network restores a link only after all overlapping cuts are removed', async () => {
   const { client, got } = await connectClient();
   const link = network.link('a', 'b');
   link.cut();
@@ -87,7 +87,7 @@ it('restores a link only after all overlapping cuts are removed', async () => {
   await until(() => got.server === 'held');
 });
 
-it('does not propagate a connection close across a cut link', async () => {
+it('the fault-injecting network does not propagate a connection close across a cut link', async () => {
   const { client, server } = await connectClient();
   let reported = false;
   client.on('close', () => (reported = true));
@@ -99,7 +99,7 @@ it('does not propagate a connection close across a cut link', async () => {
   await until(() => reported);
 });
 
-it('shuts down while a connection close is buffered on a cut link', async () => {
+it('the fault-injecting network shuts down while a connection close is buffered on a cut link', async () => {
   const { client, server } = await connectClient();
   network.link('b', 'a').slow({ delayMs: 1_000, bytesPerSecond: Number.POSITIVE_INFINITY });
   server.resetAndDestroy();
@@ -127,7 +127,7 @@ it('a connection attempt across a cut link hangs until the link is restored', as
   expect(bytes.toString()).toBe('first');
 });
 
-it('applies latency and a bandwidth limit', async () => {
+it('the fault-injecting network applies latency and a bandwidth limit', async () => {
   const { client, got } = await connectClient();
   const link = network.link('a', 'b');
   link.slow({ delayMs: 50, bytesPerSecond: 100 });
@@ -139,7 +139,7 @@ it('applies latency and a bandwidth limit', async () => {
   await until(() => got.server === '0123456789');
 });
 
-it('refuses connections to a node that is not listening, and resets them on demand', async () => {
+it('the fault-injecting network refuses connections to a node that is not listening, and resets them on demand', async () => {
   const { client } = await connectClient();
   network.reset('b', 'a');
   await until(() => client.closed);

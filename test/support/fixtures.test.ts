@@ -67,6 +67,6 @@ test.each<readonly [string, () => unknown]>([
   ['toBeLessThanOrEqual', () => expect(2).toBeLessThanOrEqual(1)],
   ['toContain', () => expect([1]).toContain(2)],
   ['toBe', () => expect(1).not.toBe(1)],
-])('a failing %s assertion has Jest’s own message', (matcher, assertion) => {
+])('a failing %s assertion keeps Jest’s standard failure message', (matcher, assertion) => {
   expect(assertion).toThrow(matcher);
 });

@@ -15,7 +15,7 @@ let broker: TestBroker;
 afterEach(() => broker.stop());
 
 describe('broker startup', () => {
-  it('registers its address, and serves requests once it is unfenced', async () => {
+  it('a broker registers its address, and serves requests once it is unfenced', async () => {
     broker = new TestBroker({ config: { 'broker.rack': 'r1' } });
     await expect(broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]))).rejects.toMatchObject({
       errorName: 'BROKER_NOT_AVAILABLE',
@@ -26,7 +26,7 @@ describe('broker startup', () => {
     expect(brokers).toMatchObject([{ id: 1, host: '127.0.0.1', port: 2, rack: 'r1', fenced: false }]);
   });
 
-  it('registers the address from advertised.listeners', async () => {
+  it('a broker registers the address from advertised.listeners', async () => {
     const config = { 'advertised.listeners': 'CLIENT://front.example:9000,INTERNAL://back.example:9001' };
     broker = await TestBroker.start({ config });
     const { brokers } = await broker.metadata.describeCluster({});
@@ -36,7 +36,7 @@ describe('broker startup', () => {
   it.each([
     ['CLIENT', 0],
     ['BACK', 1],
-  ])('warns only if the inter-broker listener is not advertised (%s)', async (interBrokerListener, count) => {
+  ])('a broker warns only if the inter-broker listener is not advertised (%s)', async (interBrokerListener, count) => {
     const warnings: string[] = [];
     const warn = (message: string) => void warnings.push(message);
     const logger: Logger = { ...silentLogger, warn, child: () => logger };
@@ -44,7 +44,7 @@ describe('broker startup', () => {
     expect(warnings.filter((message) => message.includes('listener'))).toHaveLength(count);
   });
 
-  it('retries its registration until the controller has dropped its previous incarnation', async () => {
+  it('a broker retries its registration until the controller has dropped its previous incarnation', async () => {
     broker = new TestBroker();
     broker.controller.registrationErrors.push(
       new BarnabasError('DUPLICATE_BROKER_REGISTRATION', 'still alive'),
@@ -54,7 +54,7 @@ describe('broker startup', () => {
     expect(broker.controller.registrations.get(1)).toMatchObject({ fenced: false });
   });
 
-  it('fails at once on a fatal registration error, and after the timeout if no controller responds', async () => {
+  it('broker startup fails at once on a fatal registration error, and after the timeout if no controller responds', async () => {
     broker = new TestBroker();
     broker.controller.registrationErrors.push(new BarnabasError('INVALID_REGISTRATION', 'not you'));
     await expect(broker.role.start(BOUND)).rejects.toMatchObject({ errorName: 'INVALID_REGISTRATION' });
@@ -72,7 +72,7 @@ describe('broker startup', () => {
     await expect(starting).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
   });
 
-  it('rejects a log directory that belongs to another node', async () => {
+  it('a broker rejects a log directory that belongs to another node', async () => {
     broker = await TestBroker.start();
     await broker.role.stop(100);
     const other = new TestBroker({ disks: broker.disks, config: { 'node.id': 2 } });
@@ -86,14 +86,14 @@ describe('a running broker', () => {
     broker = await TestBroker.start();
   });
 
-  it('registers again when the controller has lost its registration', async () => {
+  it('a broker registers again when the controller has lost its registration', async () => {
     const first = broker.controller.registrations.get(1)?.epoch ?? 0;
     broker.controller.registrations.set(1, { epoch: -1, fenced: true });
     await until(() => (broker.controller.registrations.get(1)?.epoch ?? 0) > first, 'it registers again');
     await until(() => broker.controller.registrations.get(1)?.fenced === false, 'it is unfenced again');
   });
 
-  it('keeps serving while the controller is unavailable, and resumes heartbeats afterwards', async () => {
+  it('a broker keeps serving while the controller is unavailable, and resumes heartbeats afterwards', async () => {
     await broker.topic('orders');
     broker.controller.heartbeatError = new BarnabasError('NOT_CONTROLLER', 'elections');
     const { results } = await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
@@ -130,7 +130,7 @@ describe('a running broker', () => {
 });
 
 describe('broker shutdown', () => {
-  it('requests a controlled shutdown, and waits for it no longer than the grace period', async () => {
+  it('a broker that is stopping requests a controlled shutdown, and waits for it no longer than the grace period', async () => {
     broker = await TestBroker.start();
     await broker.role.stop(10_000);
     expect(broker.controller.heartbeats.at(-1)).toMatchObject({ wantShutDown: true });
@@ -142,7 +142,7 @@ describe('broker shutdown', () => {
     expect(other.controller.heartbeats.filter(({ wantShutDown }) => wantShutDown).length).toBeGreaterThan(0);
   });
 
-  it('completes accepted produce requests during shutdown, and rejects later ones', async () => {
+  it('a broker completes accepted produce requests during shutdown, and rejects later ones', async () => {
     broker = await TestBroker.start();
     await broker.topic('orders');
     const request = () => broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
@@ -155,7 +155,7 @@ describe('broker shutdown', () => {
     expect(broker.disks.store('logs/checkpoints')).toBeUndefined();
   });
 
-  it('closes client streams on shutdown, after responding to their pending requests', async () => {
+  it('a broker closes client streams on shutdown, after responding to their pending requests', async () => {
     broker = await TestBroker.start();
     await broker.topic('orders');
     const produced = new RecordedStream(broker.log.produceStream());
@@ -185,7 +185,7 @@ describe('broker shutdown', () => {
     }
   });
 
-  it('aborts a stream with pending requests when the shutdown grace period expires', async () => {
+  it('a broker aborts a stream with pending requests when the shutdown grace period expires', async () => {
     broker = await TestBroker.start();
     const topicId = await broker.topic('orders', 1);
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
@@ -206,7 +206,7 @@ describe('broker shutdown', () => {
 });
 
 describe('partition logs', () => {
-  it('deletes the logs of topics that were deleted while the broker was down, and keeps the others', async () => {
+  it('a broker deletes the logs of topics that were deleted while the broker was down, and keeps the others', async () => {
     const disks = new MemoryStoreFactory();
     broker = await TestBroker.start({ disks });
     const deleted = await broker.topic('gone');
@@ -224,7 +224,7 @@ describe('partition logs', () => {
     expect(logs?.map(({ topicId }) => topicId)).toEqual([kept]);
   });
 
-  it('reports a clean shutdown to the controller at the next registration', async () => {
+  it('a broker reports a clean shutdown to the controller at the next registration', async () => {
     const disks = new MemoryStoreFactory();
     broker = await TestBroker.start({ disks });
     await broker.topic('orders');
@@ -237,7 +237,7 @@ describe('partition logs', () => {
     expect(epochs).toEqual([-1, epoch]);
   });
 
-  it('applies retention to a log that no client has used since startup', async () => {
+  it('a broker applies retention to a log that no client has used since startup', async () => {
     const disks = new MemoryStoreFactory();
     broker = await TestBroker.start({ disks });
     await broker.topic('old', 1, { 'retention.ms': '1000', 'segment.ms': '1' });
@@ -306,7 +306,7 @@ describe('partition logs', () => {
 describe('broker configuration', () => {
   const minimal = { 'node.id': 1, 'log.dir': 'x', 'controller.quorum.voters': `1@${BROKER_ADDRESS}` };
 
-  it('uses Kafka’s defaults, except that flush.messages is 1', () => {
+  it('the broker configuration uses Kafka’s defaults, except that flush.messages is 1', () => {
     broker = new TestBroker();
     expect(brokerConfig.parse(minimal)).toMatchObject({
       'message.max.bytes': 1_048_588,

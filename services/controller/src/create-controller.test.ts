@@ -149,7 +149,7 @@ test('rejects a metadata follower from another cluster', async () => {
   await expect(follower.failed).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
 });
 
-test('describes the quorum, and returns NOT_CONTROLLER after it stops', async () => {
+test('a controller describes the quorum, and returns NOT_CONTROLLER after it stops', async () => {
   controller = await startController();
   expect(await controller.client.describeQuorum({})).toMatchObject({
     leaderId: 1,

@@ -23,7 +23,7 @@ test('a controller without configured peers bootstraps its own cluster, with a r
   expect(secondMembership.initialVoters[0]?.directoryId).not.toBe(bootstrapped.initialVoters[0]?.directoryId);
 });
 
-test('takes the initial voters from controller.quorum.voters', () => {
+test('a controller takes the initial voters from controller.quorum.voters', () => {
   expect(membership(VOTERS)).toEqual({
     clusterId: CLUSTER_ID,
     endpoint: 'one:7800',
@@ -53,7 +53,7 @@ test('a joining controller needs a cluster id from its disk or its configuration
   expect(membership(joining, { identity: { clusterId: 'on-disk' } }).clusterId).toBe('on-disk');
 });
 
-test('takes its endpoint from the advertised listener or the voter list, never from a wildcard address', () => {
+test('a controller takes its endpoint from the advertised listener or the voter list, never from a wildcard address', () => {
   const advertised = { 'controller.advertised.listeners': 'CONTROLLER://elsewhere:99' };
   expect(membership({ ...VOTERS, ...advertised }).endpoint).toBe('elsewhere:99');
   const everywhere = { bound: { host: '0.0.0.0', port: 7800 } };

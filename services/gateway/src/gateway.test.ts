@@ -19,7 +19,7 @@ const http = async (path: string): Promise<[number, string]> => {
   return [response.status, await response.text()];
 };
 
-test('serves metadata, admin and configuration requests as a broker does', async () => {
+test('a gateway serves metadata, admin and configuration requests as a broker does', async () => {
   cluster = await new TestCluster().start(2);
   cluster.controller.createTopic('clicks', [1, 2]);
   const metadata = await cluster.metadata.getMetadata({
@@ -43,7 +43,7 @@ test('serves metadata, admin and configuration requests as a broker does', async
   expect(results[0]?.entries).toMatchObject([{ key: 'node.id', value: '2' }]);
 });
 
-test('routes ListOffsets to each leader, and returns results in request order', async () => {
+test('a gateway routes ListOffsets to each leader, and returns results in request order', async () => {
   cluster = await new TestCluster().start(2);
   cluster.controller.createTopic('clicks', [1, 2]);
   cluster.broker(2).append('clicks', 1, batchOf('a', 'b'));
@@ -88,7 +88,7 @@ test('returns LEADER_NOT_AVAILABLE if a partition gets no leader before the call
   expect(results[0]?.error?.code).toBe(code('LEADER_NOT_AVAILABLE'));
 });
 
-test('routes DeleteRecords to the partition leaders', async () => {
+test('a gateway routes DeleteRecords to the partition leaders', async () => {
   cluster = await new TestCluster().start(2);
   cluster.controller.createTopic('clicks', [1, 2]);
   cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
@@ -107,7 +107,7 @@ test('routes DeleteRecords to the partition leaders', async () => {
   ).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
 });
 
-test('gets producer ids from any available broker', async () => {
+test('a gateway gets producer ids from any available broker', async () => {
   cluster = await new TestCluster().start(2);
   const first = await cluster.log.initProducerId({});
   const second = await cluster.log.initProducerId({});
@@ -117,7 +117,7 @@ test('gets producer ids from any available broker', async () => {
   expect(Math.floor(third.producerId / 1000)).toBe(2);
 });
 
-test('serves health and metrics endpoints once started, and closes its HTTP port on stop', async () => {
+test('a gateway serves health and metrics endpoints once started, and closes its HTTP port on stop', async () => {
   cluster = new TestCluster();
   const early = cluster.gateway.start({ host: 'gateway.invalid', port: 7600 });
   await until(() => cluster.gateway.httpPort !== undefined);
@@ -133,7 +133,7 @@ test('serves health and metrics endpoints once started, and closes its HTTP port
   await expect(fetch(`http://127.0.0.1:${port}/health/live`)).rejects.toThrow();
 });
 
-test('is not ready and rejects requests while no controller responds', async () => {
+test('a gateway is not ready and rejects requests while no controller responds', async () => {
   cluster = new TestCluster();
   const local = new LocalNetwork();
   const environment = {
@@ -162,7 +162,7 @@ test('is not ready and rejects requests while no controller responds', async () 
   connector.close();
 });
 
-test('fails to start if its HTTP port is in use', async () => {
+test('a gateway fails to start if its HTTP port is in use', async () => {
   cluster = await new TestCluster().start(1);
   const other = new TestCluster({ 'http.port': cluster.gateway.httpPort });
   await expect(other.gateway.start({ host: 'gateway.invalid', port: 7600 })).rejects.toMatchObject({
@@ -171,13 +171,13 @@ test('fails to start if its HTTP port is in use', async () => {
   await other.close();
 });
 
-test('fails if its controllers report a different cluster id', async () => {
+test('a gateway fails if its controllers report a different cluster id', async () => {
   cluster = await new TestCluster().start(1);
   cluster.controller.write({ $case: 'clusterId', clusterId: { clusterId: 'another' } });
   await expect(cluster.gateway.failed).rejects.toBeInstanceOf(Error);
 });
 
-test('counts successful and failed produce entries, without labels for unknown topics', async () => {
+test('a gateway counts successful and failed produce entries, without labels for unknown topics', async () => {
   cluster = await new TestCluster().start(1);
   cluster.controller.createTopic('clicks', [1]);
   await cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x')), batchEntry('made-up', 0, batchOf('x'))));
@@ -188,7 +188,7 @@ test('counts successful and failed produce entries, without labels for unknown t
   expect(page).not.toContain('made-up');
 });
 
-test('keeps serving produce requests when a front end fails', async () => {
+test('a gateway keeps serving produce requests when a front end fails', async () => {
   const execute = () => {
     throw new TypeError('a fault');
   };

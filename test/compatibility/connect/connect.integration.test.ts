@@ -81,7 +81,7 @@ test('the REST API returns the same responses as Kafka Connect', async () => {
   expect(await unexplainedDifferences(url)).toEqual([]);
 }, 240_000);
 
-test('the tasks of a dead worker resume on another, and each record is written once', async () => {
+test('the tasks of a dead Connect worker resume on another worker, and each record is written once', async () => {
   const dying = createConnector();
   await start(dying);
   const second = await start();
@@ -173,7 +173,7 @@ test.each(['retriable', 'final'])(
   240_000,
 );
 
-test('a failed source resumes after the last record that it wrote', async () => {
+test('a failed source connector resumes after the last record that it wrote', async () => {
   const extraSettings = { 'exactly.once.source.support': 'disabled', 'offset.flush.interval.ms': '3600000' };
   const { operations } = await start(createConnector(), false, extraSettings);
   await operations.create('brittle', { 'connector.class': 'BrittleSource', topic: 'brittle', limit: '3' });
@@ -225,7 +225,7 @@ test('source topics are created with the settings of their topic creation group'
   expect(JSON.stringify(configs)).toContain('"compact"');
 }, 240_000);
 
-test('a source offset can be stored without a record', async () => {
+test('a source connector can store a source offset without writing a record', async () => {
   const { operations } = await start(createConnector(), false);
   await operations.create('quiet', { 'connector.class': 'QuietSource', topic: 'quiet' });
   await until(async () => JSON.stringify(await operations.offsets('quiet')).includes('{"at":3}'));
@@ -248,7 +248,7 @@ test('after a task reconfiguration, no new task starts while an old one is still
   expect(slow.events.indexOf('0,1 begins')).toBeGreaterThan(slow.events.indexOf('1 ends'));
 }, 240_000);
 
-test('a source reports an aborted transaction and resumes from its last commit, even while blocked', async () => {
+test('a source connector reports an aborted transaction and resumes from its last commit, even while blocked', async () => {
   slow.isOpen = true;
   const { operations } = await start(createConnector(), false);
   const config = {
@@ -279,7 +279,7 @@ test('a source reports an aborted transaction and resumes from its last commit, 
   expect([...lines].sort()).toEqual(['0', '1'].map((part) => [part, [1, 2, 3]]));
 }, 240_000);
 
-test('a running source gets new tasks when it discovers new input', async () => {
+test('a running source connector gets new tasks when it discovers new input', async () => {
   const { operations } = await start(createConnector(), false);
   await operations.create('growing', { 'connector.class': 'GrowingSource', topic: 'growing', 'tasks.max': '5' });
   expect([...(await committedLines('growing', 3)).keys()]).toEqual(['0']);

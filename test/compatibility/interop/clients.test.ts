@@ -87,7 +87,7 @@ describe('clients in other languages', () => {
 
   for (const language of ['go', 'ruby', 'cpp'] as const) {
     ifPresent(language)(
-      `${language} produces and consumes`,
+      `the ${language} example client produces and consumes`,
       async () => expectTenRecords(await outputOf(language, 'quickstart', `from-${language}`)),
       FIRST_BUILD_MS,
     );

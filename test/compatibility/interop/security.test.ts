@@ -150,13 +150,13 @@ describe.each(present)('%s', (language) => {
   }, FIRST_BUILD_MS);
 
   it(
-    'consumes with password authentication',
+    'the example client consumes with password authentication',
     () => readsAs(`${language}-plain`, withSecurity(group, BY_PASSWORD), address),
     60_000,
   );
 
   (withScram.length > 0 ? it : it.skip)(
-    'consumes with SCRAM authentication',
+    'the example client consumes with SCRAM authentication',
     async () => {
       const BARNABAS_TOKEN = await loggedIn(language);
       expect(BARNABAS_TOKEN).toMatch(/^scram\./);
@@ -166,12 +166,12 @@ describe.each(present)('%s', (language) => {
   );
 
   it(
-    'consumes with an OAuth token',
+    'the example client consumes with an OAuth token',
     () => readsAs(`${language}-oauth`, withSecurity(group, { ...BY_CA, BARNABAS_TOKEN: token }), address),
     60_000,
   );
 
-  it('consumes with a client certificate', () => {
+  it('the example client consumes with a client certificate', () => {
     const security = { ...BY_CA, BARNABAS_CERTIFICATE: fileOf('certs', 'ann.pem') };
     return readsAs(`${language}-certificate`, withSecurity(group, security), certificateAddress);
   }, 180_000);
@@ -180,7 +180,7 @@ describe.each(present)('%s', (language) => {
     ['a wrong password', { ...BY_CA, BARNABAS_LOGIN: 'ann:guess' }, 'credentials are not valid'],
     ['no password', BY_CA, 'listener requires authentication'],
   ])(
-    'exits with an authentication error when given %s',
+    'the example client exits with an authentication error when given %s',
     async (_, security, text) => {
       const { command, args, environment } = withSecurity(group, security);
       const env = { ...process.env, ...environment };

@@ -23,7 +23,7 @@ printf 'record 0 8 two  next\\n'
 cat >/dev/null
 `;
 
-test('the shell member prints and acknowledges a record whose line arrives in two chunks', async () => {
+test('the shell script group member prints and acknowledges a record whose line arrives in two chunks', async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-shell-'));
   fs.writeFileSync(path.join(directory, 'grpcurl'), GRPCURL, { mode: 0o755 });
   fs.writeFileSync(path.join(directory, 'jq'), '#!/bin/sh\nexec cat\n', { mode: 0o755 });

@@ -10,6 +10,6 @@ test.each([
   ['a missing last result', ['a:1:1']],
   ['reordered results', ['a:2:2', 'a:1:1']],
   ['lost state', ['a:1:1', 'a:2:1']],
-])('reports %s', (_, results) => {
+])('the Flink checker reports %s', (_, results) => {
   expect(checkCounts(results, ['a'], 2)).toHaveLength(1);
 });

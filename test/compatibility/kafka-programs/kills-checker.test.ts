@@ -40,7 +40,7 @@ describe('kill test checker', () => {
     ['copy: skipped: the end', reading(read(0), read(1))],
     ['no progress: copier', { stretches: [{ name: 'without broker 1', done: { producer: 3, copier: 0 } }] }],
     ['no progress: no broker', { stretches: [] }],
-  ])('reports "%s"', (problem, fault) => {
+  ])('the kill test checker reports "%s"', (problem, fault) => {
     expect(checkKills({ ...GOOD, ...fault })).toEqual([expect.stringContaining(problem)]);
   });
 });

@@ -8,11 +8,11 @@ test('a Go test with subtests is reported as its subtests', () => {
   expect(summarize([...subtests, outcome('TestA', 'failed')], ['TestA', 'TestAB'])).toEqual(subtests);
 });
 
-test('a failure outside the subtests is reported', () => {
+test('a Go test failure outside its subtests is reported', () => {
   const outcomes = [outcome('TestA/one', 'passed'), outcome('TestA', 'failed')];
   expect(summarize(outcomes, ['TestA'])).toEqual(outcomes);
 });
 
-test('a test that never started counts as failed', () => {
+test('a Go test that never started counts as failed', () => {
   expect(summarize([], ['TestA'])).toMatchObject([{ test: 'TestA', result: 'failed' }]);
 });

@@ -3,7 +3,7 @@ import type { Outcome } from './suite.js';
 
 const outcome = (test: string, result: Outcome['result']): Outcome => ({ test, result, message: '' });
 
-test('a failure is reported unless it is listed as expected, with a reason', () => {
+test('a test failure in a Kafka client suite is reported unless it is listed as expected, with a reason', () => {
   const outcomes = [
     ...[outcome('groups::join', 'failed'), outcome('groups::leave', 'failed'), outcome('groups::beat', 'passed')],
     ...[outcome('tls::login', 'failed'), outcome('tls::logout', 'skipped')],
@@ -20,7 +20,7 @@ test('a failure is reported unless it is listed as expected, with a reason', () 
   expect(nowPassing).toEqual(['groups::beat']);
 });
 
-test('a known flaky failure is matched by its message, and need not occur', () => {
+test('a failure listed as flaky is matched by its message, and is not required to occur', () => {
   const differences = [{ tests: ['read'], reason: 'slow', message: /^nothing/, isRare: true }];
   const failedOutcome = (message: string): Outcome => ({ ...outcome('read', 'failed'), message });
   expect(evaluate([outcome('read', 'passed')], differences)).toEqual({ problems: [], known: [], nowPassing: [] });

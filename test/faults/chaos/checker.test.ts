@@ -33,9 +33,9 @@ const kinds = (...history: Operation[]) => check(history).anomalies.map(({ kind 
 const declared = (...history: Operation[]) => check(history).declared.map(({ kind }) => kind);
 
 describe('chaos history checker', () => {
-  it('accepts a correct history', () => expect(kinds(...sends, ...reads, final)).toEqual([]));
+  it('the chaos checker accepts a correct history', () => expect(kinds(...sends, ...reads, final)).toEqual([]));
 
-  it('accepts a write with an unknown outcome, whether or not the record is in the log', () => {
+  it('the chaos checker accepts a write with an unknown outcome, whether or not the record is in the log', () => {
     expect(kinds(...sends, send([13]), ...reads, final)).toEqual([]);
     expect(kinds(...sends, send([13]), ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 13]))).toEqual([]);
   });
@@ -48,21 +48,21 @@ describe('chaos history checker', () => {
   it('the checker accepts a consumer that restarts at another offset', () =>
     expect(kinds(...sends, ...reads, { kind: 'assign', process: 'r' }, poll('r', [0, 10]), final)).toEqual([]));
 
-  it('reports lost-write for an acknowledged record that is missing', () =>
+  it('the chaos checker reports lost-write for an acknowledged record that is missing', () =>
     expect(kinds(...sends, ...reads.slice(0, 1), poll('r', [1, 11]), poll(FINAL, [0, 10], [1, 11]))).toEqual([
       'lost-write',
     ]));
 
-  it('reports lost-write for a consumed record that is missing', () =>
+  it('the chaos checker reports lost-write for a consumed record that is missing', () =>
     expect(kinds(...sends, send([13]), ...reads, poll('r', [3, 13]), final)).toEqual(['lost-write']));
 
-  it('reports "unseen" for a record that no consumer received', () =>
+  it('the chaos checker reports "unseen" for a record that no consumer received', () =>
     expect(kinds(...sends, poll('r', [0, 10], [1, 11]), final)).toEqual(['unseen']));
 
-  it('reports a duplicate record', () =>
+  it('the chaos checker reports a duplicate record', () =>
     expect(kinds(...sends, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 12]))).toEqual(['duplicate']));
 
-  it('counts duplicates that the API allows separately', () => {
+  it('the chaos checker counts duplicates that the API allows separately from other duplicates', () => {
     const history: History = [
       send([10], 1, { ...a, mayDuplicate: true }),
       poll('r', [0, 10], [1, 10]),
@@ -72,36 +72,36 @@ describe('chaos history checker', () => {
     expect(declared(...history)).toEqual(['duplicate']);
   });
 
-  it('reports inconsistent-offsets for two values at one offset', () => {
+  it('the chaos checker reports inconsistent-offsets for two values at one offset', () => {
     const history = [send([13], 2), ...sends, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 13])];
     expect(kinds(...history)).toContain('inconsistent-offsets');
   });
 
-  it('reports inconsistent-offsets when two consumers disagree', () =>
+  it('the chaos checker reports inconsistent-offsets when two consumers disagree', () =>
     expect(
       kinds(...sends, send([13]), ...reads, { kind: 'assign', process: 's' }, poll('s', [2, 13]), final),
     ).toContain('inconsistent-offsets'));
 
-  it('reports inconsistent-offsets when a record is not at its acknowledged offset', () =>
+  it('the chaos checker reports inconsistent-offsets when a record is not at its acknowledged offset', () =>
     expect(kinds(...sends.slice(0, 2), send([12], 7, a), ...reads, final)).toEqual(['inconsistent-offsets']));
 
-  it('reports "unsent" for a record that no producer sent', () => {
+  it('the chaos checker reports "unsent" for a record that no producer sent', () => {
     expect(kinds(...sends, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 99]))).toEqual(['unsent']);
     const elsewhere = send([13], undefined, { partition: 1 });
     expect(kinds(...sends, elsewhere, ...reads, poll('r', [3, 13]), final)).toContain('unsent');
   });
 
-  it('reports G1a (aborted read) for a failed write that is visible', () => {
+  it('the chaos checker reports G1a (aborted read) for a failed write that is visible', () => {
     const failed = send([13], undefined, { outcome: 'fail' });
     expect(kinds(...sends, failed, ...reads, poll(FINAL, [0, 10], [1, 11], [2, 12], [3, 13]))).toEqual(['G1a']);
   });
 
-  it('reports nonmonotonic-send for acknowledged records that are out of order', () =>
+  it('the chaos checker reports nonmonotonic-send for acknowledged records that are out of order', () =>
     expect(
       kinds(send([10], 1, a), send([11], 0, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10])),
     ).toEqual(['nonmonotonic-send']));
 
-  it('reports nonmonotonic-send even if the first record was not acknowledged', () =>
+  it('the chaos checker reports nonmonotonic-send even if the first record was not acknowledged', () =>
     expect(
       kinds(send([10], undefined, a), send([11], 0, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10])),
     ).toEqual(['nonmonotonic-send']));
@@ -111,12 +111,12 @@ describe('chaos history checker', () => {
     expect(kinds(late, send([11], 0, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10]))).toEqual([]);
   });
 
-  it('reports int-nonmonotonic-send for reordering within one send', () =>
+  it('the chaos checker reports int-nonmonotonic-send for reordering within one send', () =>
     expect(kinds(send([10, 11], 1, a), poll('r', [0, 11], [1, 10]), poll(FINAL, [0, 11], [1, 10]))).toEqual([
       'int-nonmonotonic-send',
     ]));
 
-  it('reports int-send-skip, and counts it separately if the API does not promise contiguous offsets', () => {
+  it('the chaos checker reports int-send-skip, and counts it separately if the API does not promise contiguous offsets', () => {
     const history = (isContiguous: boolean) => [
       send([10, 12], 0, { ...a, isContiguous }),
       send([11], 1),
@@ -128,12 +128,12 @@ describe('chaos history checker', () => {
     expect(declared(...history(false))).toEqual(['int-send-skip']);
   });
 
-  it('reports nonmonotonic-poll between polls and int-nonmonotonic-poll within one', () => {
+  it('the chaos checker reports nonmonotonic-poll between polls and int-nonmonotonic-poll within one', () => {
     expect(kinds(...sends, ...reads, poll('r', [1, 11]), poll('r', [2, 12]), final)).toEqual(['nonmonotonic-poll']);
     expect(kinds(...sends, poll('r', [0, 10], [1, 11], [1, 11], [2, 12]), final)).toEqual(['int-nonmonotonic-poll']);
   });
 
-  it('reports poll-skip between polls and int-poll-skip within one', () => {
+  it('the chaos checker reports poll-skip between polls and int-poll-skip within one', () => {
     const other = poll('s', [0, 10], [1, 11], [2, 12]);
     expect(kinds(...sends, other, poll('r', [0, 10]), poll('r', [2, 12]), final)).toEqual(['poll-skip']);
     expect(kinds(...sends, other, poll('r', [0, 10], [2, 12]), final)).toEqual(['int-poll-skip']);

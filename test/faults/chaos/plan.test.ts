@@ -9,7 +9,7 @@ it('the same seed gives the same fault plan, and different seeds give different 
   expect(plan(1)).not.toEqual(plan(2));
 });
 
-it('schedules every kind of fault, in order and within the run time', () => {
+it('a fault plan schedules every kind of fault, in order and within the run time', () => {
   const faults = [1, 2, 3].flatMap((seed) => plan(seed));
   expect(new Set(faults.map(({ kind }) => kind))).toEqual(new Set(FAULT_KINDS));
   for (const fault of faults) {
@@ -20,7 +20,7 @@ it('schedules every kind of fault, in order and within the run time', () => {
   expect(times).toEqual([...times].sort((a, b) => a - b));
 });
 
-it('schedules only the requested kinds of fault', () =>
+it('a fault plan schedules only the requested kinds of fault', () =>
   expect(new Set(plan(1, ['kill-all', 'slow-link']).map(({ kind }) => kind))).toEqual(
     new Set(['kill-all', 'slow-link']),
   ));

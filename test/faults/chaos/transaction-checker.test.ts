@@ -36,18 +36,18 @@ test('the checker accepts transactions that are complete and in order, or entire
   expect(kinds(...history, poll(FINAL, 0, [0, 10], [2, 12]), poll(FINAL, 1, [0, 11]))).toEqual([]);
 });
 
-test('reports precommitted-read for a record that was consumed before its commit was requested', () =>
+test('the transaction checker reports precommitted-read for a record that was consumed before its commit was requested', () =>
   expect(kinds(begin(1), send(1, 10, 0), poll('r', 0, [0, 10]), request(1), poll(FINAL, 0, [0, 10]))).toEqual([
     'precommitted-read',
   ]));
 
-test('reports a torn (partially visible) transaction', () =>
+test('the transaction checker reports a torn (partially visible) transaction', () =>
   expect(kinds(...first, poll(FINAL, 0, [0, 10]))).toEqual(['torn']));
 
-test('reports a write cycle (G0) when the transactions of one transactional id are reordered', () =>
+test('the transaction checker reports a write cycle (G0) when the transactions of one transactional id are reordered', () =>
   expect(kinds(...first, ...second, poll(FINAL, 0, [0, 12], [2, 10]), poll(FINAL, 1, [0, 11]))).toEqual(['G0']));
 
-test('reports a cycle (G1c) when a record that was read before a transaction began appears after it', () => {
+test('the transaction checker reports a cycle (G1c) when a record that was read before a transaction began appears after it', () => {
   const other = [begin(2, 'v'), send(2, 12, 0), request(2)];
   const final = [poll(FINAL, 0, [0, 12], [2, 10]), poll(FINAL, 1, [0, 11])];
   expect(kinds(...first, poll('r', 1, [0, 11]), ...other, ...final)).toEqual(['G1c']);
@@ -61,10 +61,10 @@ describe('the history checker also covers transactional records', () => {
     poll(FINAL, 0, ...records),
   ];
 
-  test('reports an aborted read (G1a) for a visible record of an aborted transaction', () =>
+  test('the transaction checker reports an aborted read (G1a) for a visible record of an aborted transaction', () =>
     expect(anomalyKinds(begin(1), send(1, 10, 0, 'fail'), ...reads([0, 10]))).toEqual(['G1a', 'G1a']));
-  test('reports lost-write for a missing record of a committed transaction', () =>
+  test('the transaction checker reports lost-write for a missing record of a committed transaction', () =>
     expect(anomalyKinds(begin(1), send(1, 10, 0), request(1), ...second, ...reads([2, 12]))).toEqual(['lost-write']));
-  test('reports a duplicate transactional record', () =>
+  test('the transaction checker reports a duplicate transactional record', () =>
     expect(anomalyKinds(begin(1), send(1, 10, 0), request(1), ...reads([0, 10], [1, 10]))).toEqual(['duplicate']));
 });

@@ -18,27 +18,27 @@ const good: History = {
 const kinds = (history: Partial<History>) => check({ ...good, ...history }).map(({ kind }) => kind);
 
 describe('crash history checker', () => {
-  it('accepts a correct history', () => expect(kinds({})).toEqual([]));
+  it('the crash checker accepts a correct history', () => expect(kinds({})).toEqual([]));
 
-  it('accepts an unacknowledged record, whether or not it is in the log', () => {
+  it('the crash checker accepts an unacknowledged record, whether or not it is in the log', () => {
     expect(kinds({ acknowledged: good.acknowledged.slice(0, 2) })).toEqual([]);
     expect(kinds({ acknowledged: good.acknowledged.slice(0, 2), found: good.found.slice(0, 2) })).toEqual([]);
   });
 
-  it('reports a lost acknowledged record', () =>
+  it('the crash checker reports a lost acknowledged record', () =>
     expect(kinds({ found: good.found.slice(0, 2) })).toEqual(['lost-write']));
 
-  it('reports a duplicate record', () =>
+  it('the crash checker reports a duplicate record', () =>
     expect(kinds({ found: [...good.found, record(2, 13)] })).toEqual(['duplicate']));
 
-  it('reports a record that is not at its acknowledged offset', () =>
+  it('the crash checker reports a record that is not at its acknowledged offset', () =>
     expect(kinds({ found: [record(0, 10), record(1, 11), record(2, 14)] })).toEqual(['inconsistent-offsets']));
 
-  it('reports records that are out of order', () =>
+  it('the crash checker reports records that are out of order', () =>
     expect(kinds({ acknowledged: [], found: [record(0, 10), record(2, 11), record(1, 12)] })).toEqual([
       'nonmonotonic-send',
     ]));
 
-  it('reports a record that was never sent', () =>
+  it('the crash checker reports a record that was never sent', () =>
     expect(kinds({ found: [...good.found, record(7, 13, 'q')] })).toEqual(['unsent']));
 });

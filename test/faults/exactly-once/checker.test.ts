@@ -11,4 +11,6 @@ test.each([
   ['duplicate', [1, 2], [1, 2, 1], [1]],
   ['unsent', [1], [1, 2], [1]],
   ['withdrawn', [1], [1], [1, 7]],
-])('reports %s', (kind, inputs, outputs, seen) => expect(kinds(inputs, outputs, seen)).toEqual([kind]));
+])('the exactly-once checker reports %s', (kind, inputs, outputs, seen) =>
+  expect(kinds(inputs, outputs, seen)).toEqual([kind]),
+);

@@ -107,7 +107,7 @@ describe('consumer group checker', () => {
     ]);
   });
 
-  it('counts the records redelivered after a member is killed, and the records that it had in flight', () => {
+  it('the group checker counts the records redelivered after a member is killed, and the records that it had in flight', () => {
     const builder = reading();
     expect(builder.inFlightOf('a')).toBe(2);
     builder.killed('a').later(6_000).assigned('b', 0, 3).given('b', 0, 3, 4, 5);
@@ -117,7 +117,7 @@ describe('consumer group checker', () => {
     ]);
   });
 
-  it('allows redelivery after a graceful handover only during and shortly after a node outage', () => {
+  it('the group checker allows redelivery after a graceful handover only during and shortly after a node outage', () => {
     const twice = (builder: HistoryBuilder) => builder.gone('revoked', 'a', 0).assigned('b', 0, 3).given('b', 0, 3, 4);
     expect(twice(reading()).anomalies()).toEqual(['needless-repeat']);
     expect(twice(reading().fault('fault').later(1_000)).anomalies()).toEqual([]);
@@ -125,12 +125,12 @@ describe('consumer group checker', () => {
     expect(twice(reading().fault('fault').fault('fault-over').later(16_000)).anomalies()).toEqual(['needless-repeat']);
   });
 
-  it('a kill long after a member revoked a partition does not excuse redelivery', () => {
+  it('the group checker reports redelivery even if the member is killed long after it gave up the partition', () => {
     const builder = reading().gone('revoked', 'a', 0).assigned('b', 0, 3).given('b', 0, 3).later(10).killed('a');
     expect(builder.anomalies()).toEqual(['needless-repeat']);
   });
 
-  it('does not attribute redelivery after a kill to an owner that received no records', () => {
+  it('the group checker attributes redelivery to the killed owner, not to an interim owner that received no records', () => {
     const builder = reading().killed('a').later(6_000).assigned('b', 0, 3).gone('revoked', 'b', 0).later(10);
     expect(builder.assigned('c', 0, 3).given('c', 0, 3, 4, 5).anomalies()).toEqual([]);
     expect(builder.handovers()).toMatchObject([
@@ -139,7 +139,7 @@ describe('consumer group checker', () => {
     ]);
   });
 
-  it('attributes redelivery to an owner that revoked gracefully, even with another owner in between', () => {
+  it('the group checker reports redelivery after a graceful revocation, even if an interim owner was killed', () => {
     const builder = reading().gone('revoked', 'a', 0).later(10).assigned('b', 0, 3).killed('b').later(6_000);
     expect(builder.assigned('c', 0, 3).given('c', 0, 3, 4).anomalies()).toEqual(['needless-repeat']);
   });
@@ -165,7 +165,7 @@ describe('consumer group checker', () => {
         .later(1_900)
         .free('a');
 
-    it('counts deliveries before the member learns that it is fenced, and allows their redelivery', () => {
+    it('the group checker counts deliveries made before a member learns that it is fenced, and allows their redelivery', () => {
       const builder = woken()
         .given('a', 0, 5, 6)
         .later(50)
@@ -177,7 +177,7 @@ describe('consumer group checker', () => {
       expect(builder.handovers()).toMatchObject([{ ending: 'lost', repeated: 4, inFlight: 4 }]);
     });
 
-    it('the checker allows redelivery if the fenced member is killed first, or reports the revocation late', () => {
+    it('the group checker allows redelivery if the fenced member is killed first, or reports the revocation late', () => {
       const killed = woken().later(50).killed('a').given('b', 0, 4);
       expect(killed.anomalies()).toEqual([]);
       expect(killed.handovers()).toMatchObject([{ ending: 'hindered', repeated: 2 }]);
@@ -185,26 +185,26 @@ describe('consumer group checker', () => {
       expect(late.handovers()).toMatchObject([{ ending: 'hindered', repeated: 2 }]);
     });
 
-    it('does not allow redelivery of partitions revoked before the pause or long after it', () => {
+    it('the group checker does not allow redelivery of partitions revoked before the pause or long after it', () => {
       const before = reading().hindered('a').gone('revoked', 'a', 0).later(10).assigned('b', 0, 3).given('b', 0, 3, 4);
       expect(before.anomalies()).toEqual(['needless-repeat']);
       const after = reading().hindered('a').later(10).free('a').later(11_000).assigned('b', 0, 3).given('b', 0, 3, 4);
       expect(after.anomalies()).toEqual(['needless-repeat']);
     });
 
-    it('reports a fenced member that keeps consuming when no fault is active', () => {
+    it('the group checker reports a fenced member that keeps consuming when no fault is active', () => {
       expect(woken().later(9_000).given('a', 0, 5).anomalies()).toEqual([]);
       expect(woken().later(11_000).given('a', 0, 5, 6).anomalies()).toEqual(['fenced-goes-on']);
       expect(woken().hindered('a').later(11_000).given('a', 0, 5).anomalies()).toEqual([]);
       expect(woken().fault('fault').later(11_000).given('a', 0, 5).anomalies()).toEqual([]);
     });
 
-    it('reports an offset commit by a fenced member', () => {
+    it('the group checker reports an offset commit by a fenced member', () => {
       expect(woken().given('a', 0, 5, 6).given('b', 0, 4).committed(0, 5).anomalies()).toEqual([]);
       expect(woken().given('a', 0, 5, 6).given('b', 0, 4).committed(0, 7).anomalies()).toEqual(['committed-by-fenced']);
     });
 
-    it('does not treat a new owner as fenced because of an older coordinator observation', () => {
+    it('the group checker does not treat a new owner as fenced because of an older coordinator observation', () => {
       const builder = reading().killed('a').later(10).assigned('b', 0, 3).owners(0, 'a').given('b', 0, 3, 4, 5);
       expect(builder.deliveredToFenced()).toBe(0);
       expect(builder.committed(0, 6).committed(0, 6).anomalies()).toEqual([]);
@@ -234,7 +234,7 @@ describe('consumer group checker', () => {
     ['committed-unseen', reading().committed(0, 6)],
     ['begun-behind-commit', reading().killed('a').assigned('b', 0, 2)],
     ['two-owners', reading().owners(0, 'a', 'b')],
-  ])('reports the anomaly %s', (kind, builder) => {
+  ])('the group checker reports the anomaly %s', (kind, builder) => {
     expect(builder.anomalies()).toEqual([kind]);
   });
 

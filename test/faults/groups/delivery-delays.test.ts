@@ -17,7 +17,7 @@ const recordEvent = (partition: number, value: number, atMs: number): GroupEvent
 });
 
 describe('delivery delays', () => {
-  it('measures the delay from acknowledgement to delivery, including undelivered records', () => {
+  it('the delivery delay tracker measures the delay from acknowledgement to delivery, including undelivered records', () => {
     const waits = new Waits(3);
     const events = [
       acknowledgedEvent(0, [1, 2], 100),
@@ -29,7 +29,7 @@ describe('delivery delays', () => {
     expect(waits.of([0, 1, 2], 290)).toEqual([70, 90, 0]);
   });
 
-  it('ignores records delivered before their acknowledgement, and idle periods', () => {
+  it('the delivery delay tracker ignores records delivered before their acknowledgement, and idle periods', () => {
     const waits = new Waits(1);
     for (const event of [
       recordEvent(0, 1, 100),
@@ -42,7 +42,7 @@ describe('delivery delays', () => {
     expect(waits.of([0], 900)).toEqual([10]);
   });
 
-  it('discards earlier delays on reset', () => {
+  it('the delivery delay tracker discards earlier delays on reset', () => {
     const waits = new Waits(1);
     for (const event of [acknowledgedEvent(0, [1], 100), recordEvent(0, 1, 900), acknowledgedEvent(0, [2], 950)])
       waits.observe(event);

@@ -19,14 +19,14 @@ const record = (offset: number, value = `${offset}`): LoggedRecord => ({
 });
 const log = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => record(from + index));
 
-test('checks that a mirror has the same records at the same offsets', () => {
+test('the mirror checker verifies that a mirror has the same records at the same offsets', () => {
   expect(differences(log(0, 10), log(0, 8))).toEqual([]);
   expect(differences(log(0, 10), [...log(0, 7), record(7, 'another')])).toHaveLength(1);
   expect(differences(log(0, 10), [...log(0, 3), ...log(4, 8)])).toEqual([expect.stringContaining('orders-0@3')]);
   expect(differences(log(0, 5), log(0, 6))).toHaveLength(1);
 });
 
-test('checks that the reported lag does not understate the real lag', () => {
+test('the mirror checker verifies that the reported lag does not understate the real lag', () => {
   const sent = log(0, 10).map((item) => ({ ...item, at: item.offset * 100 }));
   const stated = { ...topicPartition, askedAt: 2_000, sourceEndOffset: 10, lag: 4 };
   expect(hiddenLag(sent, [{ ...stated, lagMs: 1_400 }])).toEqual([]);
@@ -34,7 +34,7 @@ test('checks that the reported lag does not understate the real lag', () => {
   expect(hiddenLag(sent, [{ ...stated, lagMs: -1 }])).toEqual([]);
 });
 
-test('checks that a group resumes at its last commit or at the end of the mirror', () => {
+test('the mirror checker verifies that a group resumes at its last commit or at the end of the mirror', () => {
   const commits = [3, 6, 9].map((offset) => ({ ...topicPartition, offset, at: offset * 100 }));
   const check = (offset: number, end: number, asOf: number) =>
     checkPositions(commits, [{ ...topicPartition, offset }], new Map([['orders-0', end]]), asOf);
@@ -45,7 +45,7 @@ test('checks that a group resumes at its last commit or at the end of the mirror
   expect(check(10, 20, 700)).toHaveLength(1);
 });
 
-test('checks that a group resumes without duplicating or skipping records', () => {
+test('the mirror checker verifies that a group resumes without duplicating or skipping records', () => {
   const positions = [{ ...topicPartition, offset: 4 }];
   expect(checkResumedReads(log(0, 8), positions, log(4, 8))).toEqual([]);
   expect(checkResumedReads(log(0, 8), positions, log(3, 8))).toHaveLength(1);
@@ -54,7 +54,7 @@ test('checks that a group resumes without duplicating or skipping records', () =
   expect(checkResumedReads(log(0, 8), positions, [...log(4, 8), record(7)])).toHaveLength(1);
 });
 
-test('checks that jobs run once, in one cluster, on time and with the right delivery count', () => {
+test('the mirror checker verifies that queue jobs run once, in one cluster, on time and with the right delivery count', () => {
   const job = (value: string, dueMs = 0, isHard = false) => ({ value, dueMs, isHard });
   const delivery = (value: string, deliveryCount = 1, isDone = true) => ({ value, deliveryCount, isDone, at: 50 });
   const [jobs, first] = [
@@ -69,7 +69,7 @@ test('checks that jobs run once, in one cluster, on time and with the right deli
   expect(checkJobDeliveries([job('c')], [], [delivery('c'), delivery('c')])).toHaveLength(1);
 });
 
-test('checks that only unmirrored records of the old cluster are truncated', () => {
+test('the mirror checker verifies that only unmirrored records of the old cluster are truncated', () => {
   const current = [...log(0, 6), record(6, 'new'), record(7, 'new')];
   const check = (fromOffset: number, toOffset: number) =>
     checkTruncations(log(0, 8), current, [{ ...topicPartition, fromOffset, toOffset }]);

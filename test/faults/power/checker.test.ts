@@ -37,6 +37,6 @@ test.each<[string, Partial<Served>]>([
   ['aborted-read', { records: [...records, record(4)] }],
   ['torn-transaction', { records: [...records, record(6)] }],
   ['lost-offset', { committedOffset: 4 }],
-])('reports %s', (kind, change) => {
+])('the power loss checker reports %s', (kind, change) => {
   expect(check(history, { ...served, ...change })).toEqual([expect.stringMatching(`^${kind}: `)]);
 });

@@ -21,7 +21,7 @@ const GOOD: QueueHistory = {
 };
 const kindsOf = (change: Partial<QueueHistory>) => checkResults({ ...GOOD, ...change }).map(({ kind }) => kind);
 
-test('accepts a correct queue history', () => {
+test('the queue checker accepts a correct queue history', () => {
   expect(kindsOf({})).toEqual([]);
   // A new coordinator does not know which worker holds the record.
   expect(kindsOf({ worked: [...GOOD.worked, workEvent(2, 6_000, 'python-1')] })).toEqual([]);
@@ -53,10 +53,10 @@ test.each([
   ['twice', { worked: [...GOOD.worked, workEvent(2, 3_000, 'python-1')] }],
   ['order', { worked: [workEvent(2, 0), workEvent(1, 1_000)] }],
   ['counts', { letters: [{ number: 3, deliveries: 2 }] }],
-])('reports %s', (kind, change) => {
+])('the queue checker reports %s', (kind, change) => {
   expect(kindsOf(change)).toEqual([kind]);
 });
 
-test('requires a record that always fails to be dead-lettered', () => {
+test('the queue checker requires a record that always fails to be dead-lettered', () => {
   expect(kindsOf({ letters: [], worked: [...GOOD.worked, workEvent(3, 2_000)] })).toEqual(['dead-letters']);
 });

@@ -17,14 +17,14 @@ test('the streams checker accepts results in which each record is counted once',
   expect(kinds({})).toEqual([]);
 });
 
-test('reports records that are counted twice or not at all', () => {
+test('the streams checker reports records that are counted twice or not at all', () => {
   expect(kinds({ counts: [...right.counts, record('a', '3')] })).toEqual(['wrong-count']);
   expect(kinds({ counts: [...right.counts, record('a', '2')] })).toEqual(['repeated']);
   expect(kinds({ counts: right.counts.slice(1) })).toEqual(['missing']);
   expect(kinds({ counts: right.counts.slice(0, 2) })).toEqual(['wrong-count']);
 });
 
-test('reports join pairs that are missing, duplicated or outside the window', () => {
+test('the streams checker reports join pairs that are missing, duplicated or outside the window', () => {
   expect(kinds({ pairs: right.pairs.slice(1) })).toEqual(['wrong-pairs']);
   expect(kinds({ pairs: [...right.pairs, ...right.pairs] })).toEqual(['wrong-pairs', 'wrong-pairs']);
   expect(kinds({ pairs: [...right.pairs, record('k', 'c1 v3')] })).toEqual(['wrong-pairs']);

@@ -11,12 +11,12 @@ const whole = (...chunks: string[]) => digestOf(() => new WholeDigest(), chunks)
 const keyedDigest = (...chunks: string[]) => digestOf(() => new KeyedDigest(), chunks);
 
 describe('comparison of sent and received data', () => {
-  it('ignores how a stream is chunked', () => {
+  it('the data comparison ignores how a stream is chunked', () => {
     expect(differences(whole('a\nbc\n'), whole('a\nb', 'c', '\n'))).toEqual([]);
     expect(differences(keyedDigest('k|a\nl|bc\n'), keyedDigest('k', '|a\nl|b', 'c', '\n'))).toEqual([]);
   });
 
-  it('ignores how the lines of different keys are interleaved', () =>
+  it('the data comparison ignores how the lines of different keys are interleaved', () =>
     expect(differences(keyedDigest('k|1\nl|1\nk|2\n'), keyedDigest('l|1\nk|1\nk|2\n'))).toEqual([]));
 
   it.each([
@@ -24,14 +24,14 @@ describe('comparison of sent and received data', () => {
     ['a line that is missing', ['k|1\nk|2\n'], ['k|1\n']],
     ['a line that is there twice', ['k|1\n'], ['k|1\nk|1\n']],
     ['a line under another key', ['k|1\nl|2\n'], ['k|1\nk|2\nl|2\n']],
-  ])('reports %s', (_, sent, received) => {
+  ])('the data comparison reports %s', (_, sent, received) => {
     expect(differences(keyedDigest(...sent), keyedDigest(...received))).toHaveLength(1);
     expect(differences(whole(...sent), whole(...received))).toHaveLength(1);
   });
 
-  it('reports a key that was never sent', () =>
+  it('the data comparison reports a key that was never sent', () =>
     expect(differences(keyedDigest('k|1\n'), keyedDigest('k|1\nx|1\n'))).toEqual(['x: received and never sent']));
 
-  it('rejects a stream that ends in the middle of a line', () =>
+  it('the data comparison rejects a stream that ends in the middle of a line', () =>
     expect(() => keyedDigest('k|1\nk|2')).toThrow('the last line has no end'));
 });

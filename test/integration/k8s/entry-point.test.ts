@@ -41,7 +41,7 @@ test('the heap limit of a node is half of its container memory, unless overridde
   expect(run(['start'], { BARNABAS_BARNABAS_BROKERS_PER_MACHINE: '2' })).toBe('bin.js start||');
 });
 
-test('a command in a chart pod connects to its own cluster by default', () => {
+test('a command in a pod of the Helm chart connects to its own cluster by default', () => {
   expect(run(['topics', 'list'])).toBe('bin.js topics list||/of/the/pod');
   expect(run(['topics', 'list'], { BARNABAS_BOOTSTRAP: 'a:1' })).toBe('bin.js topics list||');
 });

@@ -2,7 +2,7 @@ import { Backoff } from './backoff';
 
 const limits = { minMs: 100, maxMs: 1_000 };
 
-test('doubles the backoff up to maxMs, with jitter of up to half', () => {
+test('the retry backoff doubles up to maxMs, with jitter of up to half of the delay', () => {
   const longest = new Backoff(limits, { float: () => 0 });
   expect([1, 2, 3, 4, 5, 6].map(() => longest.next())).toEqual([100, 200, 400, 800, 1_000, 1_000]);
   longest.reset();

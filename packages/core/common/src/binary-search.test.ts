@@ -6,7 +6,7 @@ test.each([
   [[3], 5, 1],
   [[1, 5, 5, 9], 5, 1],
   [[1, 2, 3], 5, 3],
-])('in %j, finds the first item not below %d at index %d', (items, wanted, index) => {
+])('in %j, binary search finds the first item not below %d at index %d', (items, wanted, index) => {
   expect(firstNotBefore(items, (item) => item < wanted)).toBe(index);
 });
 

@@ -2,7 +2,7 @@ import { deferred } from './deferred.js';
 import { EventQueue } from './event-queue.js';
 
 describe('EventQueue', () => {
-  it('runs jobs one at a time, in order, across awaits', async () => {
+  it('the event queue runs jobs one at a time, in order, across awaits', async () => {
     const queue = new EventQueue();
     const steps: string[] = [];
     const gate = deferred<void>();
@@ -38,7 +38,7 @@ describe('EventQueue', () => {
     await expect(queue.push(() => 'again')).resolves.toBe('again');
   });
 
-  it('close() waits for the running job and rejects the others', async () => {
+  it('closing the event queue waits for the running job and rejects the queued ones', async () => {
     const queue = new EventQueue();
     const gate = deferred<void>();
     const started = deferred<void>();

@@ -6,7 +6,7 @@ function createBuffer() {
   return { buffer: new TurnBuffer<number>(new VirtualTime(), (items) => messages.push(items)), messages };
 }
 
-test('sends the items of one event loop turn together and in order, and a large item separately', async () => {
+test('the message batcher sends the items of one event loop turn together and in order, and a large item separately', async () => {
   const { buffer, messages } = createBuffer();
   for (const item of [1, 2, 3, 4, 5]) buffer.add(item, item === 3 ? 1 << 20 : 10);
   expect(messages).toEqual([[1, 2], [3]]);

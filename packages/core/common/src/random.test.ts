@@ -5,7 +5,7 @@ const draw = (seed: number) => {
   return Array.from({ length: 50 }, () => random.below(1000));
 };
 
-it('generates the same sequence for the same seed, and a different one for another seed', () => {
+it('the seeded random generator generates the same sequence for the same seed, and a different one for another seed', () => {
   expect(draw(42)).toEqual(draw(42));
   expect(draw(42)).not.toEqual(draw(43));
 });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { compileRe2, linearRegExp } from './regex.js';
 
-test("finds the same match as JavaScript's engine", () => {
+test("the regex engine finds the same match as JavaScript's engine", () => {
   const leaf = fc.constantFrom(
     'a',
     'é',
@@ -37,7 +37,7 @@ test("finds the same match as JavaScript's engine", () => {
   );
 });
 
-test('matches in linear time a pattern that causes exponential backtracking elsewhere', () => {
+test('the regex engine matches in linear time a pattern that causes exponential backtracking elsewhere', () => {
   expect(linearRegExp('^(a+)+$').test(`${'a'.repeat(5_000)}!`)).toBe(false);
 });
 
@@ -48,6 +48,6 @@ test('lookaheads, back-references and named groups work, and invalid patterns th
   expect(() => linearRegExp('(')).toThrow('Invalid regular expression');
 });
 
-test('rejects a pattern that would take long to compile', () => {
+test('the regex engine rejects a pattern that would take long to compile', () => {
   expect(() => compileRe2(`(${'ab'.repeat(400)}){1000}`)).toThrow('too many counted repetitions');
 });

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { VirtualTime } from './time.js';
 
 describe('VirtualTime', () => {
-  it('does not advance or fire timers until advance() is called', () => {
+  it('virtual time does not advance or fire timers until advance() is called', () => {
     const time = new VirtualTime(1000);
     const fired: string[] = [];
     time.after(0, () => fired.push('at once'));
@@ -11,7 +11,7 @@ describe('VirtualTime', () => {
     expect(fired).toEqual(['at once']);
   });
 
-  it('runs timers set by other timers within the same advance(), each at its own time', () => {
+  it('virtual time runs timers set by other timers within the same advance(), each at its own time', () => {
     const time = new VirtualTime();
     const seen: number[] = [];
     const repeat = () => {
@@ -24,7 +24,7 @@ describe('VirtualTime', () => {
     expect(time.monotonic()).toBe(100);
   });
 
-  it('runs due timers in order of deadline and then creation, and skips cancelled ones', () => {
+  it('virtual time runs due timers in order of deadline and then creation, and skips cancelled ones', () => {
     fc.assert(
       fc.property(fc.array(fc.record({ delay: fc.nat(20), cancelled: fc.boolean() })), fc.nat(25), (plan, by) => {
         const time = new VirtualTime();

@@ -32,7 +32,7 @@ test.each([
   'ann,n/a\nbob,5\n',
   '5,ann\n,bob\n',
   '7,ann\n',
-])('does not mistake the first row of %j for a header', (text) => {
+])('the CSV reader does not mistake the first row of %j for a header', (text) => {
   expect(load(text).error).toMatch(/^line 1 looks like data.*<columns>/);
   expect(load(text, { columns: ['a', 'b'] }).rows).toHaveLength(text.split('\n').length - 1);
 });
@@ -42,7 +42,7 @@ test.each([
   'name,last,\nann,Lee,Oslo\nbob,Ray,Rome\n',
   'name,,\nann,Lee,Oslo\nbob,Ray,Rome\n',
   '# name,city\nann,Oslo\nbob,Rome\n',
-])('rejects the ambiguous header of %j until the header line is specified', (text) => {
+])('rejects the CSV %j, whose header is ambiguous, until the header line is specified', (text) => {
   expect(load(text).error).toMatch(/^the header may be line 1 .* or line 2 .*<headerLine>/);
   expect(load(text, { headerLine: 1 }).rows).toHaveLength(text.split('\n').length - 2);
 });
@@ -111,7 +111,7 @@ const layout = fc.record({
   lineEnd: fc.constantFrom('\n', '\r\n'),
 });
 
-test('any table in any supported layout yields all of its rows or an error', () => {
+test('any table in any supported CSV layout yields all of its rows or an error', () => {
   const outcomes = { loaded: 0, stopped: 0 };
   fc.assert(
     fc.property(table, layout, ({ names, rows: all, hasValues }, { delimiter, quotes, title, hasHeader, lineEnd }) => {

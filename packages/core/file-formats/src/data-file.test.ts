@@ -67,11 +67,11 @@ test.each<[string, string | Buffer]>([
   ['empty rows', `${CLEAN.replace('\n2', '\n\n,,,\n  \n2')},,,\n\x1a`],
   ['trailing delimiters', CLEAN.replace(/(note|"|€)\n/g, '$1,\n')],
   ['a repeated header', CLEAN.replace('\n2', '\n\ufeffid,city,total,note\n2')],
-])('a file with %s gives the same records', (_, input) => {
+])('a CSV file with %s yields the same records as the clean file', (_, input) => {
   expect(read(input)).toMatchObject({ records: RECORDS, bad: [] });
 });
 
-test('keeps a whole column as text if converting a value to a number would change it', () => {
+test('the CSV reader keeps a whole column as text if converting a value to a number would change it', () => {
   const { records } = read(
     'zip,id,phone,exact,day,ok\n01234,12345678901234567890,+420123456789,0.12345678901234567891,03/04/2026,TRUE\n10115,7,5,1.10,,false\n',
   );
@@ -103,9 +103,9 @@ test.each([
   ['name\n"Smith, John"\n', '{"name":"Smith, John"}'],
   ['# id,size\n1,5" disk\n', '{"# id":1,"size":"5\\" disk"}'],
   ['id\tname\n1\t"Weird Al" Yankovic\n', '{"id":1,"name":"\\"Weird Al\\" Yankovic"}'],
-])('parses the CSV %j', (input, record) => expect(read(input).records).toEqual([record]));
+])('parses the CSV %j into the expected record', (input, record) => expect(read(input).records).toEqual([record]));
 
-test('reports bad rows by line number without affecting other rows', () => {
+test('the CSV reader reports bad rows by line number without affecting other rows', () => {
   const longText = 'x'.repeat(1_001);
   const start = `a,b\n${'0,ok\n'.repeat(1_000)}`;
   const { records, bad } = read(`${start}1,"x\ny"\n2\n3,x,y\n4,"open\n5,ok\n6,"x"y\n7,${longText}\n8,ok\n9,"end`);
@@ -132,7 +132,7 @@ test.each<[string | Buffer, RegExp]>([
   ],
 ])('rejects %j as CSV', (input, message) => expect(() => read(input)).toThrow(message));
 
-test('loads a file whose rows routinely omit trailing empty fields, with a note', () => {
+test('the CSV reader loads a file whose rows routinely omit trailing empty fields, with a note', () => {
   const { records, notes } = read('a,b,c\n1,x\n2,y\n3,z\n4,w,5\n');
   expect([records.length, records[0], notes]).toEqual([
     4,
@@ -180,7 +180,7 @@ test('escapes spreadsheet formulas in CSV output, but not negative numbers', () 
   for (const text of ['=x', "'=x", "'x"]) expect(withoutFormulaGuard(csvLine([text]))).toBe(text);
 });
 
-test('round-trips any table with any chunk size, and resumes after any record', () => {
+test('any table round-trips through a data file at any chunk size, and reading can resume after any record', () => {
   const cell = fc.string({ unit: fc.constantFrom(...'ab ,;"\n\t[]{\\é😀'), maxLength: 6 }).map((text) => `x${text}`);
   const table = fc.array(fc.record({ p: cell, q: cell }), { minLength: 1, maxLength: 8 });
   fc.assert(

@@ -86,7 +86,7 @@ test('the same errors are retriable as in Kafka, apart from the documented excep
   ]);
 });
 
-test('an error has the properties of its table entry, and round-trips through its proto form', () => {
+test('a BarnabasError has the properties of its error table entry, and round-trips through Protobuf', () => {
   const error = new BarnabasError('OFFSET_OUT_OF_RANGE', 'offset 9 is above the log end offset 5: seek', { offset: 9 });
   expect(error).toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE', code: 1, retriable: false, action: 'reset-offset' });
   const received = errorFromProto(errorToProto(error));
@@ -94,7 +94,7 @@ test('an error has the properties of its table entry, and round-trips through it
 });
 
 test.each<ErrorName>(['NOT_LEADER_OR_FOLLOWER', 'NOT_COORDINATOR'])(
-  '%s carries the current leader as a hint',
+  'the error %s carries the current leader as a hint',
   (name) => {
     const error = new BarnabasError(name, 'broker 2 does', { leader: 2, leaderEpoch: 7 });
     expect(errorToProto(error).currentLeader).toEqual({ leaderId: 2, leaderEpoch: 7 });
@@ -103,7 +103,7 @@ test.each<ErrorName>(['NOT_LEADER_OR_FOLLOWER', 'NOT_COORDINATOR'])(
   },
 );
 
-test('preserves an unknown error code, and supplies a default for a missing message', () => {
+test('decoding an error preserves an unknown error code, and supplies a default for a missing message', () => {
   expect(errorFromProto({ code: 9999, message: '' })).toMatchObject({
     errorName: 'UNKNOWN_SERVER_ERROR',
     facts: { code: 9999 },

@@ -34,7 +34,7 @@ test.each([
   expect(stringifyJson(parseJsonExactly(text))).toBe(text);
 });
 
-test('parses a number as a double whenever that is lossless, however it is written', () => {
+test('parses a JSON number as a double whenever that is lossless, however it is written', () => {
   expect(parseJsonExactly('[1.50,1e3,15000000000000000e-16,0.30000000000000004]')).toEqual([1.5, 1000, 1.5, 0.1 + 0.2]);
   const [written] = parseJsonExactly('[0.10000000000000001]') as unknown[];
   expect([written instanceof ExactNumber, asDouble(written)]).toEqual([true, 0.1]);
@@ -42,7 +42,7 @@ test('parses a number as a double whenever that is lossless, however it is writt
   expect([asDouble(2n ** 60n), asDouble(2n ** 60n + 1n)]).toEqual([2 ** 60, undefined]);
 });
 
-test('lets programs calculate with large numbers as doubles, and writes unchanged ones back exactly', () => {
+test('large JSON numbers can be used as doubles, and are written back exactly if they are unchanged', () => {
   const text = '{"id":9007199254740993,"part":0.1234567890123456789,"some":[1,"a",null]}';
   const value = parseCalculableJson(text) as { readonly id: number };
   expect(value.id + 2).toBe(2 ** 53 + 2);
@@ -54,7 +54,7 @@ test('parseJsonTexts returns numbers as strings, exactly as written', () => {
   expect(parseJsonTexts('{"a":1.10,"b":[true,null,"1"]}')).toEqual({ a: '1.10', b: [true, null, '1'] });
 });
 
-test('writes NaN and Infinity as strings', () => {
+test('writes NaN and Infinity as JSON strings', () => {
   expect(stringifyJson([NaN, -Infinity, new Map([['a', 1n]])])).toBe('["NaN","-Infinity",{"a":1}]');
 });
 

@@ -14,32 +14,35 @@ const TOPICS = [
   { topic: 'ümläut', partitions: [] },
 ];
 
-test.each([false, true])('round-trips strings, bytes, arrays and nulls (flexible: %s)', (isFlexible) => {
-  const writer = new KafkaWriter();
-  if (isFlexible) writer.flexible();
-  writer
-    .string('a'.repeat(300))
-    .string(null)
-    .string('')
-    .bytes(Buffer.from([1, 2]))
-    .array([7, 8], (one) => void writer.int16(one));
-  writeTopics(writer, TOPICS, (partition) => void writer.int32(partition));
-  // A null array.
-  if (isFlexible) writer.unsigned(0);
-  else writer.int32(-1);
-  const bytes = writer
-    .int64(2 ** 40)
-    .end()
-    .build();
-  const reader = new KafkaReader(bytes);
-  if (isFlexible) reader.flexible();
-  expect([reader.string(), reader.nullableString(), reader.nullableString()]).toEqual(['a'.repeat(300), null, '']);
-  expect([reader.bytes(), reader.array(() => reader.int16())]).toEqual([Buffer.from([1, 2]), [7, 8]]);
-  expect(readTopics(reader, () => reader.int32())).toEqual(TOPICS);
-  expect([reader.nullableArray(() => reader.int8()), reader.int64()]).toEqual([undefined, 2 ** 40]);
-  reader.end();
-  expect(() => reader.int8()).toThrow(/truncated/);
-});
+test.each([false, true])(
+  'the Kafka wire codec round-trips strings, bytes, arrays and nulls (flexible: %s)',
+  (isFlexible) => {
+    const writer = new KafkaWriter();
+    if (isFlexible) writer.flexible();
+    writer
+      .string('a'.repeat(300))
+      .string(null)
+      .string('')
+      .bytes(Buffer.from([1, 2]))
+      .array([7, 8], (one) => void writer.int16(one));
+    writeTopics(writer, TOPICS, (partition) => void writer.int32(partition));
+    // A null array.
+    if (isFlexible) writer.unsigned(0);
+    else writer.int32(-1);
+    const bytes = writer
+      .int64(2 ** 40)
+      .end()
+      .build();
+    const reader = new KafkaReader(bytes);
+    if (isFlexible) reader.flexible();
+    expect([reader.string(), reader.nullableString(), reader.nullableString()]).toEqual(['a'.repeat(300), null, '']);
+    expect([reader.bytes(), reader.array(() => reader.int16())]).toEqual([Buffer.from([1, 2]), [7, 8]]);
+    expect(readTopics(reader, () => reader.int32())).toEqual(TOPICS);
+    expect([reader.nullableArray(() => reader.int8()), reader.int64()]).toEqual([undefined, 2 ** 40]);
+    reader.end();
+    expect(() => reader.int8()).toThrow(/truncated/);
+  },
+);
 
 test('round-trips a consumer protocol subscription and assignment', () => {
   const [subscription, assignment] = [new KafkaWriter(), new KafkaWriter()];

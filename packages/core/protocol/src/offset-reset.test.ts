@@ -6,7 +6,7 @@ test.each([
   ['PT1H30M', 5_400_000],
   ['P2D', 172_800_000],
   ['P1DT1S', 86_401_000],
-])('parses and formats by_duration:%s', (text, ms) => {
+])('parses and formats the offset reset strategy by_duration:%s', (text, ms) => {
   expect(resetDurationOf(`by_duration:${text}`)).toBe(ms);
   expect(byDuration(ms)).toBe(`by_duration:${text}`);
 });

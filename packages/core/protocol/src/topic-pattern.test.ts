@@ -27,7 +27,7 @@ test.each([
   ['(?i)orders\\b.*', ['ORDERS-eu'], ['orders1']],
   ['[[:alpha:]]+\\Q.v1\\E', ['eu.v1'], ['eu-v1']],
   ['[a-z]{1,249}\\.[\\w-]{1,249}', ['a.b-1'], ['a.']],
-])('the pattern %s matches exactly the expected topic names', (pattern, matching, others) => {
+])('the topic pattern %s matches exactly the expected topic names', (pattern, matching, others) => {
   for (const name of matching) expect([name, matches(pattern, name)]).toEqual([name, true]);
   for (const name of others) expect([name, matches(pattern, name)]).toEqual([name, false]);
 });
@@ -55,7 +55,7 @@ test.each([
   expect(make).toThrow(reason);
 });
 
-test('matches whole names as JavaScript’s RegExp does', () => {
+test('a topic pattern matches whole names as JavaScript’s RegExp does', () => {
   const leaf = fc.constantFrom('a', 'b', '.', '[ab]', '[^a]', '\\w', '\\d', '-');
   const { pattern } = fc.letrec<{ pattern: string }>((tie) => ({
     pattern: fc.oneof(
@@ -82,7 +82,7 @@ test('matches whole names as JavaScript’s RegExp does', () => {
   );
 });
 
-test('matches in linear time a pattern that causes exponential backtracking elsewhere', () => {
+test('a topic pattern matches in linear time a pattern that causes exponential backtracking elsewhere', () => {
   const pattern = new TopicPattern('(a+)+(a|a)*b');
   expect(pattern.matches('a'.repeat(249))).toBe(false);
   expect(pattern.matches(`${'a'.repeat(248)}b`)).toBe(true);

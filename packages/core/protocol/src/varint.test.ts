@@ -21,13 +21,13 @@ test.each([
   [8192, '808001'],
   [2 ** 31 - 1, 'feffffff0f'],
   [-(2 ** 31), 'ffffffff0f'],
-])('encodes %d as %s, like Kafka', (value, hex) => {
+])('encodes %d as the varint %s, as Kafka does', (value, hex) => {
   const bytes = Buffer.alloc(10);
   expect(bytes.toString('hex', 0, writeVarint(bytes, 0, value))).toBe(hex);
   expect(bytes.toString('hex', 0, writeVarlong(bytes, 0, value))).toBe(hex);
 });
 
-test('32-bit values round-trip in the predicted size', () => {
+test('32-bit varints round-trip, and have the predicted encoded size', () => {
   fc.assert(
     fc.property(INT32, (value) => {
       const bytes = Buffer.alloc(5);
@@ -40,7 +40,7 @@ test('32-bit values round-trip in the predicted size', () => {
   );
 });
 
-test('64-bit values round-trip in the predicted size, and match a BigInt encoder', () => {
+test('64-bit varlongs round-trip with the predicted encoded size, and match a BigInt encoder', () => {
   const nearPowers = fc
     .tuple(fc.integer({ min: 0, max: 52 }), fc.integer({ min: -2, max: 2 }), fc.constantFrom(1, -1))
     .map(([power, delta, sign]) => sign * (2 ** power + delta) + 0);
@@ -87,7 +87,7 @@ test('rejects a 33-bit value as a varint, but accepts it as a varlong', () => {
   expect(reader(0xff, 0xff, 0xff, 0xff, 0x1f).readVarlong()).toBe(-(2 ** 32));
 });
 
-test('rejects values beyond 2^53, and unterminated encodings', () => {
+test('rejects varlong values beyond 2^53, and unterminated varlongs', () => {
   expect(reader(...encodeWithBigInt(Number.MAX_SAFE_INTEGER)).readVarlong()).toBe(Number.MAX_SAFE_INTEGER);
   expect(reader(...encodeWithBigInt(Number.MIN_SAFE_INTEGER)).readVarlong()).toBe(Number.MIN_SAFE_INTEGER);
   expect(() => reader(...encodeWithBigInt(2 ** 53)).readVarlong()).toThrow(INVALID);

@@ -2,7 +2,7 @@ import { forwardingHeaders, ConnectionCallers } from './caller.js';
 import type { Caller } from './caller.js';
 import { peerHost } from './types.js';
 
-test('trusts a forwarded delegation token flag from a gateway, but not from a client', () => {
+test('a node trusts a header that marks the caller as authenticated by delegation token only from a gateway, not a client', () => {
   const ann: Caller = { principal: 'User:ann', clientId: 'app', listener: '', address: '10.0.0.1', gateway: undefined };
   const headersOf = (caller: Caller) => new Map(Object.entries(forwardingHeaders(caller)));
   const gateway = new ConnectionCallers('User:gateway', 'INTERNAL', '10.0.0.2', 'everything');

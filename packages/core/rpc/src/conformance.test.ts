@@ -103,7 +103,7 @@ describe.each<[string, Connect]>([
       expect(error.retriable).toBe(true);
     });
 
-    test('converts an unexpected exception to UNKNOWN_SERVER_ERROR, and logs it with a remedy', async () => {
+    test('a server converts an unexpected exception to UNKNOWN_SERVER_ERROR, and logs it with a remedy', async () => {
       const lines: LogFacts[] = [];
       const { client } = await connect({
         handlers: {
@@ -118,7 +118,7 @@ describe.each<[string, Connect]>([
       expect(lines[0]).toMatchObject({ method: 'barnabas.test.TestService/Unary', action: expect.any(String) });
     });
 
-    test('reports a violated invariant to the server’s onFault callback without revealing it to the caller', async () => {
+    test('a server reports a violated invariant to the server’s onFault callback without revealing it to the caller', async () => {
       const faults: [string, string][] = [];
       const { client } = await connect({
         handlers: {
@@ -198,7 +198,7 @@ describe.each<[string, Connect]>([
       expect((await call).errorName).toBe('NETWORK_EXCEPTION');
     });
 
-    test('rejects an oversized request or response with MESSAGE_TOO_LARGE', async () => {
+    test('a server rejects an oversized request or response with MESSAGE_TOO_LARGE', async () => {
       const { client } = await connect(
         {
           handlers: { unary: async (request) => (request.key ? record(Buffer.alloc(5_000)) : request) },
@@ -227,7 +227,7 @@ describe.each<[string, Connect]>([
       expect((await failure(client.unary(record('')))).errorName).toBe('SASL_AUTHENTICATION_FAILED');
     });
 
-    test('runs interceptors in order, each with the context returned by the previous one', async () => {
+    test('a server runs interceptors in order, each with the context returned by the previous one', async () => {
       const peers: string[] = [];
       const add = (mark: string) => ({
         admit: async (context: CallContext) => copyContext(context, { peer: `${context.peer}${mark}` }),
@@ -471,7 +471,7 @@ describe.each<[string, Connect]>([
       expect(faults).toEqual(['client bug']);
     });
 
-    test('reports an internal error if the handler attaches no listener to its stream', async () => {
+    test('a server reports an internal error if the handler attaches no listener to its stream', async () => {
       const faults: string[] = [];
       const { client } = await connectBidi(() => {}, { onFault: (fault) => faults.push(fault.message) });
       expect((await new StreamRecorder(client.chat()).closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');

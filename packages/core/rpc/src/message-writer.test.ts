@@ -55,7 +55,7 @@ const { steps } = fc.letrec<{ step: Step; steps: Step[] }>((tie) => ({
   ),
 }));
 
-test('writes the same bytes as protobufjs for any sequence of fields', () => {
+test('the message encoder writes the same bytes as protobufjs for any sequence of fields', () => {
   const reused = new MessageWriter();
   const property = fc.property(steps, (all) => {
     const [expected, actual] = [defaultWriter(), reused as unknown as DefaultWriter].map((writer) => {
@@ -68,7 +68,7 @@ test('writes the same bytes as protobufjs for any sequence of fields', () => {
   fc.assert(property, { seed: 1, numRuns: 1_000 });
 });
 
-test('encodes a message whose small fields outgrow the scratch buffer, and leaves it intact afterwards', () => {
+test('the message encoder handles a message whose small fields outgrow its scratch buffer, and leaves the result intact', () => {
   const records = Array.from({ length: 3_000 }, (_, offset) =>
     v1.ConsumedRecord.create({ topic: 'orders', offset, value: Buffer.alloc(offset % 200, offset) }),
   );

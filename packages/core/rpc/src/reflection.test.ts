@@ -66,7 +66,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
       stream.write(request);
     });
 
-  test('lists exactly the registered services, including health and reflection', async () => {
+  test('gRPC reflection lists exactly the registered services, including health and reflection', async () => {
     const response = await send({ listServices: '*' });
     expect(response.listServicesResponse?.service.map(({ name }) => name).sort()).toEqual([
       'barnabas.v1.MetadataService',
@@ -113,7 +113,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
     expect(message?.oneofDecl?.[partitions?.oneofIndex ?? -1]?.name).toBe('_partitions');
   });
 
-  test('returns NOT_FOUND for an unknown symbol, and keeps the stream usable', async () => {
+  test('gRPC reflection returns NOT_FOUND for an unknown symbol, and keeps the stream usable', async () => {
     expect((await send({ fileContainingSymbol: 'no.such.Thing' })).errorResponse?.errorCode).toBe(5);
     expect((await send({ listServices: '*' })).listServicesResponse).toBeTruthy();
   });

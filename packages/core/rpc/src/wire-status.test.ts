@@ -7,7 +7,7 @@ import { ERROR_CODE_TRAILER, fromWireStatus, toWireStatus } from './wire-status.
 const DETAILS = 'grpc-status-details-bin';
 
 describe('conversion between errors and gRPC statuses', () => {
-  test.each(Object.keys(ERRORS) as ErrorName[])('%s round-trips through a gRPC status', (name) => {
+  test.each(Object.keys(ERRORS) as ErrorName[])('the error %s round-trips through a gRPC status', (name) => {
     const status = toWireStatus(new BarnabasError(name, 'why'));
     expect(Status[status.code]).toBe(ERRORS[name].status);
     expect(status.metadata.get(ERROR_CODE_TRAILER)).toEqual([name]);
@@ -70,7 +70,7 @@ describe('conversion between errors and gRPC statuses', () => {
     [Status.DATA_LOSS, '', 'KAFKA_STORAGE_ERROR'],
     [Status.UNAUTHENTICATED, '', 'SASL_AUTHENTICATION_FAILED'],
     [99 as Status, 'from the future', 'UNKNOWN_SERVER_ERROR'],
-  ])('maps status %s with the text "%s" and no error code to %s', (code, details, name) => {
+  ])('maps gRPC status %s with the text "%s" and no error code to %s', (code, details, name) => {
     expect(fromWireStatus({ code, details, metadata: new Metadata() }).errorName).toBe(name);
   });
 
@@ -86,7 +86,7 @@ describe('conversion between errors and gRPC statuses', () => {
       'not serve TLS',
     ],
     ['Error: connect ECONNREFUSED 127.0.0.1:7600', 'connect ECONNREFUSED 127.0.0.1:7600'],
-  ])('explains a connection that failed with %j', (cause, text) => {
+  ])('the error message explains a connection that failed with %j', (cause, text) => {
     const details = `No connection established. Last error: ${cause}. Resolution note: `;
     expect(fromWireStatus({ code: Status.UNAVAILABLE, details }).message).toContain(text);
   });
@@ -98,7 +98,7 @@ describe('conversion between errors and gRPC statuses', () => {
     expect([error.errorName, error.message]).toEqual(['NOT_CONTROLLER', 'ask another']);
   });
 
-  test('falls back to the status code if the details are malformed or come from another program', () => {
+  test('decoding an error falls back to the gRPC status code if the details are malformed or come from another program', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         const metadata = new Metadata();

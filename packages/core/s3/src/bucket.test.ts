@@ -39,7 +39,7 @@ describe('Amazon S3', () => {
     ['logs.example.com', 'eu-west-1', 'https://s3.eu-west-1.amazonaws.com/logs.example.com/a'],
     ['Old_Name', 'us-east-1', 'https://s3.us-east-1.amazonaws.com/Old_Name/a'],
     ['logs', 'cn-north-1', 'https://logs.s3.cn-north-1.amazonaws.com.cn/a'],
-  ])('builds the URL for bucket %s in region %s', async (name, region, url) => {
+  ])('the S3 client builds the URL for bucket %s in region %s', async (name, region, url) => {
     const { bucket, urls } = amazon({ bucket: name, region });
     await bucket.get('a');
     expect(urls).toEqual([url]);
@@ -56,7 +56,7 @@ describe('Amazon S3', () => {
     expect(urls.map((url) => url.split('.')[2])).toEqual(['eu-west-1', 'ap-south-1', 'ap-south-1']);
   });
 
-  test('sends a CRC32 checksum, and verifies it when reading a whole object', async () => {
+  test('the S3 client sends a CRC32 checksum, and verifies it when reading a whole object', async () => {
     const { bucket } = amazon();
     await bucket.put('a', BODY);
     // CRC-32's check value, 0xCBF43926.
@@ -72,7 +72,7 @@ describe('Amazon S3', () => {
   });
 });
 
-test('uses path-style URLs, Content-MD5 and no Amazon-only headers for other S3 stores', async () => {
+test('the S3 client uses path-style URLs, Content-MD5 and no Amazon-only headers for other S3 stores', async () => {
   await open().put('a b/ü+%.json', BODY);
   const [{ url, headers, body }] = mock.requests as [Received];
   expect(url.pathname + url.search).toBe('/logs/a%20b/%C3%BC%2B%25.json');
@@ -93,7 +93,7 @@ test('an S3 upload sends its encryption, ACL, storage class and tags', async () 
   });
 });
 
-test('sends a customer-provided encryption key with writes and reads', async () => {
+test('the S3 client sends a customer-provided encryption key with writes and reads', async () => {
   const key = Buffer.alloc(32, 7);
   const bucket = open({ encryption: { customerKey: key.toString('base64') } });
   await bucket.put('a', BODY);
@@ -145,7 +145,7 @@ test.each([
   [400, 'ExpiredToken', true],
   [429, 'TooManyRequests', true],
   [503, 'SlowDown', true],
-])('reports %d %s after one attempt', async (status, code, isRetriable) => {
+])('the S3 client reports the response %d %s without retrying', async (status, code, isRetriable) => {
   mock.reply = () => [status, errorXml(code), { 'retry-after': '2' }];
   const message = `GET s3://logs/a failed with ${status} ${code}: because`;
   await expect(open().get('a')).rejects.toMatchObject({ name: 'S3Error', message, isRetriable, delayMs: 2_000 });
@@ -171,7 +171,7 @@ test('a timeout or a cancellation aborts a response whose body stalls', async ()
   await expect(open().get('a', undefined, cancelled.signal)).rejects.toThrow('the task stopped');
 });
 
-test('returns undefined for a missing object, and applies a range itself if the store ignores it', async () => {
+test('the S3 client returns undefined for a missing object, and applies a range itself if the store ignores it', async () => {
   mock.reply = () => [404, errorXml('NoSuchKey')];
   expect(await open().get('a')).toBeUndefined();
   await open().delete('a');
@@ -204,7 +204,7 @@ test.each<[string, Reply]>([
   ['an empty 404', [404]],
   ['a web page', [200, '<html><body>Sign in</body></html>', { 'content-type': 'text/html', etag: '"page"' }]],
   ['a web page without a type', [200, '<!DOCTYPE html><title>Sign in</title>']],
-])('%s from a proxy fails every request', async (_, reply) => {
+])('every S3 request fails if a proxy responds with %s', async (_, reply) => {
   mock.reply = () => reply;
   const bucket = open();
   const requests = [

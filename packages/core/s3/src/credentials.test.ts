@@ -97,7 +97,7 @@ test('AWS credentials come from a profile, unless the environment has keys', asy
   expect(await keyOf(open({ AWS_ACCESS_KEY_ID: 'variable', AWS_SECRET_ACCESS_KEY: 's' }))).toBe('variable');
 });
 
-test('without credentials, the error names the remedy and nothing is sent', async () => {
+test('without AWS credentials, no request is sent and the error names the remedy', async () => {
   await expect(open({}).resolveCredentials()).rejects.toThrow(/cannot obtain AWS credentials.*IAM role/);
   expect(mock.requests).toEqual([]);
 });
@@ -110,7 +110,7 @@ test('an STS failure is not mistaken for a missing object, and is not cached', a
   expect(await keyOf(bucket)).toBe('role-1');
 });
 
-test('a credentials file that appears or changes later is read', async () => {
+test('an AWS credentials file is read even if it appears or changes after startup', async () => {
   const bucket = open({ AWS_SHARED_CREDENTIALS_FILE: path.join(directory, 'later') });
   await expect(bucket.resolveCredentials()).rejects.toThrow('cannot obtain AWS credentials');
   for (const key of ['first', 'the-second']) {

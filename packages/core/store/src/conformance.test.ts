@@ -52,19 +52,19 @@ describe.each<[string, () => StoreFactory]>([
     await rm(root, { recursive: true, force: true });
   });
 
-  it('returns a stored value, and undefined for a missing key', async () => {
+  it('a store returns a stored value, and undefined for a missing key', async () => {
     await store.write([put('a', '1'), put('empty', '')], { sync: false });
     expect(String(await store.get(Buffer.from('a')))).toBe('1');
     expect((await store.get(Buffer.from('empty')))?.length).toBe(0);
     expect(await store.get(Buffer.from('b'))).toBeUndefined();
   });
 
-  it('applies the operations of a write in order', async () => {
+  it('a store applies the operations of a write in order', async () => {
     await store.write([put('a', '1'), del('a'), put('b', '1'), put('b', '2'), put('c', '3'), del('c')], { sync: true });
     expect(await all(store)).toEqual(['b=2']);
   });
 
-  it('orders keys by unsigned bytes', async () => {
+  it('a store orders keys by unsigned bytes', async () => {
     const keys = [Buffer.from([0x80]), Buffer.from([0x7f]), Buffer.from([0xff, 0]), Buffer.from([0xff])];
     await store.write(
       keys.map((key) => ({ type: 'put', key, value: Buffer.from('v') })),
@@ -74,7 +74,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(entries.map(({ key }) => key.toString('hex'))).toEqual(['7f', '80', 'ff', 'ff00']);
   });
 
-  it('copies keys and values before write() returns', async () => {
+  it('a store copies keys and values before write() returns', async () => {
     const value = Buffer.from('before');
     const writing = store.write([{ type: 'put', key: Buffer.from('k'), value }], { sync: true });
     value.fill('x');
@@ -82,7 +82,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(String(await store.get(Buffer.from('k')))).toBe('before');
   });
 
-  it('reads half-open ranges forward and in reverse, with a limit or with keys only', async () => {
+  it('a store reads half-open ranges forward and in reverse, with a limit or with keys only', async () => {
     await store.write([put('a', '1'), put('b', '2'), put('c', '3'), put('d', '4')], { sync: false });
     const range = { gte: Buffer.from('b'), lt: Buffer.from('d') };
     expect(await all(store, range)).toEqual(['b=2', 'c=3']);
@@ -107,7 +107,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await read({ gte: Buffer.from('x') }, 1)).toEqual([0, true]);
   });
 
-  it('iterates over a snapshot taken when the read started', async () => {
+  it('a store iterates over a snapshot taken when the read started', async () => {
     await store.write([put('a', '1'), put('b', '2'), put('c', '3')], { sync: false });
     const seen: string[] = [];
     for await (const chunk of store.read({ chunkBytes: 1 })) {
@@ -117,13 +117,13 @@ describe.each<[string, () => StoreFactory]>([
     expect(seen).toEqual(['a=1', 'b=2', 'c=3']);
   });
 
-  it('reads a range with more entries than one database call returns', async () => {
+  it('a store reads a range with more entries than one database call returns', async () => {
     const operations = Array.from({ length: 3000 }, (_, index) => put(String(index).padStart(5, '0'), 'v'));
     await store.write(operations, { sync: false });
     expect(await all(store, { chunkBytes: 1_000_000 })).toHaveLength(3000);
   });
 
-  it('clears a range, and reports a smaller size after compaction', async () => {
+  it('a store clears a range, and reports a smaller size after compaction', async () => {
     const value = 'x'.repeat(1000);
     for (let index = 0; index < 300; index++) await store.write([put(`k${1000 + index}`, value)], { sync: false });
     await store.compactRange({});
@@ -135,7 +135,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await store.approximateSize({})).toBeLessThan(before / 2);
   });
 
-  it('keeps its entries after it is closed and reopened', async () => {
+  it('a store keeps its entries after it is closed and reopened', async () => {
     await store.write([put('a', '1')], { sync: false });
     await store.write([put('b', '2')], { sync: true });
     await store.write([], { sync: true });
@@ -145,7 +145,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await all(store)).toEqual(['a=1', 'b=2']);
   });
 
-  it('rejects every call after close(), and ignores a second close()', async () => {
+  it('a store rejects every call after close(), and ignores a second close()', async () => {
     await store.close();
     await store.close();
     expect(await kindOf(store.get(Buffer.from('a')))).toBe('closed');
@@ -165,7 +165,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await kindOf(factory.openReadOnly(at('missing')))).toBe('not-found');
   });
 
-  it('lists, renames and destroys stores', async () => {
+  it('a store factory lists, renames and destroys stores', async () => {
     await store.write([put('a', '1')], { sync: true });
     const other = await factory.open(at('b'));
     await other.close();
@@ -180,7 +180,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await all(store)).toEqual(['a=1']);
   });
 
-  it('copies an open store, and completes the copy once the store is closed', async () => {
+  it('an open store can be copied, and the copy is completed once the store is closed', async () => {
     const value = 'x'.repeat(1000);
     for (let index = 0; index < 100; index++) await store.write([put(`k${1000 + index}`, value)], { sync: false });
     await factory.copy(at('a'), at('copy'));
@@ -196,7 +196,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await all(store)).toEqual(['k1000=new', ...rest]);
   });
 
-  it('opens a read-only snapshot whose writes do not reach the store', async () => {
+  it('a store can be opened as a read-only snapshot, whose writes do not reach the original', async () => {
     await store.write([put('a', '1')], { sync: true });
     await store.close();
     const snapshot = await factory.openReadOnly(at('a'));
@@ -207,7 +207,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await all(store)).toEqual(['a=1']);
   });
 
-  it('behaves like a sorted map under any sequence of operations', async () => {
+  it('a store behaves like a sorted map under any sequence of operations', async () => {
     const key = fc.constantFrom('a', 'b', 'bb', 'c', 'd', 'e');
     const operation = fc.oneof(
       fc.record({ do: fc.constant('put' as const), key, value: fc.string({ maxLength: 4 }) }),

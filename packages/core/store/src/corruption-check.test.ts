@@ -55,29 +55,32 @@ describe('a damaged database', () => {
     expect((await readdir(location)).filter((name) => name.endsWith('.damaged'))).toHaveLength(1);
   });
 
-  it.each([0, 13, 39])('a flipped bit in a write that spans several blocks loses only operation %d', async (lost) => {
-    const store = await levelStoreFactory.open(location);
-    await store.clear({});
-    const puts = all().map(
-      (key) => ({ type: 'put', key: Buffer.from(key), value: Buffer.from(`new-${key}`.padStart(3000)) }) as const,
-    );
-    await store.write(puts, { sync: true });
-    await store.close();
-    await flip(/\.log$/, `new-${keyOf(lost)}`);
-    const neighbours = {
-      ...(lost > 0 && { before: { key: Buffer.from(keyOf(lost - 1)) } }),
-      ...(lost < COUNT - 1 && { after: { key: Buffer.from(keyOf(lost + 1)) } }),
-    };
-    await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt', neighbours });
-    await levelStoreFactory.salvage?.(location);
-    expect(await keys()).toEqual(all(lost));
-  });
+  it.each([0, 13, 39])(
+    'a flipped bit in operation %d of a write that spans several blocks loses only that operation',
+    async (lost) => {
+      const store = await levelStoreFactory.open(location);
+      await store.clear({});
+      const puts = all().map(
+        (key) => ({ type: 'put', key: Buffer.from(key), value: Buffer.from(`new-${key}`.padStart(3000)) }) as const,
+      );
+      await store.write(puts, { sync: true });
+      await store.close();
+      await flip(/\.log$/, `new-${keyOf(lost)}`);
+      const neighbours = {
+        ...(lost > 0 && { before: { key: Buffer.from(keyOf(lost - 1)) } }),
+        ...(lost < COUNT - 1 && { after: { key: Buffer.from(keyOf(lost + 1)) } }),
+      };
+      await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt', neighbours });
+      await levelStoreFactory.salvage?.(location);
+      expect(await keys()).toEqual(all(lost));
+    },
+  );
 
   it.each([
     ['the MANIFEST is corrupt', () => flip(/^MANIFEST/, 'leveldb.')],
     ['CURRENT is missing', async () => rm(await nameOf(/^CURRENT$/))],
     ['CURRENT is invalid', async () => writeFile(await nameOf(/^CURRENT$/), 'nonsense')],
-  ])('fails to open when %s, and salvage recovers everything', async (_, damage) => {
+  ])('a database fails to open when %s, and salvage recovers everything', async (_, damage) => {
     // Opening once creates a table. Without a table, the directory would look like a new database.
     expect(await keys()).toEqual(all());
     await damage();
@@ -86,20 +89,23 @@ describe('a damaged database', () => {
     expect(await keys()).toEqual(all());
   });
 
-  it.each([0, 4, 6, 9, 15])('loses nothing to a flipped bit in byte %d of the headers of a write', async (at) => {
-    const path = await nameOf(/\.log$/);
-    const bytes = await readFile(path);
-    bytes.writeUInt8(bytes.readUInt8(at) ^ 2, at);
-    await writeFile(path, bytes);
-    await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
-    await levelStoreFactory.salvage?.(location);
-    expect(await keys()).toEqual(all());
-  });
+  it.each([0, 4, 6, 9, 15])(
+    'salvage recovers all keys after a flipped bit in header byte %d of the write-ahead file',
+    async (at) => {
+      const path = await nameOf(/\.log$/);
+      const bytes = await readFile(path);
+      bytes.writeUInt8(bytes.readUInt8(at) ^ 2, at);
+      await writeFile(path, bytes);
+      await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
+      await levelStoreFactory.salvage?.(location);
+      expect(await keys()).toEqual(all());
+    },
+  );
 
   it.each([
     ['a write', /\.log$/],
     ['a table', /\.ldb$/],
-  ])('corrects a flipped bit in a key in %s on request', async (_, file) => {
+  ])('salvage with correctsWrites repairs a flipped bit in a key in %s', async (_, file) => {
     if (file.test('.ldb')) await keys();
     await flip(file, keyOf(0));
     await expect(levelStoreFactory.open(location, { verifiesTables: true })).rejects.toMatchObject({ kind: 'corrupt' });
@@ -119,14 +125,17 @@ describe('a damaged database', () => {
     expect((await readdir(location)).filter((name) => name.endsWith('.damaged'))).not.toEqual([]);
   });
 
-  it.each([0, 41])('a database is recreated if a power cut left %d zeros as its first MANIFEST', async (length) => {
-    for (const name of await readdir(location)) await rm(join(location, name));
-    await writeFile(join(location, 'CURRENT'), 'MANIFEST-000001\n');
-    await writeFile(join(location, 'MANIFEST-000001'), Buffer.alloc(length));
-    expect(await keys()).toEqual([]);
-  });
+  it.each([0, 41])(
+    'a database is recreated if a power cut left its first MANIFEST as %d zero bytes',
+    async (length) => {
+      for (const name of await readdir(location)) await rm(join(location, name));
+      await writeFile(join(location, 'CURRENT'), 'MANIFEST-000001\n');
+      await writeFile(join(location, 'MANIFEST-000001'), Buffer.alloc(length));
+      expect(await keys()).toEqual([]);
+    },
+  );
 
-  it('creates no directory when it is missing and createIfMissing is false', async () => {
+  it('opening a missing database creates no directory if createIfMissing is false', async () => {
     await rm(location, { recursive: true });
     await expect(levelStoreFactory.open(location, { createIfMissing: false })).rejects.toMatchObject({
       kind: 'not-found',
@@ -134,7 +143,7 @@ describe('a damaged database', () => {
     expect(await readdir(join(location, '..'))).toEqual([]);
   });
 
-  it('fails to open when its write-ahead file is missing', async () => {
+  it('a database fails to open when its write-ahead file is missing', async () => {
     await rm(await nameOf(/\.log$/));
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
     await levelStoreFactory.salvage?.(location);

@@ -58,7 +58,7 @@ describe('a store on disk', () => {
       .sort()
       .map((name) => join(location, name));
 
-  it('rejects all writes after a failed sync until the store is reopened', async () => {
+  it('a store rejects all writes after a failed sync until the store is reopened', async () => {
     store = await levelStoreFactory.open(location);
     await store.write([put(1)], { sync: false });
     jest.mocked(files.syncLogFiles).mockRejectedValueOnce(errno('EIO'));
@@ -71,7 +71,7 @@ describe('a store on disk', () => {
     expect(await keysOf(store)).toEqual([1, 3]);
   });
 
-  it('syncs the directory entries of a new database and of a new write-ahead file', async () => {
+  it('a store syncs the directory entries of a new database and of a new write-ahead file', async () => {
     const synced = jest.mocked(files.syncFile).mockClear();
     store = await levelStoreFactory.open(location, { writeBufferBytes: 64 * 1024 });
     expect(synced.mock.calls.map(([path]) => path)).toEqual([root, location]);
@@ -103,7 +103,7 @@ describe('a store on disk', () => {
     }
   });
 
-  it('reports a truncated table or a missing manifest as corruption, and salvage keeps the rest', async () => {
+  it('a store reports a truncated table or a missing manifest as corruption, and salvage keeps the rest', async () => {
     const [first = ''] = await withTables();
     await truncate(first, 100);
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
@@ -129,7 +129,7 @@ describe('a store on disk', () => {
     ['one in the middle is missing', 1, undefined, { gte: keyOf(2), lt: keyOf(4) }],
     ['the last is missing', 2, undefined, { gte: keyOf(4) }],
     ['one is truncated', 1, 100, { gte: keyOf(3), lt: keyOf(4) }],
-  ])('fails to open and reports the lost keys if, among its value files, %s', async (_, at, cut, lostKeys) => {
+  ])('a store fails to open and reports the lost keys if, among its value files, %s', async (_, at, cut, lostKeys) => {
     await (await withFiles(3)).close();
     const path = (await pathsOf('.values'))[at] ?? '';
     await (cut === undefined ? rm(path) : truncate(path, (await stat(path)).size - cut));
@@ -166,7 +166,7 @@ it.each([
   errno('EMFILE'),
   errno('ENFILE'),
   Object.assign(new Error('IO error: /logs/a/LOCK: Too many open files'), { code: 'LEVEL_LOCKED' }),
-])('classifies %s as a transient lack of resources', (error) => {
+])('a store classifies the error %s as a transient lack of resources', (error) => {
   expect(toStoreError(error, '/logs/a').kind).toBe('no-resources');
 });
 
@@ -205,7 +205,7 @@ describe('value files in memory', () => {
     expect((await recovered.get(keyOf(11)))?.length).toBe(400_000);
   });
 
-  it('reports data loss if the last value file disappears after a crash', async () => {
+  it('a store reports data loss if the last value file disappears after a crash', async () => {
     const memory = new MemoryStoreFactory();
     await (await withValueFiles(memory).open('/s')).write([put(1)], APPEND);
     memory.crash();

@@ -16,7 +16,7 @@ describe('LevelStore', () => {
   });
   afterEach(() => rm(root, { recursive: true, force: true }));
 
-  it('locks the database against other processes', async () => {
+  it('LevelStore locks the database against other processes', async () => {
     const store = await levelStoreFactory.open(join(root, 'a'));
     const script = `
       const { ClassicLevel } = require(process.argv[1]);
@@ -45,7 +45,7 @@ describe('LevelStore', () => {
     }
   });
 
-  it('reports a corrupt MANIFEST or CURRENT file', async () => {
+  it('LevelStore reports a corrupt MANIFEST or CURRENT file', async () => {
     const location = join(root, 'a');
     const store = await levelStoreFactory.open(location);
     await store.write([put('a', '1')], { sync: true });
@@ -77,14 +77,14 @@ describe('LevelStore', () => {
     }
   });
 
-  it('treats an empty directory as a new store, or as not found when opened read-only', async () => {
+  it('LevelStore treats an empty directory as a new store, or as not found when opened read-only', async () => {
     await mkdir(join(root, 'empty'));
     await expect(levelStoreFactory.openReadOnly(join(root, 'empty'))).rejects.toMatchObject({ kind: 'not-found' });
     const store = await levelStoreFactory.open(join(root, 'empty'));
     await store.close();
   });
 
-  it('reads a snapshot of a running store without modifying its files', async () => {
+  it('LevelStore reads a snapshot of a running store without modifying its files', async () => {
     const location = join(root, 'a');
     const store = await levelStoreFactory.open(location);
     await store.write([put('a', '1')], { sync: true });
@@ -112,7 +112,7 @@ describe('LevelStore', () => {
     await reopened.close();
   });
 
-  it('keeps all unsynced writes that span several write-ahead files after a sync', async () => {
+  it('a sync makes all earlier writes durable, even if they span several write-ahead files', async () => {
     const store = await levelStoreFactory.open(join(root, 'a'), { writeBufferBytes: 64 * 1024 });
     const value = 'x'.repeat(40_000);
     for (let index = 0; index < 8; index++) await store.write([put(`k${index}`, value)], { sync: false });

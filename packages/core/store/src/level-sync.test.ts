@@ -13,7 +13,7 @@ jest.mock('./write-ahead-files.js', () => {
 
 const put = (key: string) => ({ type: 'put', key: Buffer.from(key), value: Buffer.from('v') }) as const;
 
-it('uses LevelDB’s sync flag if all earlier writes are synced, and otherwise syncs each log file', async () => {
+it('a synced write uses LevelDB’s sync flag if all earlier writes are synced, and otherwise syncs each write-ahead file', async () => {
   const root = await mkdtemp(join(tmpdir(), 'barnabas-sync-'));
   const store = await levelStoreFactory.open(join(root, 'a'));
   const byFile = jest.mocked(files.syncLogFiles);

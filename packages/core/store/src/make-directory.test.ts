@@ -18,20 +18,20 @@ function disk(capacity: number): DirectoryCalls & { readonly log: string[] } {
 }
 
 describe('makeDirectory', () => {
-  it('creates missing parents, and syncs the parent of each new directory', async () => {
+  it('makeDirectory creates missing parents, and syncs the parent of each new directory', async () => {
     const calls = disk(3);
     await makeDirectory('/a/b/c', calls);
     expect(calls.log).toEqual(['make /a', 'sync /', 'make /a/b', 'sync /a', 'make /a/b/c', 'sync /a/b']);
   });
 
-  it('syncs the parent of an existing directory', async () => {
+  it('makeDirectory syncs the parent of an existing directory', async () => {
     const calls = disk(1);
     await calls.make('/a');
     await makeDirectory('/a', calls);
     expect(calls.log).toEqual(['make /a', 'sync /']);
   });
 
-  it('reports a full disk, also if a parent is missing', async () => {
+  it('makeDirectory reports a full disk, also if a parent is missing', async () => {
     const calls = disk(1);
     await expect(makeDirectory('/a/b', calls)).rejects.toMatchObject({ code: 'ENOSPC' });
     await expect(makeDirectory('/b', calls)).rejects.toMatchObject({ code: 'ENOSPC' });

@@ -15,7 +15,7 @@ async function keys(store: MemoryStore): Promise<string> {
 }
 
 describe('MemoryStore in a simulated crash', () => {
-  it('loses all unsynced writes and closes, if no random source is given', async () => {
+  it('a simulated crash without a random source closes a MemoryStore and loses all its unsynced writes', async () => {
     const factory = new MemoryStoreFactory();
     const store = await factory.open('d');
     await store.write([put('a')], { sync: true });
@@ -25,7 +25,7 @@ describe('MemoryStore in a simulated crash', () => {
     expect(await keys(await factory.open('d'))).toBe('a');
   });
 
-  it('keeps a random prefix of the unsynced writes, and never part of a write', async () => {
+  it('a simulated crash keeps a random prefix of the unsynced writes, and never part of a write', async () => {
     const seen = new Set<string>();
     const random = new SeededRandom(7);
     for (let run = 0; run < 60; run++) {
@@ -41,7 +41,7 @@ describe('MemoryStore in a simulated crash', () => {
     expect([...seen].sort()).toEqual(['a', 'abc', 'abcde', 'abcdefg']);
   });
 
-  it('loses any subset of the unsynced writes with the holes option', async () => {
+  it('with the holes option, a simulated crash can lose any subset of the unsynced writes', async () => {
     const seen = new Set<string>();
     const random = new SeededRandom(7);
     for (let run = 0; run < 60; run++) {
@@ -54,7 +54,7 @@ describe('MemoryStore in a simulated crash', () => {
     expect(seen.size).toBe(8);
   });
 
-  it('never loses a synced write', async () => {
+  it('a simulated crash never loses a synced write', async () => {
     const step = fc.record({ key: fc.constantFrom(...'abcdef'), sync: fc.boolean() });
     await fc.assert(
       fc.asyncProperty(fc.array(step), fc.integer(), async (steps, seed) => {
@@ -77,7 +77,7 @@ describe('MemoryStore in a simulated crash', () => {
 });
 
 describe('MemoryStore fault injection', () => {
-  it('fails the next write once, before or after it took effect', async () => {
+  it('an injected fault fails the next write once, before or after the write takes effect', async () => {
     const store = await new MemoryStoreFactory().open('d');
     store.failNextWrite();
     await expect(store.write([put('a')], { sync: true })).rejects.toMatchObject({ kind: 'io' });
@@ -87,7 +87,7 @@ describe('MemoryStore fault injection', () => {
     expect(await keys(store)).toBe('bc');
   });
 
-  it('stalls writes until released, and loses them in a crash meanwhile', async () => {
+  it('an injected stall blocks writes until it is released, and a crash during the stall loses them', async () => {
     const factory = new MemoryStoreFactory();
     const store = await factory.open('d');
     const release = store.stallWrites();
@@ -108,7 +108,7 @@ describe('MemoryStore fault injection', () => {
     expect(await keys(await factory.open('d'))).toBe('a');
   });
 
-  it('corrupts a value both for the running process and after a restart', async () => {
+  it('injected corruption of a value is visible both to the running process and after a restart', async () => {
     const factory = new MemoryStoreFactory();
     const store = await factory.open('d');
     await store.write([put('a', 'xyz')], { sync: true });

@@ -2,7 +2,7 @@ import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { SharedSync } from './shared-sync.js';
 
-test('sync requests made during an fsync share the next one, even if the running sync fails', async () => {
+test('sync requests made during an fsync share the next fsync, even if the running one fails', async () => {
   const started: Deferred<void>[] = [];
   const syncs = new SharedSync(() => {
     const sync = deferred<void>();

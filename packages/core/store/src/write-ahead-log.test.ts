@@ -37,14 +37,14 @@ describe('a write-ahead file', () => {
     expect(writeLog(records.map((record) => record.bytes))).toEqual(BY_LEVELDB);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])('round-trips random records (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4, 5, 6])('a write-ahead file round-trips random records (seed %i)', (seed) => {
     const written = someRecords(new SeededRandom(seed));
     const file = writeLog(written);
     expect(kindsOf(file)).toEqual([]);
     expect(countOf(file, written)).toBe(written.length);
   });
 
-  it.each([0, 1, 6, 7, 8])('round-trips a record that leaves %i bytes free in its block', (left) => {
+  it.each([0, 1, 6, 7, 8])('a write-ahead file round-trips a record that leaves %i bytes free in its block', (left) => {
     const first = Buffer.alloc(BLOCK - 7 - left, 1);
     const written = [first, Buffer.from('second')];
     const file = writeLog(written);
@@ -105,19 +105,19 @@ describe('a write-ahead file', () => {
     }
   });
 
-  it('reports lost writes if a page reached the disk only half full', () => {
+  it('reading a write-ahead file reports lost writes if a page reached the disk only half full', () => {
     const file = writeLog(Array.from({ length: 40 }, () => Buffer.alloc(193, 1)));
     for (let from = 0; from < 4096; from += 200)
       expect(kindsOf(Buffer.from(file).fill(0, from, 4096))).toEqual(['lost']);
   });
 
-  it('detects corruption in a last record that ends with a zero byte', () => {
+  it('reading a write-ahead file detects corruption in a last record that ends with a zero byte', () => {
     const file = writeLog([Buffer.from('first'), Buffer.from('a batch without headers\0')]);
     file.write('xyz', file.indexOf('batch'));
     expect(kindsOf(file)).toEqual(['damaged']);
   });
 
-  it('reports lost writes if unwritten pages lie between written ones', () => {
+  it('reading a write-ahead file reports lost writes if unwritten pages lie between written ones', () => {
     const file = writeLog(Array.from({ length: 200 }, (_, index) => Buffer.alloc(300, 1 + (index % 200))));
     file.fill(0, 8192, 12_288);
     expect(kindsOf(file)).toEqual(['lost']);

@@ -36,7 +36,7 @@ function metadata(
 const metadataRequest = (change: Partial<v1.GetMetadataRequest>) => v1.GetMetadataRequest.create(change);
 
 describe('metadata', () => {
-  test('returns metadata for all topics, for selected topics, or for brokers only', async () => {
+  test('a node returns metadata for all topics, for selected topics, or for brokers only', async () => {
     const client = metadata();
     const all = await client.getMetadata(metadataRequest({}));
     expect(all).toMatchObject({ clusterId: 'cluster', controllerId: 1, metadataOffset: source.image.offset });
@@ -58,7 +58,7 @@ describe('metadata', () => {
     expect((await client.getMetadata(metadataRequest({ brokersOnly: true, topics: ['b'] }))).topics).toEqual([]);
   });
 
-  test('describes the cluster', async () => {
+  test('DescribeCluster returns the cluster id, the active controller, the brokers and the controllers', async () => {
     expect(await metadata().describeCluster({})).toMatchObject({
       clusterId: 'cluster',
       controllerId: 1,
@@ -67,7 +67,7 @@ describe('metadata', () => {
     });
   });
 
-  test('auto-creates a requested topic, and responds once this node has its metadata', async () => {
+  test('a node auto-creates a requested topic, and responds once this node has its metadata', async () => {
     const requested: string[][] = [];
     const client = metadata(async ({ names }) => {
       requested.push(names);
@@ -95,7 +95,7 @@ describe('metadata', () => {
     ]);
   });
 
-  test('reports why a topic could not be auto-created', async () => {
+  test('a node reports why a topic could not be auto-created', async () => {
     const client = metadata(() => Promise.reject(new BarnabasError('NOT_CONTROLLER', 'no controller leads')));
     const { topics } = await client.getMetadata(
       metadataRequest({ topics: ['a', 'new'], allowAutoTopicCreation: true }),
@@ -142,7 +142,7 @@ function describeConfigsRequest(
 }
 
 describe('administration', () => {
-  test('responds to a change only after this node has applied it', async () => {
+  test('a node responds to an admin request only after this node has applied the metadata change', async () => {
     const client = admin('node:1', {
       controller: {
         ...noController,
@@ -161,7 +161,7 @@ describe('administration', () => {
     await response;
   });
 
-  test("passes the caller's timeout on to the controller", async () => {
+  test('a forwarded admin request carries the caller’s timeout to the controller', async () => {
     const requested: (number | undefined)[] = [];
     const deleteTopics = async (_request: v1.DeleteTopicsRequest, options?: { timeoutMs?: number }) => {
       requested.push(options?.timeoutMs);
@@ -259,7 +259,7 @@ describe('administration', () => {
     expect(calls).toEqual(['broker-3']);
   });
 
-  test('rejects a request with too many resources', async () => {
+  test('rejects an admin request with too many resources', async () => {
     const resources = Array.from({ length: 10_001 }, () => ({ type: ConfigResourceType.TOPIC, name: 'a' }));
     await expect(admin('node:1').describeConfigs({ resources, keys: [] })).rejects.toMatchObject({
       errorName: 'INVALID_REQUEST',
@@ -277,7 +277,7 @@ describe('forwarding to the controller', () => {
     ['unregisterBroker', { brokerId: 1, ...request }],
     ['updateFeatures', { updates: [], validateOnly: false, ...request }],
   ] as const)(
-    'returns the controller’s response to %s after this node has applied the change',
+    'a node returns the controller’s response to %s after this node has applied the change',
     async (method, message) => {
       const requested: unknown[] = [];
       const change = async (given: unknown, options?: { timeoutMs?: number }) => {
@@ -305,7 +305,7 @@ describe('forwarding to the controller', () => {
     ['listPartitionReassignments', { topics: [] }, 30_000],
     ['describeQuorum', {}, 30_000],
     ['describeFeatures', {}, 30_000],
-  ] as const)('returns the controller’s response to %s immediately', async (method, message, limitMs) => {
+  ] as const)('a node returns the controller’s response to %s immediately', async (method, message, limitMs) => {
     const requested: unknown[] = [];
     const response = async (given: unknown, options?: { timeoutMs?: number }) => {
       requested.push(given, options?.timeoutMs);
@@ -317,7 +317,7 @@ describe('forwarding to the controller', () => {
   });
 });
 
-test('lets a topic become a mirror only after the other cluster has promoted its copy', async () => {
+test('a topic can become a mirror only after the other cluster has promoted its own copy', async () => {
   const config = { resourceName: 'to-west', key: 'bootstrap.servers', value: 'west:7600' };
   source.write({ $case: 'config', config: { resourceType: internal.ConfigRecordResourceType.MIRROR, ...config } });
   const changed: string[][] = [];

@@ -81,7 +81,7 @@ describe('segment end records', () => {
 });
 
 describe('the leader epoch cache', () => {
-  it('returns the same epochs and end offsets as a scan of all offsets', () => {
+  it('the leader epoch cache returns the same epochs and end offsets as a scan of all offsets', () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ skip: fc.nat(2), records: fc.integer({ min: 1, max: 3 }) })),
@@ -110,7 +110,7 @@ describe('the leader epoch cache', () => {
     );
   });
 
-  it('replaces an epoch without records by a later one that starts at the same offset', () => {
+  it('the leader epoch cache replaces an epoch without records by a later one that starts at the same offset', () => {
     const epochs = new LeaderEpochs([{ leaderEpoch: 1, startOffset: 0 }]);
     epochs.logStartMoved(5);
     epochs.appended(2, 5);
@@ -120,7 +120,7 @@ describe('the leader epoch cache', () => {
 });
 
 describe('the time index', () => {
-  it('never starts a search after the first record at or after the timestamp', () => {
+  it('the time index never starts a search after the first record at or after the timestamp', () => {
     const batches = fc.array(fc.record({ timestamp: fc.nat(50), bytes: fc.integer({ min: 1, max: 2_000_000 }) }));
     fc.assert(
       fc.property(batches, fc.nat(55), (all, wanted) => {
@@ -178,7 +178,7 @@ describe('log directory names', () => {
 });
 
 describe('the tail cache', () => {
-  it('never evicts unwritten batches, evicts the oldest first, and tracks its size', () => {
+  it('the tail cache never evicts unwritten batches, evicts the oldest first, and tracks its size', () => {
     const random = new SeededRandom(5);
     for (let run = 0; run < 50; run++) {
       const cache = new TailCache(1000);
@@ -213,7 +213,7 @@ describe('the tail cache', () => {
     }
   });
 
-  it('evicts a busy log’s large written batches without evicting the small batches of other logs', () => {
+  it('the tail cache evicts a busy log’s large written batches without evicting the small batches of other logs', () => {
     const cache = new TailCache(64 * 1024 * 1024);
     const [slow, fast] = [cache.newTail(), cache.newTail()];
     const append = (tail: typeof slow, baseOffset: number, size: number) => {
@@ -229,7 +229,7 @@ describe('the tail cache', () => {
     expect([slow.startOffset, fast.startOffset]).toEqual([0, 16]);
   });
 
-  it('returns a cached batch unchanged', () => {
+  it('the tail cache returns a cached batch unchanged', () => {
     const tail = new TailCache(1000).newTail();
     const bytes = batchOf(['hello']);
     tail.append({ header: readBatchHeader(bytes), bytes });

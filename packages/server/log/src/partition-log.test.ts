@@ -10,7 +10,7 @@ beforeEach(() => {
 });
 
 describe('truncation', () => {
-  it('delays timed and explicit flushes until the truncation completes', async () => {
+  it('timed and explicit flushes wait until a running log truncation completes', async () => {
     const log = await world.open({ flushMessages: UNLIMITED, flushMs: 100 });
     for (const value of ['a', 'b', 'c']) await world.append(log, [value]).stable;
     const release = world.store().stallWrites();
@@ -32,7 +32,7 @@ describe('truncation', () => {
     expect(await readAll(await world.open())).toEqual(['a', 'd']);
   });
 
-  it('durably removes whole batches together with their leader epochs and size', async () => {
+  it('truncation durably removes whole batches together with their leader epochs and size', async () => {
     let log = await world.open({ segmentBytes: 300 });
     for (let index = 0; index < 20; index++) world.append(log, [`${index}a`, `${index}b`], { leaderEpoch: index >> 2 });
     await log.whenStable();
@@ -56,7 +56,7 @@ describe('truncation', () => {
     expect(log.logEndOffset).toBe(2);
   });
 
-  it('can empty the log and restart it at any lower or higher offset', async () => {
+  it('full truncation can empty the log and restart it at any lower or higher offset', async () => {
     let log = await world.open();
     await world.append(log, ['a', 'b'], { leaderEpoch: 3 }).stable;
     for (const offset of [1000, 7, 0]) {
@@ -70,7 +70,7 @@ describe('truncation', () => {
     }
   });
 
-  it('lowers the high watermark to the new log end offset', async () => {
+  it('truncation lowers the high watermark to the new log end offset', async () => {
     const log = await world.open();
     await world.append(log, ['a', 'b']).stable;
     await world.append(log, ['c']).stable;
@@ -91,7 +91,7 @@ describe('retention', () => {
     await log.whenStable();
   };
 
-  it('deletes old segments by time, never above the high watermark, and frees them', async () => {
+  it('retention deletes old segments by time, never above the high watermark, and frees them', async () => {
     let log = await world.open({ segmentBytes: 500, retentionMs: DAY });
     await fill(log, 40);
     const { size } = world.store().disk.written;
@@ -114,7 +114,7 @@ describe('retention', () => {
     expect(await readAll(log)).toEqual(left);
   });
 
-  it('empties a fully expired log, and keeps its end offset and leader epoch', async () => {
+  it('retention empties a fully expired log, and keeps its end offset and leader epoch', async () => {
     let log = await world.open({ retentionMs: DAY });
     await fill(log, 5);
     world.append(log, ['p'], { producerId: 5, producerEpoch: 0, baseSequence: 0, leaderEpoch: 2 });
@@ -128,7 +128,7 @@ describe('retention', () => {
     expect(log.endOffsetForEpoch(2)).toEqual({ leaderEpoch: 2, endOffset: 6 });
   });
 
-  it('deletes old segments until the log is down to retention.bytes', async () => {
+  it('retention deletes old segments until the log is down to retention.bytes', async () => {
     const log = await world.open({ segmentBytes: 500, retentionBytes: 2000, retentionMs: -1 });
     await fill(log, 100);
     await log.applyRetention({ now: world.time.now(), highWatermark: 100 });
@@ -137,7 +137,7 @@ describe('retention', () => {
     expect(await readAll(log)).toHaveLength(100 - log.logStartOffset);
   });
 
-  it('deletes nothing if retention is unlimited or cleanup.policy is compact', async () => {
+  it('retention deletes nothing if retention is unlimited or cleanup.policy is compact', async () => {
     const log = await world.open({ segmentBytes: 500, retentionMs: -1 });
     await fill(log, 20);
     world.time.advance(1000 * DAY);
@@ -155,7 +155,7 @@ describe('retention', () => {
     expect(log.logStartOffset).toBeLessThan(20);
   });
 
-  it('rolls segments earlier by a random part of segment.jitter.ms that differs per log', async () => {
+  it('a log rolls segments earlier by a random part of segment.jitter.ms, which differs per log', async () => {
     const closings = [0, 1, 2, 3].map((partition) => {
       const { segmentMs } = rollingConfig(
         { ...DEFAULT_LOG_CONFIG, segmentMs: 5000, segmentJitterMs: 4000 },
@@ -183,7 +183,7 @@ describe('retention', () => {
     expect(log.logStartOffset).toBe(1);
   });
 
-  it('frees the active segment once all of its records are deleted', async () => {
+  it('retention frees the active segment once all of its records are deleted', async () => {
     const log = await world.open();
     await fill(log, 10);
     expect(log.sizeInBytes).toBeGreaterThan(0);
@@ -192,7 +192,7 @@ describe('retention', () => {
     expect(world.append(log, ['next']).baseOffset).toBe(10);
   });
 
-  it('durably advances the log start offset, and never lowers it', async () => {
+  it('deleting records durably advances the log start offset, and never lowers it', async () => {
     let log = await world.open({ segmentBytes: 300 });
     await fill(log, 10);
     await log.deleteRecordsBefore(4);
@@ -208,7 +208,7 @@ describe('retention', () => {
     expect(world.append(log, ['next']).baseOffset).toBe(10);
   });
 
-  it('keeps the log end offset if it crashes while deleting a segment whose end is not yet on disk', async () => {
+  it('a log keeps its end offset after a crash while it deletes a segment whose end is not yet on disk', async () => {
     let log = await world.open({ segmentBytes: 300 });
     const first = world.append(log, ['0', '1', '2'], { timestamps: [1, 2, 3] });
     await first.stable;
@@ -224,7 +224,7 @@ describe('retention', () => {
     expect(world.append(log, ['next']).baseOffset).toBe(3);
   });
 
-  it('deletes no data until the new log start offset is on disk, even with concurrent retention', async () => {
+  it('a log deletes no data until the new log start offset is on disk, even with concurrent retention', async () => {
     const log = await world.open({ segmentBytes: 300 });
     await fill(log, 40);
     const { written } = world.store().disk;
@@ -239,7 +239,7 @@ describe('retention', () => {
     expect(written.size).toBeLessThan(size);
   });
 
-  it('acknowledges a record deletion only once it is durable, even during a larger concurrent deletion', async () => {
+  it('a log acknowledges a record deletion only once it is durable, even during a larger concurrent deletion', async () => {
     const log = await world.open();
     await fill(log, 10);
     const release = world.store(`${world.directory}/checkpoints`).stallWrites();

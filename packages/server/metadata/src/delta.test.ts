@@ -47,7 +47,7 @@ function plainChanges(changes: ImageChanges, image: MetadataImage) {
   };
 }
 
-test('the image does not depend on how its records are split into deltas (DEL2)', () => {
+test('the metadata image does not depend on how its records are split into deltas (DEL2)', () => {
   fc.assert(
     fc.property(runs, fc.array(fc.nat(), { maxLength: 10 }), (records, cuts) => {
       expect(plainImage(applyInPieces(records, cuts))).toEqual(plainImage(applyInPieces(records, [])));
@@ -55,7 +55,7 @@ test('the image does not depend on how its records are split into deltas (DEL2)'
   );
 });
 
-test('applying a delta never modifies the base image (DEL1)', () => {
+test('applying a metadata delta never modifies the base image (DEL1)', () => {
   fc.assert(
     fc.property(runs, fc.nat(), (records, cut) => {
       const base = applyInPieces(records.slice(0, 1 + (cut % records.length)), []);
@@ -85,7 +85,7 @@ test('a metadata image round-trips through encoded snapshot chunks of any size',
   );
 });
 
-test('a delta reports the same changes as a comparison of the two images', () => {
+test('a metadata delta reports the same changes as a comparison of the two images', () => {
   fc.assert(
     fc.property(runs, fc.nat(), (records, cut) => {
       const base = applyInPieces(records.slice(0, 1 + (cut % records.length)), []);
@@ -97,7 +97,7 @@ test('a delta reports the same changes as a comparison of the two images', () =>
   );
 });
 
-test('a new image shares its unchanged topics, partitions and brokers with the base image', () => {
+test('a new metadata image shares its unchanged topics, partitions and brokers with the base image', () => {
   const records = randomRecords(new SeededRandom(7), 200);
   const base = applyInPieces(records, []);
   const [changed, ...others] = [...base.topics.values()].filter(({ partitions }) => partitions.length > 1);
@@ -166,7 +166,7 @@ describe('invalid metadata records', () => {
       /cluster id must not change/,
     ],
   ];
-  test.each(cases)('throws on %s', (_name, records, message) => {
+  test.each(cases)('applying metadata records throws on %s', (_name, records, message) => {
     const delta = new MetadataDelta(emptyImage);
     expect(() => records.forEach((record) => delta.replay(record))).toThrow(message);
   });

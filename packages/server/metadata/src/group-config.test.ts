@@ -38,7 +38,7 @@ const LIMITS = {
   'group.consumer.max.heartbeat.interval.ms': 10_000,
 };
 
-test('clamps stored group timeouts to the limits, but not the broker defaults', () => {
+test('stored group timeouts are clamped to the group limits, but the broker defaults are not', () => {
   const source = smallCluster();
   const set = (resourceName: string, key: string, value: string) =>
     source.write({

@@ -19,7 +19,7 @@ test('a metadata image round-trips through its file format', () => {
   expect(new Set(snapshotRecords(read))).toEqual(new Set(snapshotRecords(image)));
 });
 
-test('a file that is truncated, ends in zeros or has a flipped bit is rejected', () => {
+test('a metadata image file that is truncated, ends in zeros or has a flipped bit is rejected', () => {
   fc.assert(
     fc.property(fc.nat(file.length - 1), fc.nat(7), (at, bit) => {
       const flipped = Buffer.from(file);

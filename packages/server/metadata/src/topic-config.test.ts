@@ -144,7 +144,7 @@ test.each([
   rejected.toThrow(expect.objectContaining({ errorName: 'INVALID_CONFIG' }));
 });
 
-test('normalizes configuration values before storing them', () => {
+test('normalizes topic configuration values before storing them', () => {
   expect(checkedConfigValue('topic', 'retention.ms', ' 0100 ')).toBe('100');
   expect(checkedConfigValue('topic', 'unclean.leader.election.enable', 'TRUE')).toBe('true');
   expect(checkedConfigValue('broker', 'log.retention.ms', '9223372036854775807')).toBe('9007199254740991');

@@ -76,7 +76,7 @@ test('a principal can see and do only what its ACLs allow, and loses access when
   await expect(produce(ann, 'open')).rejects.toMatchObject(denied);
 });
 
-test('a group member needs READ on the group and its topics, and stops reading when it is revoked', async () => {
+test('a group member needs READ on the group and its topics, and stops reading when that permission is revoked', async () => {
   const [admin, ann] = [clientAs('admin', 'a'), clientAs('ann', 'b')];
   await admin.admin().createTopics([{ name: 'letters' }]);
   const letters = { resourceName: 'letters' };

@@ -5,7 +5,7 @@ import { startTestNode } from '../../../../test/support/test-node.js';
 const AGE_MS = 1_000;
 
 test.each(['bootstrap', 'leaders'] as const)(
-  'streams move to a new connection when theirs reaches its maximum age (route %s)',
+  'streams move to a new connection when their connection reaches its maximum age (route %s)',
   async (route) => {
     const node = await startTestNode({
       config: {

@@ -29,7 +29,7 @@ test('a new data directory has no node or cluster id, and keeps the first ones t
   );
 });
 
-test('rejects the data of another cluster or node, with a remedy', () => {
+test('a node rejects the data directory of another cluster or node, and the error gives a remedy', () => {
   const directory = openDataDirectory(root);
   directory.claim(identity);
   expect(() => directory.claim({ ...identity, clusterId: 'c2' })).toThrow(/belongs to cluster c1, not c2\. Choose/);
@@ -38,7 +38,7 @@ test('rejects the data of another cluster or node, with a remedy', () => {
   directory.release();
 });
 
-test('a node without a cluster id keeps its directory when it learns the id', () => {
+test('a node without a cluster id keeps its data directory when it learns the id', () => {
   const directory = openDataDirectory(root);
   directory.claim({ clusterId: undefined, nodeId: 3 });
   directory.claim({ clusterId: undefined, nodeId: 3 });
@@ -52,7 +52,7 @@ test('a node without a cluster id keeps its directory when it learns the id', ()
   reopened.release();
 });
 
-test('rejects a directory that another process has locked, until it is released', () => {
+test('rejects a data directory that another process has locked, until it is released', () => {
   const directory = openDataDirectory(root);
   expect(() => openDataDirectory(root)).toThrow(
     `Data directory ${root} is in use by process ${process.pid}. Stop that process, or choose another directory with --data-dir.`,
@@ -62,7 +62,7 @@ test('rejects a directory that another process has locked, until it is released'
   expect(existsSync(path.join(root, '.lock'))).toBe(false);
 });
 
-test('takes over the lock of a dead process, even if its pid has been reused', () => {
+test('takes over the data directory lock of a dead process, even if its pid has been reused', () => {
   const exitedProcess = spawnSync(process.execPath, ['-e', '0']);
   for (const owner of [
     { pid: exitedProcess.pid, startTime: null },
@@ -111,7 +111,7 @@ test.each([
   'version=1\ncluster.id=\nnode.id=1\n',
   'version=2\ncluster.id=a\nnode.id=1\n',
   'version=1\ncluster.id=a\nnode.id=x\n',
-])('rejects the corrupt identity file %j and leaves it unchanged', (text) => {
+])('rejects the corrupt node identity file %j and leaves it unchanged', (text) => {
   openDataDirectory(root).release();
   const file = path.join(root, 'meta', 'meta.properties');
   writeFileSync(file, text);

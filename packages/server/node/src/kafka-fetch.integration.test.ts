@@ -114,7 +114,7 @@ async function send(topic: string, keys: readonly string[], bytes = 10): Promise
 
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, index) => `${index}`);
 
-test('serves one topic while another is paused with a backlog, and then delivers the backlog in order', async () => {
+test('a Kafka fetch serves one topic while another is paused with a backlog, and then delivers the backlog in order', async () => {
   await create('live', 'paused');
   const reader = new Reader();
   await reader.fetch(['live', 'paused']);
@@ -126,7 +126,7 @@ test('serves one topic while another is paused with a backlog, and then delivers
   expect(reader.errors).toEqual({});
 });
 
-test('fails only the topics that are forbidden or deleted', async () => {
+test('a Kafka fetch fails only the topics that are forbidden or deleted', async () => {
   await create('allowed', 'forbidden', 'deleted');
   await send('allowed', ['a']);
   const topics = ['allowed', 'forbidden', 'deleted'];
@@ -146,7 +146,7 @@ test('fails only the topics that are forbidden or deleted', async () => {
   expect(reader.errors['allowed']).toBeUndefined();
 });
 
-test('holds back only the partition with an open transaction for a read_committed consumer', async () => {
+test('a Kafka fetch holds back only the partition with an open transaction for a read_committed consumer', async () => {
   await create('plain', 'transactional');
   const topics = ['plain', 'transactional'];
   const [committed, uncommitted] = [new Reader('reader', 1), new Reader()];

@@ -5,13 +5,13 @@ import { KNOWN_KEYS } from './node-config.js';
 
 const hintFor = (key: string) => unknownKey(key, KNOWN_KEYS).allowed;
 
-test('no Kafka broker key is reported as a typo', () => {
+test('no Kafka broker configuration key is reported as a typo', () => {
   const missing = KAFKA_BROKER_KEYS.filter((key) => !KNOWN_KEYS.has(key));
   expect(missing.length).toBeGreaterThan(100);
   expect(missing.filter((key) => hintFor(key).startsWith('the nearest known key'))).toEqual([]);
 });
 
-test('every suggested replacement key exists', () => {
+test('every key that is suggested as a replacement for a Kafka broker key exists', () => {
   const named = KAFKA_BROKER_KEYS.flatMap((key) => /^use ([a-z.]*[a-z])/.exec(hintFor(key))?.[1] ?? []);
   expect(named.length).toBeGreaterThan(5);
   expect(named.filter((key) => !KNOWN_KEYS.has(key))).toEqual([]);

@@ -276,7 +276,7 @@ test('a Kafka client creates and deletes topics', async () => {
   await admin.disconnect();
 });
 
-test('a Kafka client describes and alters configs by Kafka’s names', async () => {
+test('a Kafka client describes and alters configs by their Kafka key names', async () => {
   const admin = kafka().admin();
   await admin.connect();
   const describeConfig = async (type: ConfigResourceTypes, name: string, key: string) => {

@@ -75,7 +75,7 @@ async function topicsSeenBy(kafka: Kafka): Promise<readonly string[]> {
 
 const plainCredentials = (username: string, password: string) => ({ mechanism: 'plain' as const, username, password });
 
-test('accepts passwords over TLS, and rejects unauthenticated clients', async () => {
+test('the Kafka listener accepts passwords over TLS, and rejects unauthenticated clients', async () => {
   expect(await topicsSeenBy(clientOf({ sasl: plainCredentials('ann', 'b') }))).toEqual([]);
   await expect(topicsSeenBy(clientOf({ sasl: plainCredentials('ann', 'c') }))).rejects.toThrow(
     /credentials are not valid/,

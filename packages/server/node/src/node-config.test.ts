@@ -32,14 +32,14 @@ test('a standalone node needs no configuration: it is its own quorum and listens
   });
 });
 
-test('the other roles learn the actual port of a controller that is configured with port 0', async () => {
+test('a node’s other roles learn the actual port of a controller that is configured with port 0', async () => {
   const config = await read({ 'controller.listeners': 'CONTROLLER://0.0.0.0:0', 'node.id': 7 });
   const port = config.controller?.['controller.listeners'][0]?.port;
   expect(port).toBeGreaterThan(0);
   expect(config.broker?.['controller.quorum.voters']).toEqual([{ id: 7, host: '127.0.0.1', port }]);
 });
 
-test('uses the stored node id and cluster id unless they are configured', async () => {
+test('a node uses the stored node id and cluster id unless they are configured', async () => {
   const stored = { nodeId: 5, clusterId: 'stored' };
   expect(await read({}, { stored })).toMatchObject({ nodeId: 5, clusterId: 'stored' });
   expect(await read({ 'node.id': 6, 'cluster.id': 'given' }, { stored })).toMatchObject({

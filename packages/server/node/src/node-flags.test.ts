@@ -20,7 +20,7 @@ test('BARNABAS_DEFAULT_HOST applies to the ports for clients, but not to the con
   });
 });
 
-test('BARNABAS_DEFAULT_HOST opens no port of a node whose addresses are configured', () => {
+test('BARNABAS_DEFAULT_HOST does not open additional ports on a node whose addresses are configured explicitly', () => {
   const secured = { 'gateway.listeners': 'SSL://0.0.0.0:7600' };
   expect(inImage({}, { BARNABAS_GATEWAY_LISTENERS: 'SSL://0.0.0.0:7600' })).toEqual(secured);
   expect(inImage({ set: ['gateway.listeners=SSL://0.0.0.0:7600'] })).toEqual(secured);

@@ -66,7 +66,7 @@ afterAll(async () => {
   await node.stop(2_000);
 });
 
-test('queries topics in SQL and returns typed values', async () => {
+test('a PostgreSQL client queries topics in SQL and gets typed values', async () => {
   const { rows, fields } = await admin.query('SELECT user, ms, tags, rowtime FROM clicks ORDER BY ms LIMIT 2');
   expect(rows).toEqual([
     { user: 'ann', ms: '0', tags: ['a', 'b"'], rowtime: new Date(0) },
@@ -75,7 +75,7 @@ test('queries topics in SQL and returns typed values', async () => {
   expect(fields.map(({ dataTypeID }) => dataTypeID)).toEqual([25, 20, 1009, 1184]);
 });
 
-test('runs the statements of one query in order, up to the first failure', async () => {
+test('the PostgreSQL listener runs the statements of one query in order, up to the first failure', async () => {
   const results: unknown = await admin.query('SELECT ms FROM clicks WHERE ms = 0; SHOW search_path;');
   expect(results).toMatchObject([{ rows: [{ ms: '0' }], command: 'SELECT' }, { rows: [{ search_path: 'public' }] }]);
   const failed = admin.query("SELECT ms FROM clicks; SELECT 'é', nothing FROM clicks");
@@ -83,7 +83,7 @@ test('runs the statements of one query in order, up to the first failure', async
   await expect(admin.query('SELECT * FROM nowhere')).rejects.toMatchObject({ code: '42P01', position: '15' });
 });
 
-test('infers the type of a parameter from its context', async () => {
+test('the PostgreSQL listener infers the type of a parameter from its context', async () => {
   const text = 'SELECT user, ms + $1 AS more FROM clicks WHERE ms >= $2 AND user = $3 LIMIT $4';
   const query = { name: 'some', text, values: [1, 10, 'ann', 5] };
   for (const _ of [1, 2]) expect((await admin.query(query)).rows).toEqual([{ user: 'ann', more: '21' }]);
@@ -91,14 +91,14 @@ test('infers the type of a parameter from its context', async () => {
   await expect(admin.query('SELECT ms FROM clicks WHERE ms = $2', ['1'])).rejects.toMatchObject({ code: '42P02' });
 });
 
-test('coerces an untyped string literal to the type of its context', async () => {
+test('the PostgreSQL listener coerces an untyped string literal to the type of its context', async () => {
   const { rows } = await admin.query('SELECT ms FROM clicks WHERE (ms > 5) = $1 AND user = ANY ($2)', ['t', ['ann']]);
   expect(rows).toEqual([{ ms: '20' }]);
   const wrong = admin.query('SELECT ms FROM clicks WHERE (ms > 5) = $1', ['some']);
   await expect(wrong).rejects.toMatchObject({ code: '22P02', position: '38' });
 });
 
-test('inserts records, but not inside a transaction block', async () => {
+test('a PostgreSQL client can insert records, but not inside a transaction block', async () => {
   await admin.query('CREATE STREAM orders (id VARCHAR KEY, total DOUBLE, made TIMESTAMP, raw BYTES)');
   const insert = 'INSERT INTO orders (id, total, made, raw) VALUES ($1, $2, $3, $4)';
   const made = new Date(5_000);

@@ -41,7 +41,7 @@ async function userOf(password: string, ssl: false | { readonly ca: string }): P
   }
 }
 
-test('accepts a password over TLS, and rejects clients without one', async () => {
+test('the PostgreSQL listener accepts a password over TLS, and rejects clients without one', async () => {
   const ssl = { ca: authority.certificate };
   expect(await userOf('b', ssl)).toEqual([{ current_user: 'ann' }]);
   await expect(userOf('c', ssl)).rejects.toMatchObject({ code: '28P01' });

@@ -116,7 +116,7 @@ test('throttles a tenant until its quota is raised, without affecting another te
   expect(await throttleMetrics(brokerMetrics)).toEqual({});
 });
 
-test('throttles a client that claims to be a node like any other', async () => {
+test('a client that claims to be a cluster node is throttled like any other client', async () => {
   const metrics = new PrometheusMetrics({ processMetrics: false });
   const open = await startGateway(metrics, {});
   const connector = createConnector({ interceptors: [{ headers: () => NODE_HEADERS }] });
@@ -136,7 +136,7 @@ test('throttles a client that claims to be a node like any other', async () => {
   await open.stop(2_000);
 });
 
-test('reads over another protocol count against the same quota', async () => {
+test('reads over different protocols count against the same client quota', async () => {
   const admin = clientAs('ann', 'a').admin();
   const setQuota = (rate: number) =>
     admin.alterClientQuotas([{ entity: { user: 'bob' }, quotas: { consumer_byte_rate: rate } }]);

@@ -34,14 +34,14 @@ test('segments are uploaded with the configured KMS key', async () => {
   });
 });
 
-test('encryption settings that would have no effect are rejected', () => {
+test('remote storage encryption settings that would have no effect are rejected', () => {
   expect(() => open({ [KMS_KEY]: 'alias/logs', 'remote.log.storage.sse': 'AES256' })).toThrow('Set it to aws:kms');
   expect(() => open({ [KMS_KEY]: 'alias/logs', 'remote.log.storage.location': '/mnt/logs' })).toThrow(
     'requires a bucket',
   );
 });
 
-test('missing credentials are logged at startup', async () => {
+test('missing remote storage credentials are logged at startup', async () => {
   const logged = deferred<string>();
   open({}, { ...silentLogger, error: (message) => logged.resolve(message) });
   expect(await logged.promise).toBe('Tiered storage has no AWS credentials');

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { releaseReservedSpace, reserveSpace } from './reserved-space.js';
 
-test('reserves disk space once, and keeps it while the disk has free space', async () => {
+test('a node reserves disk space once, and keeps it while the disk has free space', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'barnabas-room-'));
   try {
     const file = join(directory, 'reserved-room');

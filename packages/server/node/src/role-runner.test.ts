@@ -39,7 +39,7 @@ async function healthOf(port: number): Promise<unknown> {
   }
 }
 
-test('binds the ports of all roles first, starts them in order, and stops them in reverse', async () => {
+test('a node binds the ports of all its roles first, starts the roles in order, and stops them in reverse', async () => {
   const journal: string[] = [];
   const node: RoleRunner = runner([
     setup(journal, 'controller', { start: async () => void journal.push(`bound ${node.addresses.size}`) }),
@@ -66,7 +66,7 @@ test('a role serves requests only after it has started', async () => {
   await node.stop(1000);
 });
 
-test('a draining gateway serves but is not ready, then asks clients to reconnect before rejecting them', async () => {
+test('a draining gateway keeps serving but reports not ready, then asks clients to reconnect before rejecting them', async () => {
   const mayStop = deferred<void>();
   const node = runner([setup([], 'gateway', { stop: () => mayStop.promise })]);
   await node.start();

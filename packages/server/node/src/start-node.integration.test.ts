@@ -102,7 +102,7 @@ test('nodes with one role each form a cluster', async () => {
   expect(brokers.map((broker) => broker.bootstrap)).toEqual(cluster.brokers.map(({ address }) => address));
 });
 
-test('rejects a directory that is in use or belongs to another node or cluster, without changing it', async () => {
+test('rejects a data directory that is in use or belongs to another node or cluster, without changing it', async () => {
   const node = await start();
   await expect(start()).rejects.toThrow(`is in use by process ${process.pid}`);
   await node.stop(5000);

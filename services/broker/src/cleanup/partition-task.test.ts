@@ -76,7 +76,7 @@ test('three consecutive cleanup failures are reported as a stall, until the job 
   expect(task.stalls()).toEqual([]);
 });
 
-test('a partition whose cleanup is blocked is reported at once, logged once, and no longer reported after its removal', async () => {
+test('blocked cleanup of a partition is reported at once, logged once, and no longer reported once the partition is removed', async () => {
   const jobs: Parameters<typeof taskOf>[0] = { blocked: async () => ({ blockedBy: 'why' }) };
   const task = taskOf(jobs);
   await advance(2 * INTERVAL_MS);
@@ -86,7 +86,7 @@ test('a partition whose cleanup is blocked is reported at once, logged once, and
   expect(task.stalls()).toEqual([]);
 });
 
-test('a partition with a cleanup backlog continues after the others, without waiting for the next interval', async () => {
+test('a partition with a cleanup backlog is cleaned again after the other partitions, without waiting for the next interval', async () => {
   let turns = 3;
   taskOf({ backlog: async () => (--turns > 0 ? 'more' : 'done'), other: done });
   await advance(INTERVAL_MS);

@@ -63,7 +63,7 @@ test.each<[Partial<LogConfig>, string[], string[]]>([
   [{}, ['list', 'delete expired'], []],
   [DELETE_ON_DISABLE, ['starts at 25', 'delete all'], ['starts at 20']],
 ])(
-  'runs the expected tiering steps on the leader and a follower with topic configuration %j',
+  'the leader and a follower each run their tiered storage tasks for the topic configuration %j',
   async (config, onLeader, onFollower) => {
     expect(await setUp(config).run()).toEqual(onLeader);
     expect(await setUp(config, { isLeader: false }).run()).toEqual(onFollower);

@@ -48,7 +48,7 @@ test('a follower that reconnects confirms leadership while no controller is avai
   expect(await stateAfter(200)).toBe('confirmed');
 });
 
-test('failed heartbeats and followers that have left do not confirm leadership', async () => {
+test('neither failed heartbeats nor followers that have left confirm a coordinator’s leadership', async () => {
   const { time, stateAfter } = checkWith(
     () => Promise.resolve(false),
     () => Promise.resolve(),
@@ -58,7 +58,7 @@ test('failed heartbeats and followers that have left do not confirm leadership',
   expect(time.nextDeadline()).toBeUndefined();
 });
 
-test('waiting requests fail when the coordinator stops', async () => {
+test('requests that wait for a leadership check fail when the coordinator stops', async () => {
   const { check, time, stateAfter } = checkWith(silent, silent);
   check.fail(new BarnabasError('NOT_COORDINATOR', 'moved'));
   expect([await stateAfter(0), time.nextDeadline()]).toEqual(['NOT_COORDINATOR', undefined]);

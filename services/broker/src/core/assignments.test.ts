@@ -54,7 +54,7 @@ const base = after(
 );
 
 describe('replica assignment changes derived from a metadata update', () => {
-  it('flags a topic that is missing from a snapshot although no deletion was seen', () => {
+  it('a topic that is missing from a metadata snapshot is flagged as missing without a deletion record', () => {
     const image = emptyImage;
     const changes: ImageChanges = { ...changesBetween(base.image, image), isSnapshot: true };
     const found = assignmentChanges(NODE, changes, image, () => ({ 'min.insync.replicas': 1 }));
@@ -64,7 +64,7 @@ describe('replica assignment changes derived from a metadata update', () => {
     ]);
   });
 
-  it('assigns every partition with a replica on this broker, whether leader or follower', () => {
+  it('a metadata update assigns every partition with a replica on this broker, whether leader or follower', () => {
     expect(changesOf(base)).toEqual(['assign A-0 leader 1', 'assign A-2 leader 2']);
   });
 
@@ -72,19 +72,19 @@ describe('replica assignment changes derived from a metadata update', () => {
     expect(changesOf(after(base.image, partitionChange('A', 2, [1, 2], 1)))).toEqual(['assign A-2 leader 1']);
   });
 
-  it('unassigns replicas that moved away, and assigns those that moved to this broker', () => {
+  it('a metadata update unassigns replicas that moved away, and assigns those that moved to this broker', () => {
     expect(changesOf(after(base.image, partitionChange('A', 0, [2, 3], 2), partitionChange('A', 1, [1], 1)))).toEqual([
       'unassign A-0',
       'assign A-1 leader 1',
     ]);
   });
 
-  it('unassigns a deleted topic before it assigns a new topic with the same name', () => {
+  it('a metadata update unassigns a deleted topic before it assigns a new topic with the same name', () => {
     const recreated = after(base.image, removeTopicRecord('A'), topic('orders', 'B'), partition('B', 0, [1]));
     expect(changesOf(recreated)).toEqual(['unassign A-0 deleted', 'unassign A-2 deleted', 'assign B-0 leader 1']);
   });
 
-  it('reassigns every partition that a configuration change affects', () => {
+  it('a metadata update reassigns every partition that a configuration change affects', () => {
     const two = after(base.image, topic('other', 'C'), partition('C', 0, [1]));
     const topicChange = after(two.image, config(1, 'other', 'min.insync.replicas', '2'));
     expect(changesOf(topicChange)).toEqual(['assign C-0 leader 1']);

@@ -2,7 +2,7 @@
 import { Harness, proposalsOf } from './test-kit/replica-harness.js';
 
 describe('follower acknowledgements', () => {
-  it('counts an acknowledgement only if it arrives on the follower’s latest stream', () => {
+  it('the leader counts a follower’s acknowledgement only if it arrives on the follower’s latest stream', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2] });
     harness.produce(partition, 'all');
@@ -16,7 +16,7 @@ describe('follower acknowledgements', () => {
     expect(partition.highWatermark).toBe(10);
   });
 
-  it('ignores a follower that may have been removed and re-added, until it knows the partition epoch', () => {
+  it('the leader ignores a follower that may have been removed and re-added, until the follower knows the partition epoch', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1], replicas: [1, 2] });
     harness.send({ type: 'started' });
@@ -32,7 +32,7 @@ describe('follower acknowledgements', () => {
     expect(proposalsOf(harness)).toEqual([[1, 2]]);
   });
 
-  it('adds a follower to the ISR once it has caught up and its broker is unfenced in the same broker epoch', () => {
+  it('the leader adds a follower to the ISR once it has caught up and its broker is unfenced in the same broker epoch', () => {
     const harness = new Harness();
     const partition = harness.assign({ isr: [1], replicas: [1, 2], leaderEpoch: 3, partitionEpoch: 3 });
     harness.send({ type: 'started' });
@@ -54,7 +54,7 @@ describe('follower acknowledgements', () => {
     expect(proposalsOf(harness)).toEqual([[1, 2]]);
   });
 
-  it('removes a follower from the ISR when it lags for longer than replica.lag.time.max.ms', () => {
+  it('the leader removes a follower from the ISR when it lags for longer than replica.lag.time.max.ms', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2], replicas: [1, 2] });
     harness.send({ type: 'started' });

@@ -18,14 +18,14 @@ describe('a pending ISR change', () => {
     expect([isr.committed, isr.maximal, isr.pending]).toEqual([[1, 3], [1, 3], undefined]);
   });
 
-  it('drops an ISR change that the controller has definitely rejected', () => {
+  it('the leader drops an ISR change that the controller has definitely rejected', () => {
     const isr = new InSyncSet([1], 4);
     isr.propose(proposal(4, 1, 2));
     expect(isr.onResponse({ kind: 'refused' }, member)).toBeUndefined();
     expect([isr.maximal, isr.pending]).toEqual([[1], undefined]);
   });
 
-  it('keeps the replicas of a superseded ISR change in the maximal ISR until the newer state arrives', () => {
+  it('the leader keeps the replicas of a superseded ISR change in the maximal ISR until the newer state arrives', () => {
     const isr = new InSyncSet([1], 4);
     isr.propose(proposal(4, 1, 2));
     expect(isr.onResponse({ kind: 'superseded' }, member)).toBeUndefined();
@@ -34,7 +34,7 @@ describe('a pending ISR change', () => {
     expect(isr.maximal).toEqual([1]);
   });
 
-  it('keeps the replicas of an ISR change with an unknown outcome in the maximal ISR until the partition epoch changes', () => {
+  it('the leader keeps the replicas of an ISR change with an unknown outcome in the maximal ISR until the partition epoch changes', () => {
     const isr = new InSyncSet([1, 2], 4);
     const first = proposal(4, 1, 2, 3);
     isr.propose(first);
@@ -50,7 +50,7 @@ describe('a pending ISR change', () => {
     isr.propose(proposal(5, 1, 2, 3));
   });
 
-  it('allows only one pending ISR change, based on the committed partition epoch', () => {
+  it('the leader allows only one pending ISR change, based on the committed partition epoch', () => {
     const isr = new InSyncSet([1], 4);
     expect(() => isr.propose(proposal(3, 1, 2))).toThrow('P9');
     isr.propose(proposal(4, 1, 2));

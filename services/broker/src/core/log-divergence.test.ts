@@ -55,7 +55,7 @@ describe('log divergence detection on the leader', () => {
       [2, 30],
       { kind: 'diverging', epoch: 2, endOffset: 30 },
     ],
-  ])('returns the position for a follower with %s', (_, change, found, expected) => {
+  ])('the leader determines where replication resumes for a follower with %s', (_, change, found, expected) => {
     const [leaderEpoch, endOffset] = (found ?? []) as number[];
     const epochEnd = leaderEpoch === undefined || endOffset === undefined ? undefined : { leaderEpoch, endOffset };
     expect(positionOf(leader, follow(change), epochEnd)).toEqual(expected);

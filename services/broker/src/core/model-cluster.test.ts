@@ -21,7 +21,7 @@ function runModel(seed: number, options: Partial<ModelOptions> = {}): ModelClust
   return cluster;
 }
 
-it('never loses or contradicts committed records under random faults, and recovers afterwards', () => {
+it('a simulated cluster never loses or contradicts committed records under random faults, and recovers afterwards', () => {
   const total = { truncations: 0, rebuilds: 0, admissions: 0, restarts: 0, acknowledged: 0 };
   for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
     const { counts, acknowledged } = runModel(seed, { minIsr: 1 + (seed % 2) });
@@ -42,7 +42,7 @@ it.each<[string, InjectedBug, number]>([
   ['a corrupt log is emptied while other replicas depend on it', { rebuildsAtOnce: true }, 2],
   ['the leader ignores an in-flight ISR proposal', { forgetsProposals: true }, 1],
   ['followers skip the divergence check', { skipsDivergenceCheck: true }, 1],
-])('detects the injected bug: %s', (_, bug, minIsr) => {
+])('the simulated cluster’s checks detect the injected replication bug: %s', (_, bug, minIsr) => {
   const attempts = Array.from({ length: 60 }, (_unused, index) => () => runModel(index + 1, { bug, minIsr }));
   expect(attempts.some(fails)).toBe(true);
 });

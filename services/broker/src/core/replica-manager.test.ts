@@ -6,7 +6,7 @@ import { Harness, rejectedWith, typesOf } from './test-kit/replica-harness.js';
 import type { Request } from './test-kit/replica-harness.js';
 
 describe('a leader that is the only in-sync replica', () => {
-  it('responds to acks=all and acks=leader once the append is durable, and to acks=none at once', () => {
+  it('a sole in-sync leader responds to acks=all and acks=leader once the append is durable, and to acks=none at once', () => {
     const harness = new Harness();
     const partition = harness.online();
     const all = harness.produce(partition, 'all');
@@ -24,7 +24,7 @@ describe('a leader that is the only in-sync replica', () => {
     expect(harness.manager.purgatorySize).toBe(0);
   });
 
-  it('opens the log on the first produce request, and appends queued requests in order', () => {
+  it('the leader opens the log on the first produce request, and appends queued requests in order', () => {
     const harness = new Harness();
     const partition = harness.assign();
     const requests = [harness.produce(partition, 'all'), harness.produce(partition, 'all')];
@@ -38,7 +38,7 @@ describe('a leader that is the only in-sync replica', () => {
     ]);
   });
 
-  it('fails with REQUEST_TIMED_OUT at the deadline, although the records are committed later', () => {
+  it('a produce request fails with REQUEST_TIMED_OUT at its deadline, even if its records are committed later', () => {
     const harness = new Harness();
     const partition = harness.online();
     const request = harness.produce(partition, 'all', 100);
@@ -51,7 +51,7 @@ describe('a leader that is the only in-sync replica', () => {
     expect(partition.appends.committedBytes).toBe(10);
   });
 
-  it('times out the request with the earliest deadline first, even if it arrived later', () => {
+  it('the leader times out the request with the earliest deadline first, even if it arrived later', () => {
     const harness = new Harness();
     const partition = harness.online();
     const lateProduce = harness.produce(partition, 'all', 30_000);
@@ -63,7 +63,7 @@ describe('a leader that is the only in-sync replica', () => {
     expect(rejectedWith(lateProduce)).toBe('REQUEST_TIMED_OUT');
   });
 
-  it('does not append a request that timed out while the log was opening', () => {
+  it('the leader does not append a request that timed out while the log was opening', () => {
     const harness = new Harness();
     const partition = harness.assign();
     const request = harness.produce(partition, 'all', 50);
@@ -73,7 +73,7 @@ describe('a leader that is the only in-sync replica', () => {
     expect(harness.disk(partition).logEndOffset).toBe(0);
   });
 
-  it('returns the log’s error for a rejected append, and accepts the next request', () => {
+  it('the leader returns the log’s error for a rejected append, and accepts the next request', () => {
     const harness = new Harness();
     const partition = harness.online();
     harness.disk(partition).failsAppends = true;
@@ -84,7 +84,7 @@ describe('a leader that is the only in-sync replica', () => {
     expect(next.outcome).toMatchObject({ kind: 'appended', baseOffset: 0 });
   });
 
-  it('responds to a duplicate batch with the original offsets, once those are committed', () => {
+  it('the leader responds to a duplicate batch with the original offsets, once those are committed', () => {
     const harness = new Harness();
     const partition = harness.online();
     const first = harness.produce(partition, 'all');
@@ -105,7 +105,7 @@ describe('a leader that is the only in-sync replica', () => {
 });
 
 describe('a leader with followers', () => {
-  it('advances the high watermark to the lowest log end offset in the ISR', () => {
+  it('the leader advances the high watermark to the lowest log end offset in the ISR', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2] });
     const all = harness.produce(partition, 'all');
@@ -119,7 +119,7 @@ describe('a leader with followers', () => {
     expect(partition.highWatermark).toBe(10);
   });
 
-  it('returns APPEND_CONFLICT only once the conflicting records are committed', () => {
+  it('the leader returns APPEND_CONFLICT only once the conflicting records are committed', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2] });
     const produceConflict = () => {
@@ -144,7 +144,7 @@ describe('a leader with followers', () => {
     expect(rejectedWith(second)).toBe('REQUEST_TIMED_OUT');
   });
 
-  it('ignores a follower acknowledgement from an earlier leader epoch', () => {
+  it('the leader ignores a follower acknowledgement from an earlier leader epoch', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2] });
     harness.produce(partition, 'all');
@@ -162,7 +162,7 @@ describe('a leader with followers', () => {
     ]);
   });
 
-  it('rejects acks=all but accepts acks=leader while the ISR is below min.insync.replicas', () => {
+  it('the leader rejects acks=all but accepts acks=leader while the ISR is below min.insync.replicas', () => {
     const harness = new Harness();
     const partition = harness.online({ config: { 'min.insync.replicas': 2 } });
     expect(rejectedWith(harness.produce(partition, 'all'))).toBe('NOT_ENOUGH_REPLICAS');
@@ -172,7 +172,7 @@ describe('a leader with followers', () => {
     expect(leader.outcome).toMatchObject({ kind: 'appended' });
   });
 
-  it('fails with NOT_ENOUGH_REPLICAS_AFTER_APPEND at the deadline if the ISR shrinks below the minimum', () => {
+  it('the leader fails with NOT_ENOUGH_REPLICAS_AFTER_APPEND at the deadline if the ISR shrinks below the minimum', () => {
     const harness = new Harness();
     const config = { 'min.insync.replicas': 2 };
     const partition = harness.online({ isr: [1, 2], config });
@@ -188,7 +188,7 @@ describe('a leader with followers', () => {
 });
 
 describe('partition assignment changes', () => {
-  it('fails pending requests with REQUEST_TIMED_OUT and the new leader when leadership moves', () => {
+  it('a leader fails pending requests with REQUEST_TIMED_OUT and the new leader’s id when leadership moves', () => {
     const harness = new Harness();
     const partition = harness.online();
     const request = harness.produce(partition, 'all');
@@ -203,7 +203,7 @@ describe('partition assignment changes', () => {
     expect(partition.highWatermark).toBe(0);
   });
 
-  it('distinguishes a recreated topic from its predecessor by topic id', () => {
+  it('the leader distinguishes a recreated topic from its predecessor by topic id', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const old = harness.online();
@@ -223,7 +223,7 @@ describe('partition assignment changes', () => {
     expect(fresh.highWatermark).toBe(0);
   });
 
-  it('deletes no log based on metadata that may be older than the broker’s registration', () => {
+  it('a broker deletes no log based on metadata that may be older than the broker’s registration', () => {
     const harness = new Harness();
     const unassign = (partition: number) => {
       const change = { kind: 'unassign', topicId: 'id-1', partition, deleted: false } as const;
@@ -244,7 +244,7 @@ describe('partition assignment changes', () => {
     expect(back).not.toBe(moved);
   });
 
-  it('rejects a client’s leader epoch that is older or newer than the current one', () => {
+  it('the leader rejects a client’s leader epoch that is older or newer than the current one', () => {
     const harness = new Harness();
     const partition = harness.online({ leaderEpoch: 5 });
     expect(partition.leaderError(4)?.errorName).toBe('FENCED_LEADER_EPOCH');
@@ -255,7 +255,7 @@ describe('partition assignment changes', () => {
 });
 
 describe('log failures', () => {
-  it('takes only the partition with the failed log offline', () => {
+  it('a broker takes only the partition with the failed log offline', () => {
     const harness = new Harness();
     const broken = harness.online();
     const healthy = harness.online({ partition: 1 });
@@ -269,7 +269,7 @@ describe('log failures', () => {
     expect(other.outcome).toMatchObject({ kind: 'appended' });
   });
 
-  it('reopens a log that failed on a full disk if no other replica can lead', () => {
+  it('a broker reopens a log that failed on a full disk if no other replica can lead', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const partition = harness.online({ replicas: [1], isr: [1] });
@@ -288,7 +288,7 @@ describe('log failures', () => {
     expect(partition.log.kind).toBe('online');
   });
 
-  it('fails queued requests with KAFKA_STORAGE_ERROR if the log cannot be opened', () => {
+  it('the leader fails queued requests with KAFKA_STORAGE_ERROR if the log cannot be opened', () => {
     const harness = new Harness();
     const partition = harness.assign();
     const request = harness.produce(partition, 'all');
@@ -415,7 +415,7 @@ class RandomizedRun {
   }
 }
 
-it('keeps the log of a topic that is missing from the metadata, and deletes the log of a deleted topic', () => {
+it('a broker keeps the log of a topic that is missing from the metadata, and deletes the log of a deleted topic', () => {
   for (const isMissingWithoutDeletion of [true, false]) {
     const harness = new Harness();
     harness.send({ type: 'started' });
@@ -448,7 +448,7 @@ it('ignores late replication connection events for a follower replica that has b
   expect(harness.effects.slice(before)).toEqual([]);
 });
 
-it('responds to every produce entry exactly once, never before its acks are satisfied, under random events', () => {
+it('the leader responds to every produce entry exactly once, never before its acks are satisfied, under random events', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 150 }), (steps) => {
       const run = new RandomizedRun();
@@ -465,7 +465,7 @@ it('responds to every produce entry exactly once, never before its acks are sati
 });
 
 describe('a mirror partition', () => {
-  it('accepts records only from its source, and only from producers after promotion', () => {
+  it('a mirror partition accepts records only from its source cluster, and after promotion only from producers', () => {
     const harness = new Harness();
     const partition = harness.online({ isMirror: true });
     expect(rejectedWith(harness.produce(partition, 'leader'))).toBe('POLICY_VIOLATION');
@@ -477,7 +477,7 @@ describe('a mirror partition', () => {
     expect(harness.produce(partition, 'none').outcome?.kind).toBe('appended');
   });
 
-  it('truncates a mirror’s log once per leader epoch, before it accepts more records', () => {
+  it('the leader truncates a mirror’s log once per leader epoch, before it accepts more records', () => {
     const harness = new Harness();
     const partition = harness.online({ isMirror: true });
     const waiting = harness.produce(partition, 'all', 1000, 'mirror');
@@ -494,7 +494,7 @@ describe('a mirror partition', () => {
     expect(harness.effects.filter(({ type }) => type === 'cutLog')).toHaveLength(1);
   });
 
-  it('applies a pending mirror truncation when the leader opens the log', () => {
+  it('a truncation that a mirror partition has pending is applied when the leader opens the log', () => {
     const harness = new Harness();
     const partition = harness.assign({ isMirror: true, leaderEpoch: 3, cut: { offset: 4, leaderEpoch: 2 } });
     harness.send({ type: 'wanted', partition });

@@ -51,7 +51,7 @@ describe('the last of several replicas', () => {
     return { harness, partition };
   }
 
-  it('the last replica asks to be elected again after a transient failure, and then reopens its log', () => {
+  it('the last remaining replica asks to be re-elected after a transient log failure, and then reopens its log', () => {
     const { harness, partition } = failed(true);
     expect(harness.effects.at(-1)).toMatchObject({ type: 'reopenLater' });
     harness.send({ type: 'reopen', partition });

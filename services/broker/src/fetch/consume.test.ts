@@ -36,7 +36,7 @@ function valuesOf(consumed: Consumed, partition?: number): (string | undefined)[
 }
 
 describe('Consume', () => {
-  it('streams records with key, value, headers and timestamp, and ends with stop_at_end', async () => {
+  it('Consume streams records with key, value, headers and timestamp, and ends with stop_at_end', async () => {
     await broker.topic('orders');
     const record = v1.Record.create({
       key: Buffer.from('k'),
@@ -64,14 +64,14 @@ describe('Consume', () => {
     expect(second).toMatchObject({ offset: 1, key: undefined, value: undefined, headers: [] });
   });
 
-  it('ends at once with stop_at_end if all partitions are empty', async () => {
+  it('Consume ends at once with stop_at_end if all partitions are empty', async () => {
     await broker.topic('orders', 3);
     const consumed = consume({ start: EARLIEST, stopAtEnd: true });
     expect(await consumed.end()).toBeUndefined();
     expect(consumed.messages).toEqual([]);
   });
 
-  it('reads every partition of the topic, each in order', async () => {
+  it('Consume reads every partition of the topic, each in order', async () => {
     await broker.topic('orders', 2);
     await produce(['a', 'b'], 0);
     await produce(['c'], 1);
@@ -82,7 +82,7 @@ describe('Consume', () => {
     expect([valuesOf(consumed, 0).slice(0, 2), valuesOf(consumed, 1)]).toEqual([['a', 'b'], ['c']]);
   });
 
-  it('streams newly produced records, and ends after max_records', async () => {
+  it('Consume streams newly produced records, and ends after max_records', async () => {
     await broker.topic('orders');
     await produce(['before']);
     const consumed = consume({ maxRecords: 3 });
@@ -114,7 +114,7 @@ describe('Consume', () => {
     expect(await from(undefined)).toEqual([]);
   });
 
-  it('fails for an invalid request, or a partition that this broker cannot serve', async () => {
+  it('Consume fails for an invalid request, or a partition that this broker cannot serve', async () => {
     await broker.topic('orders');
     const elsewhere = broker.controller.createTopic('elsewhere', [{ leader: 1 }, { leader: 2 }]);
     await broker.caughtUp();
@@ -133,7 +133,7 @@ describe('Consume', () => {
     expect((await led.end())?.errorName).toBe('LEADER_NOT_AVAILABLE');
   });
 
-  it('delivers the available partitions, and reports a partition that has no leader', async () => {
+  it('Consume delivers the available partitions, and reports a partition that has no leader', async () => {
     const topicId = broker.controller.createTopic('orders', [{ leader: 1 }, { leader: 1 }]);
     await broker.caughtUp();
     await produce(['a'], 0);
@@ -151,7 +151,7 @@ describe('Consume', () => {
     consumed.stream.cancel();
   });
 
-  it('fetches no faster than the client reads', async () => {
+  it('Consume fetches no faster than the client reads', async () => {
     await broker.topic('orders', 1, { 'flush.messages': '1000000' });
     const total = 16 * MiB;
     const batch = batchOf(Array.from({ length: 64 }, () => Buffer.alloc(8 * KiB)));
@@ -167,7 +167,7 @@ describe('Consume', () => {
     expect(recordsOf(consumed)).toHaveLength(total / (8 * KiB));
   });
 
-  it('ends without an error when the client cancels', async () => {
+  it('Consume ends without an error when the client cancels', async () => {
     await broker.topic('orders');
     const consumed = consume({ start: EARLIEST });
     await produce(['a']);

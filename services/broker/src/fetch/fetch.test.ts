@@ -75,7 +75,7 @@ async function settle(): Promise<void> {
 describe('Fetch', () => {
   beforeEach(() => broker.topic('orders', 2));
 
-  it('reports the partition’s offsets first, and sends batches once the client grants credit', async () => {
+  it('Fetch reports the partition’s offsets first, and sends batches once the client grants credit', async () => {
     await produce('orders', [batchOf(['a', 'b']), batchOf(['c'])]);
     const fetched = send(open(), subscribe());
     expect(await fetched.find(() => true)).toMatchObject({
@@ -95,7 +95,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('pushes newly appended batches in order, without further requests', async () => {
+  it('Fetch pushes newly appended batches in order, without further requests', async () => {
     const fetched = send(open(), subscribe(), credit(MiB));
     for (let offset = 0; offset < 5; offset++) {
       await produce('orders', [batchOf([`value ${offset}`])]);
@@ -105,7 +105,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('starts at the batch that contains the requested offset', async () => {
+  it('Fetch starts at the batch that contains the requested offset', async () => {
     await produce('orders', [batchOf(['a', 'b']), batchOf(['c', 'd', 'e']), batchOf(['f'])]);
     const fetched = send(open(), subscribe({ offset: 3 }), credit(MiB));
     await fetched.find(hasReached(6));
@@ -113,7 +113,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('never sends records at or above the high watermark', async () => {
+  it('Fetch never sends records at or above the high watermark', async () => {
     const topicId = await broker.topic('slow');
     await produce('slow', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'slow' }), credit(MiB));
@@ -157,7 +157,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('keeps messages within max_bytes, but sends an oversized batch in its own message', async () => {
+  it('Fetch keeps messages within max_bytes, but sends an oversized batch in its own message', async () => {
     await produce('orders', [
       batchOf([Buffer.alloc(5 * KiB)]),
       ...Array.from({ length: 6 }, () => batchOf([Buffer.alloc(KiB)])),
@@ -173,7 +173,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('delays batches until min_bytes have accumulated', async () => {
+  it('Fetch delays batches until min_bytes have accumulated', async () => {
     const batch = batchOf([Buffer.alloc(KiB)]);
     await produce('orders', [batch]);
     const longWait = { minBytes: 3 * batch.length, maxWaitMs: 600_000 };
@@ -194,7 +194,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('waits for min_bytes no longer than max_wait_ms', async () => {
+  it('Fetch waits for min_bytes no longer than max_wait_ms', async () => {
     await produce('orders', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ minBytes: MiB, maxWaitMs: 20 }), credit(MiB));
     await fetched.find(hasReached(1));
@@ -203,7 +203,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('serves the subscriptions of a stream in round-robin order', async () => {
+  it('Fetch serves the subscriptions of a stream in round-robin order', async () => {
     const batches = Array.from({ length: 8 }, () => batchOf([Buffer.alloc(10 * KiB)]));
     await produce('orders', batches, 0);
     await produce('orders', batches, 1);
@@ -228,7 +228,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('sends nothing more after an unsubscribe', async () => {
+  it('Fetch sends nothing more after an unsubscribe', async () => {
     const fetched = send(open(), subscribe(), credit(MiB));
     await produce('orders', [batchOf(['a'])]);
     await fetched.find(hasReached(1));
@@ -244,7 +244,7 @@ describe('Fetch', () => {
     fetched.stream.cancel();
   });
 
-  it('keeps sending after the client half-closes the stream, until the credit is used up', async () => {
+  it('Fetch keeps sending after the client half-closes the stream, until the credit is used up', async () => {
     await produce('orders', [batchOf([Buffer.alloc(KiB)])]);
     const fetched = send(open(), subscribe(), credit(KiB + 200));
     fetched.stream.end();
@@ -259,7 +259,7 @@ describe('Fetch', () => {
 describe('the end of a fetch subscription', () => {
   beforeEach(() => broker.topic('orders'));
 
-  it('ends a subscription at once if it is invalid or this broker does not serve the partition', async () => {
+  it('Fetch ends a subscription at once if it is invalid or this broker does not serve the partition', async () => {
     broker.controller.createTopic('elsewhere', [{ leader: 2 }, { leader: -1, replicas: [2], isr: [2] }]);
     await broker.caughtUp();
     const rejected: [Partial<v1.FetchSubscribe>, string][] = [
@@ -285,7 +285,7 @@ describe('the end of a fetch subscription', () => {
     fetched.stream.cancel();
   });
 
-  it('ends a subscription when the broker loses leadership, and fences an older leader epoch', async () => {
+  it('Fetch ends a subscription when the broker loses leadership, and fences an older leader epoch', async () => {
     const topicId = await broker.topic('moving');
     const fetched = send(open(), subscribe({ topic: 'moving' }));
     await fetched.find(() => true);
@@ -299,7 +299,7 @@ describe('the end of a fetch subscription', () => {
     fetched.stream.cancel();
   });
 
-  it('ends a subscription with the diverging offset if the log differs from what the client has read', async () => {
+  it('Fetch ends a subscription with the diverging offset if the log differs from what the client has read', async () => {
     const topicId = await broker.topic('parted');
     await produce('parted', [batchOf(['a', 'b'])]);
     broker.controller.changePartition(topicId, 0, { leader: 1 });
@@ -331,7 +331,7 @@ describe('the end of a fetch subscription', () => {
     later.stream.cancel();
   });
 
-  it('returns UNKNOWN_LEADER_EPOCH, not a divergence, if the last fetched epoch is newer than the broker’s', async () => {
+  it('Fetch returns UNKNOWN_LEADER_EPOCH, not a divergence, if the last fetched epoch is newer than the broker’s', async () => {
     await broker.topic('behind');
     await produce('behind', [batchOf(['a', 'b'])]);
     const fetched = send(open(), subscribe({ subscriptionId: 1, topic: 'behind', offset: 7, lastFetchedEpoch: 1 }));
@@ -350,7 +350,7 @@ describe('the end of a fetch subscription', () => {
     fetched.stream.cancel();
   });
 
-  it('ends a subscription when its topic is deleted, and serves a new topic with the same name', async () => {
+  it('Fetch ends a subscription when its topic is deleted, and serves a new topic with the same name', async () => {
     const topicId = await broker.topic('passing');
     await produce('passing', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'passing' }), credit(MiB));
@@ -364,7 +364,7 @@ describe('the end of a fetch subscription', () => {
     fetched.stream.cancel();
   });
 
-  it('ends a subscription with OFFSET_OUT_OF_RANGE when its next records have been deleted', async () => {
+  it('Fetch ends a subscription with OFFSET_OUT_OF_RANGE when its next records have been deleted', async () => {
     await produce('orders', [batchOf(['a']), batchOf(['b'])]);
     const fetched = send(open(), subscribe());
     await fetched.find(() => true);
@@ -376,7 +376,7 @@ describe('the end of a fetch subscription', () => {
     fetched.stream.cancel();
   });
 
-  it('ends a subscription with KAFKA_STORAGE_ERROR when the log goes offline', async () => {
+  it('Fetch ends a subscription with KAFKA_STORAGE_ERROR when the log goes offline', async () => {
     const topicId = await broker.topic('broken');
     await produce('broken', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'broken' }), credit(MiB));
@@ -387,7 +387,7 @@ describe('the end of a fetch subscription', () => {
     fetched.stream.cancel();
   });
 
-  it('fails the whole stream for a duplicate subscription id or an empty message', async () => {
+  it('Fetch fails the whole stream for a duplicate subscription id or an empty message', async () => {
     const twice = send(open(), subscribe(), subscribe());
     expect(await twice.end()).toMatchObject({ errorName: 'INVALID_REQUEST' });
     const empty = send(open(), {});

@@ -41,22 +41,25 @@ test.each([
   [21, {}, 'OFFSET_OUT_OF_RANGE'],
   [21, { logEndOffset: 30 }, 'fine'],
   [31, { isLeader: false }, 'NOT_LEADER_OR_FOLLOWER'],
-])('checks offset %d against the log state after leadership is confirmed: %j', async (offset, change, expected) => {
-  const partition = log();
-  let isConfirmed = false;
-  const confirmLeadership = () => {
-    if (isConfirmed) return undefined;
-    isConfirmed = true;
-    return Promise.resolve().then(() => void Object.assign(partition, change));
-  };
-  expect(await outcome(offset, partition, confirmLeadership)).toBe(expected);
-});
+])(
+  'a fetch at offset %d is checked against the log state as it is after leadership is confirmed: %j',
+  async (offset, change, expected) => {
+    const partition = log();
+    let isConfirmed = false;
+    const confirmLeadership = () => {
+      if (isConfirmed) return undefined;
+      isConfirmed = true;
+      return Promise.resolve().then(() => void Object.assign(partition, change));
+    };
+    expect(await outcome(offset, partition, confirmLeadership)).toBe(expected);
+  },
+);
 
 test('a follower returns OFFSET_NOT_AVAILABLE for an offset beyond its log end', async () => {
   expect(await outcome(21, log({ isLeader: false }))).toBe('OFFSET_NOT_AVAILABLE');
 });
 
-test('rejects an offset below the log start, or beyond the only replica’s end, without the controller', async () => {
+test('rejects a fetch offset below the log start, or beyond a sole replica’s log end, without asking the controller', async () => {
   const unconfirmed = () => new Promise<void>(() => {});
   expect(await outcome(9, log(), unconfirmed)).toBe('OFFSET_OUT_OF_RANGE');
   expect(await outcome(21, Object.assign(log(), { replicas: [1] }), unconfirmed)).toBe('OFFSET_OUT_OF_RANGE');

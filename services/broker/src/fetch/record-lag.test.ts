@@ -34,7 +34,7 @@ test('transaction markers, aborted records and deleted records do not count as l
   expect(await logOf(kinds, 3).lagFrom(0)).toBe(1);
 });
 
-test('measures a long backlog with a bounded number of reads, and with none the second time', async () => {
+test('measuring the lag of a long backlog takes a bounded number of reads, and none the second time', async () => {
   const plain = logOf(repeatKinds(['plain'], 50_000));
   expect([await plain.lagFrom(0), await plain.lagFrom(0), plain.read.mock.calls.length]).toEqual([50_000, 50_000, 1]);
   const marked = logOf(repeatKinds(['committed', 'marker'], 25_000));

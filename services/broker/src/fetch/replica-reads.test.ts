@@ -167,7 +167,7 @@ it('delivers every batch to every subscription once, in order and within credit,
   await broker.stop();
 });
 
-test('sends no further messages for a read that is closed after its first message', async () => {
+test('a fetch that is closed after its first message sends no further messages', async () => {
   const batches = [0, 1, 2].map((baseOffset) => {
     const builder = new BatchBuilder({ maxBytes: MiB, maxBatchBytes: MiB });
     builder.tryAppend({ key: null, value: Buffer.alloc(100 * 1024), headers: [], timestamp: 1 });

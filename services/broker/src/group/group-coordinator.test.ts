@@ -105,7 +105,7 @@ const numbers = (partitions: readonly TopicPartitionId[] | undefined) =>
   partitions?.map(({ partition }) => partition).sort();
 
 describe('coordinator responses', () => {
-  test('a response waits until its records are committed', async () => {
+  test('a group coordinator responds only once the records written for the request are committed', async () => {
     cluster.partition.commits = false;
     const join = watch(joinRequest('one'));
     await cluster.advance(4_000);
@@ -115,7 +115,7 @@ describe('coordinator responses', () => {
     expect(join.value).toMatchObject({ memberEpoch: 1 });
   });
 
-  test('a read waits until earlier writes are committed', async () => {
+  test('a read from the group coordinator waits until earlier writes are committed', async () => {
     cluster.partition.commits = false;
     const write = new TrackedPromise(commit(5));
     const read = new TrackedPromise(committedOffset());
@@ -126,7 +126,7 @@ describe('coordinator responses', () => {
     expect([write.error, read.value]).toEqual([undefined, 5]);
   });
 
-  test('applies pending commits in order as the high watermark advances', async () => {
+  test('the group coordinator applies pending commits in order as the high watermark advances', async () => {
     cluster.partition.commits = false;
     const first = new TrackedPromise(commit(5));
     await cluster.settle();
@@ -156,7 +156,7 @@ describe('coordinator responses', () => {
     expect(await sendHeartbeat(heartbeatAfter('one', firstMember))).toMatchObject({ memberEpoch: 1 });
   });
 
-  test('a response that writes nothing waits until the broker has confirmed its leadership', async () => {
+  test('the response to a request that writes nothing waits until the broker has confirmed its leadership', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     await commitAs('one', firstMember, 5);
     const confirmation = deferred<void>();
@@ -198,7 +198,7 @@ describe('appends to __consumer_offsets', () => {
     expect(runner.shard.size).toBe(0);
   });
 
-  test('splits a write that exceeds one batch, and a retry completes it after a partial failure', async () => {
+  test('the group coordinator splits a write that exceeds one batch, and a retry completes it after a partial failure', async () => {
     cluster.metadata.addTopic('many', 500);
     cluster.publish(cluster.metadata.grow('many', 600));
     cluster.partition.maxBatchBytes = 2_500;
@@ -215,7 +215,7 @@ describe('appends to __consumer_offsets', () => {
     expect((await cluster.coordinator().runnerFor('g')).shard.group('g')?.members.size).toBe(1);
   });
 
-  test('rejects a record that exceeds the maximum batch size before writing anything', async () => {
+  test('the group coordinator rejects a record that exceeds the maximum batch size before writing anything', async () => {
     cluster.partition.maxBatchBytes = 500;
     const topicNames = Array.from({ length: 50 }, (_, index) => `a-topic-with-a-long-name-${index}`);
     const end = cluster.partition.logEndOffset;
@@ -225,7 +225,7 @@ describe('appends to __consumer_offsets', () => {
     expect(cluster.partition.logEndOffset).toBe(end);
   });
 
-  test('writes nothing for heartbeats that change nothing', async () => {
+  test('the group coordinator writes nothing for heartbeats that change nothing', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     const { appends } = cluster.partition;
     for (let times = 0; times < 100; times++) await sendHeartbeat(heartbeatAfter('one', firstMember));
@@ -260,7 +260,7 @@ describe('coordinator failover and loading', () => {
     });
   });
 
-  test('reloads its state in a new leader epoch, even if the same broker leads again', async () => {
+  test('the group coordinator reloads its state in a new leader epoch, even if the same broker leads again', async () => {
     await commit(7);
     const before = await cluster.coordinator().runnerFor('g');
     await cluster.move(1);
@@ -271,14 +271,14 @@ describe('coordinator failover and loading', () => {
     expect(await committedOffset()).toBe(7);
   });
 
-  test('returns COORDINATOR_NOT_AVAILABLE if the partition has no leader', async () => {
+  test('the group coordinator returns COORDINATOR_NOT_AVAILABLE if the partition has no leader', async () => {
     await cluster.move(-1);
     await expect(cluster.coordinator(1).runnerFor('g')).rejects.toMatchObject({
       errorName: 'COORDINATOR_NOT_AVAILABLE',
     });
   });
 
-  test('returns COORDINATOR_LOAD_IN_PROGRESS while loading, and stops loading if leadership moves', async () => {
+  test('the group coordinator returns COORDINATOR_LOAD_IN_PROGRESS while loading, and stops loading if leadership moves', async () => {
     await commit(7);
     let open!: () => void;
     cluster.partition.readGate = new Promise((resolve) => (open = resolve));
@@ -296,7 +296,7 @@ describe('coordinator failover and loading', () => {
     expect(await committedOffset()).toBe(7);
   });
 
-  test('loads the partition that a request needs before the others', async () => {
+  test('the group coordinator loads the partition that a request needs before the others', async () => {
     end();
     cluster = new TestCoordinators({ partitions: 12 });
     let open!: () => void;
@@ -314,7 +314,7 @@ describe('coordinator failover and loading', () => {
     expect(cluster.coordinator().runners()).toHaveLength(12);
   });
 
-  test('retries loading after a read error', async () => {
+  test('the group coordinator retries loading after a read error', async () => {
     await commit(7);
     cluster.partition.readErrors.push(new BarnabasError('KAFKA_STORAGE_ERROR', 'the disk hiccups'));
     await cluster.move(2);
@@ -325,7 +325,7 @@ describe('coordinator failover and loading', () => {
     expect(await committedOffset()).toBe(7);
   });
 
-  test('stays unavailable if the log contains an unknown record type', async () => {
+  test('the group coordinator stays unavailable if the log contains an unknown record type', async () => {
     await commit(7);
     const builder = new BatchBuilder({ maxBytes: 1_000 });
     builder.tryAppend({ key: Buffer.from([0, 99]), value: null, headers: [], timestamp: 1 });
@@ -342,7 +342,7 @@ describe('coordinator failover and loading', () => {
     });
   });
 
-  test('yields to the event loop while it loads a long log', async () => {
+  test('the group coordinator yields to the event loop while it loads a long log', async () => {
     for (let group = 0; group < 500; group++) await commit(group, `g${group}`);
     let turns = 0;
     const timers = { after: (ms: number, callback: () => void) => (turns++, cluster.time.after(ms, callback)) };
@@ -359,7 +359,7 @@ describe('coordinator failover and loading', () => {
 });
 
 describe('timers', () => {
-  test('removes a member whose session expires, and notifies the other members at once', async () => {
+  test('the group coordinator removes a member whose session expires, and notifies the other members at once', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     let secondMember = await sendHeartbeat(joinRequest('two'));
     const revoking = await sendHeartbeat(heartbeatAfter('one', firstMember));
@@ -374,7 +374,7 @@ describe('timers', () => {
     expect(numbers(heldHeartbeat.value?.assignment?.partitions)).toEqual([0, 1, 2, 3]);
   });
 
-  test('retries a member’s removal if the append fails', async () => {
+  test('the group coordinator retries a member’s removal if the append fails', async () => {
     await sendHeartbeat(joinRequest('one'));
     await cluster.advance(44_000);
     cluster.partition.appendError = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
@@ -386,7 +386,7 @@ describe('timers', () => {
     expect(shard.group('g')?.members.size).toBe(0);
   });
 
-  test('expires offsets, and then deletes their empty group', async () => {
+  test('the group coordinator expires offsets, and then deletes their empty group', async () => {
     end();
     cluster = new TestCoordinators({
       settings: { offsetsRetentionMs: 60_000, offsetsRetentionCheckIntervalMs: 10_000 },
@@ -402,7 +402,7 @@ describe('timers', () => {
 });
 
 describe('metadata changes', () => {
-  test('assigns new partitions of a topic, and completes a waiting heartbeat with them', async () => {
+  test('the group coordinator assigns new partitions of a topic, and completes a waiting heartbeat with them', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.settle();
@@ -411,7 +411,7 @@ describe('metadata changes', () => {
     expect(numbers(heldHeartbeat.value?.assignment?.partitions)).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
-  test('retries deleting a deleted topic’s offsets if the append fails', async () => {
+  test('the group coordinator retries deleting a deleted topic’s offsets if the append fails', async () => {
     await commit(5);
     const { shard } = await cluster.coordinator().runnerFor('g');
     cluster.partition.appendError = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
@@ -423,7 +423,7 @@ describe('metadata changes', () => {
     expect([shard.group('g')?.offsets.size, shard.group('g')?.deletedTopics.size]).toEqual([0, 1]);
   });
 
-  test('applies a topic deletion that arrives while the coordinator is loading', async () => {
+  test('the group coordinator applies a topic deletion that arrives while the coordinator is loading', async () => {
     await commit(5);
     let open!: () => void;
     cluster.partition.readGate = new Promise((resolve) => (open = resolve));
@@ -445,7 +445,7 @@ describe('metadata changes', () => {
 });
 
 describe('long-polling heartbeats', () => {
-  test('a waiting heartbeat completes at its timeout without writing anything', async () => {
+  test('a long-polling heartbeat completes at its timeout without writing anything', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     const { appends } = cluster.partition;
     const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000);
@@ -468,7 +468,7 @@ describe('long-polling heartbeats', () => {
     });
   });
 
-  test('discards a waiting heartbeat when its caller cancels', async () => {
+  test('the group coordinator discards a long-polling heartbeat when its caller cancels', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     const abort = new AbortController();
     const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000, abort.signal);
@@ -483,7 +483,7 @@ describe('long-polling heartbeats', () => {
     });
   });
 
-  test('a waiting heartbeat gets the same response as a later heartbeat of its member', async () => {
+  test('a long-polling heartbeat gets the same response as a later heartbeat of its member', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     await sendHeartbeat(joinRequest('two'));
     const revoking = await sendHeartbeat(heartbeatAfter('one', firstMember));
@@ -500,7 +500,7 @@ describe('long-polling heartbeats', () => {
     expect([heldHeartbeat.value, heldHeartbeat.error]).toEqual([moved, undefined]);
   });
 
-  test('fences a waiting heartbeat when its member sends one on a newer stream', async () => {
+  test('the group coordinator fences a long-polling heartbeat when its member sends one on a newer stream', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one'));
     const heldHeartbeat = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.settle();
@@ -517,7 +517,7 @@ describe('long-polling heartbeats', () => {
     expect(lateHeartbeat.value).toMatchObject({ memberEpoch: 1 });
   });
 
-  test('fails a waiting heartbeat when its member is removed at the rebalance timeout', async () => {
+  test('the group coordinator fails a long-polling heartbeat when its member is removed at the rebalance timeout', async () => {
     const firstMember = await sendHeartbeat(joinRequest('one', { rebalanceTimeoutMs: 2_000 }));
     await sendHeartbeat(joinRequest('two'));
     const revoking = await sendHeartbeat(heartbeatAfter('one', firstMember));
@@ -529,7 +529,7 @@ describe('long-polling heartbeats', () => {
     expect(heldHeartbeat.error).toBe('UNKNOWN_MEMBER_ID');
   });
 
-  test('completes a rebalance without waiting for a heartbeat interval', async () => {
+  test('the group coordinator completes a rebalance without waiting for a heartbeat interval', async () => {
     const members = Array.from({ length: 60 }, (_, index) => `m${index}`);
     cluster.publish(cluster.metadata.grow('orders', 120));
     const memberStates = new Map<string, { last: HeartbeatResponse; owned: number }>();
@@ -552,14 +552,14 @@ describe('long-polling heartbeats', () => {
   });
 });
 
-test('rebalances on request, even if nothing has changed', async () => {
+test('a group rebalances when a member requests it, even if nothing has changed', async () => {
   const firstMember = await sendHeartbeat(joinRequest('one'));
   const response = await sendHeartbeat(heartbeatAfter('one', firstMember, { enforceRebalance: true }));
   expect(response.memberEpoch).toBe(2);
   expect(response.assignment).toBeUndefined();
 });
 
-test('reports commit, rebalance and group counts as metrics', async () => {
+test('the group coordinator reports commit, rebalance and group counts as metrics', async () => {
   const metrics = new CountedMetrics();
   cluster = new TestCoordinators({ metrics });
   await cluster.start();
@@ -628,7 +628,7 @@ describe('classic groups', () => {
     expect(rejoined.error).toBe('NOT_COORDINATOR');
   });
 
-  test('a member’s new SyncGroup replaces its waiting one, but a heartbeat does not', async () => {
+  test('a member’s new SyncGroup request replaces its pending one, but a heartbeat does not', async () => {
     await both();
     const [early, late] = [new TrackedPromise(sync('b', 1, [])), new TrackedPromise(sync('b', 1, []))];
     const runner = await cluster.coordinator().runnerFor('work');

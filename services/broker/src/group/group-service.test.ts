@@ -95,7 +95,7 @@ test('clients cannot write to __consumer_offsets or delete its records', async (
 });
 
 describe('creation of __consumer_offsets', () => {
-  test('concurrent requests share one topic creation, which is retried after a failure', async () => {
+  test('concurrent requests share one creation of __consumer_offsets, which is retried after a failure', async () => {
     await start();
     broker.controller.internalTopicErrors.push(new BarnabasError('INVALID_REPLICATION_FACTOR', 'no broker serves'));
     const find = () => broker.groups.findCoordinator({ groupIds: ['g'] });
@@ -115,7 +115,7 @@ describe('creation of __consumer_offsets', () => {
     expect(broker.controller.internalTopicRequests).toEqual([]);
   });
 
-  test('logs no replication factor warning in a single-broker cluster', async () => {
+  test('creating __consumer_offsets logs no replication factor warning in a single-broker cluster', async () => {
     const lines: string[] = [];
     const logger: Logger = {
       ...silentLogger,
@@ -215,7 +215,7 @@ describe('offsets', () => {
   });
 });
 
-test('lists, describes and deletes groups', async () => {
+test('the group service lists, describes and deletes groups', async () => {
   await start();
   await ready('g');
   await member('g', 'one', { clientId: 'tests', clientHost: 'here', instanceId: 'place' }).heartbeat();

@@ -30,7 +30,7 @@ async function find(spec: v1.ListOffsetsEntry['spec'], change: Partial<v1.ListOf
 }
 
 describe('ListOffsets', () => {
-  it('finds the earliest, latest and max-timestamp offsets, and offsets by timestamp', async () => {
+  it('ListOffsets finds the earliest, latest and max-timestamp offsets, and offsets by timestamp', async () => {
     await produce([100, 300, 200]);
     expect(await find({ $case: 'earliest', earliest: true })).toMatchObject({ offset: 0, timestampMs: -1 });
     expect(await find({ $case: 'latest', latest: true })).toMatchObject({ offset: 3, timestampMs: -1, leaderEpoch: 0 });
@@ -39,7 +39,7 @@ describe('ListOffsets', () => {
     expect(await find({ $case: 'maxTimestamp', maxTimestamp: true })).toMatchObject({ offset: 1, timestampMs: 300 });
   });
 
-  it('returns INCONSISTENT_TOPIC_ID if the topic id does not match the name', async () => {
+  it('ListOffsets returns INCONSISTENT_TOPIC_ID if the topic id does not match the name', async () => {
     await produce([100]);
     const latest = { $case: 'latest' as const, latest: true };
     const topicId = broker.logs?.logs()[0]?.topicId ?? '';
@@ -48,7 +48,7 @@ describe('ListOffsets', () => {
     expect([offset, error?.code]).toEqual([-1, v1.ErrorCode.INCONSISTENT_TOPIC_ID]);
   });
 
-  it('ignores uncommitted records', async () => {
+  it('ListOffsets ignores uncommitted records', async () => {
     await produce([100]);
     const topicId = broker.logs?.logs()[0]?.topicId ?? '';
     const release = broker.store(topicId).stallWrites();
@@ -61,7 +61,7 @@ describe('ListOffsets', () => {
     expect(await find({ $case: 'timestampMs', timestampMs: 400 })).toMatchObject({ offset: 1 });
   });
 
-  it('returns the offset and timestamp of the first record at or after a given offset', async () => {
+  it('ListOffsets returns the offset and timestamp of the first record at or after a given offset', async () => {
     const findAtOffset = (atOffset: number) => find({ $case: 'atOffset', atOffset });
     expect(await findAtOffset(0)).toMatchObject({ offset: -1, timestampMs: -1, leaderEpoch: -1 });
     await produce([100, 300, 200]);
@@ -73,7 +73,7 @@ describe('ListOffsets', () => {
     expect(await findAtOffset(0)).toMatchObject({ offset: 1, timestampMs: 300 });
   });
 
-  it('finds no record at an uncommitted offset', async () => {
+  it('ListOffsets finds no record at an uncommitted offset', async () => {
     await produce([100]);
     const release = broker.store(broker.logs?.logs()[0]?.topicId ?? '').stallWrites();
     const response = produce([500]);
@@ -85,7 +85,7 @@ describe('ListOffsets', () => {
     expect(await find({ $case: 'atOffset', atOffset: 1 })).toMatchObject({ offset: 1, timestampMs: 500 });
   });
 
-  it('returns the log start offset as the end of a leader epoch without records', async () => {
+  it('ListOffsets returns the log start offset as the end of a leader epoch without records', async () => {
     const endOf = (endOfEpoch: number) => find({ $case: 'endOfEpoch', endOfEpoch });
     expect(await endOf(0)).toMatchObject({ offset: 0, leaderEpoch: 0 });
     expect(await endOf(-1)).toMatchObject({ offset: -1, leaderEpoch: -1 });
@@ -93,7 +93,7 @@ describe('ListOffsets', () => {
     expect(await endOf(0)).toMatchObject({ offset: 2, leaderEpoch: 0 });
   });
 
-  it('rejects a newer leader epoch than its own, and accepts the current epoch or none', async () => {
+  it('ListOffsets rejects a leader epoch newer than the broker’s, and accepts the current epoch or none', async () => {
     const latest = { $case: 'latest' as const, latest: true };
     const { error } = await find(latest, { currentLeaderEpoch: 1 });
     expect(errorCodeOf(error)).toBe('UNKNOWN_LEADER_EPOCH');
@@ -102,7 +102,7 @@ describe('ListOffsets', () => {
     }
   });
 
-  it('returns a separate error for each invalid entry', async () => {
+  it('ListOffsets returns a separate error for each invalid entry', async () => {
     const latest = { $case: 'latest' as const, latest: true };
     expect(errorCodeOf((await find(latest, { topic: 'missing' })).error)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     expect(errorCodeOf((await find(latest, { partition: 9 })).error)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
@@ -118,7 +118,7 @@ describe('DeleteRecords', () => {
     return [results[0]?.logStartOffset, errorCodeOf(results[0]?.error)];
   };
 
-  it('advances the log start offset, at most to the high watermark', async () => {
+  it('DeleteRecords advances the log start offset, at most to the high watermark', async () => {
     await produce([1, 2, 3]);
     expect(await deleteBefore(2)).toEqual([2, undefined]);
     expect(await deleteBefore(1)).toEqual([2, undefined]);
@@ -131,7 +131,7 @@ describe('DeleteRecords', () => {
     expect(results[0]).toMatchObject({ baseOffset: 3, logStartOffset: 3 });
   });
 
-  it('reports how many deleted records were still waiting for delayed delivery', async () => {
+  it('DeleteRecords reports how many deleted records were still waiting for delayed delivery', async () => {
     const headers = [{ key: 'barnabas.delay.ms', value: Buffer.from('60000') }];
     const records = [v1.Record.create({ headers }), v1.Record.create()];
     const payload = { $case: 'records' as const, records: { records } };
@@ -144,7 +144,7 @@ describe('DeleteRecords', () => {
 });
 
 describe('InitProducerId', () => {
-  it('allocates producer ids from a block, and requests another block when it is used up', async () => {
+  it('InitProducerId allocates producer ids from a block, and requests another block when it is used up', async () => {
     const responses = await Promise.all(Array.from({ length: 5 }, () => broker.log.initProducerId({})));
     expect(responses.map(({ producerId }) => producerId).sort()).toEqual([0, 1, 2, 3, 4]);
     expect(responses.every(({ producerEpoch }) => producerEpoch === 0)).toBe(true);
@@ -159,7 +159,7 @@ describe('DescribeConfigs', () => {
     return entry === undefined ? errorCodeOf(results[0]?.error) : [entry.value, v1.ConfigSource[entry.source]];
   };
 
-  it('reports the source of each configuration value', async () => {
+  it('DescribeConfigs reports the source of each configuration value', async () => {
     await broker.stop();
     broker = await TestBroker.start({ config: { 'log.retention.hours': 2, 'message.max.bytes': 5000 } });
     await broker.topic('orders', 1, { 'retention.bytes': '77' });

@@ -10,7 +10,7 @@ function read(history: BrokerHistory, subject: v1.HistorySubject, names: string[
   return Object.fromEntries(series.map(({ name, metric, values }) => [`${name} ${metric}`.trim(), values]));
 }
 
-test('records traffic per topic, and excludes internal topics from the broker total', () => {
+test('a broker records traffic per topic, and excludes internal topics from the broker total', () => {
   const clock = createClock();
   const history = new BrokerHistory(1, clock);
   history.appended('orders', 3, 300);
@@ -25,7 +25,7 @@ test('records traffic per topic, and excludes internal topics from the broker to
   expect(topics['__consumer_offsets records_in']).toEqual([1]);
 });
 
-test('samples disk usage soon after startup, then every 30 seconds until it is stopped', async () => {
+test('a broker samples disk usage soon after startup, then every 30 seconds until it is stopped', async () => {
   const clock = createClock();
   const history = new BrokerHistory(1, clock);
   let samples = 0;

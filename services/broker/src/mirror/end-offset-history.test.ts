@@ -16,7 +16,7 @@ test('a mirror of an idle source stays up to date while the source responds', ()
   expect(marks.completeUntil(9)).toBeUndefined();
 });
 
-test('uses the lower end offset after the source’s log is truncated', () => {
+test('mirror lag tracking uses the lower end offset after the source’s log is truncated', () => {
   const marks = new EndOffsetHistory();
   marks.record(1_000, 30, 0);
   marks.record(2_000, 20, 0);

@@ -55,7 +55,7 @@ function positions(sourceOffsets: Offsets, hidden: Offsets = {}) {
   };
 }
 
-test('copies the source’s committed offsets, capped at the end of the mirror', async () => {
+test('group offset mirroring copies the source’s committed offsets, capped at the end of the mirror', async () => {
   const { follow, committed, state, writes } = positions({ billing: 7, ahead: 12 });
   expect(await follow()).toEqual([]);
   const copy = { topic: 'west.orders', partition: 0, offset: 7, metadata: 'm', mirrored: true };
@@ -68,7 +68,7 @@ test('copies the source’s committed offsets, capped at the end of the mirror',
   expect(committed.get('ahead')).toMatchObject({ offset: 12 });
 });
 
-test('copies an offset again if it was deleted or overwritten locally', async () => {
+test('group offset mirroring copies an offset again if it was deleted or overwritten locally', async () => {
   const { follow, committed } = positions({ billing: 7, audit: 7 });
   await follow();
   committed.delete('billing');
@@ -80,7 +80,7 @@ test('copies an offset again if it was deleted or overwritten locally', async ()
   ]);
 });
 
-test('reports a group whose offsets cannot be copied, and still copies the others', async () => {
+test('group offset mirroring reports a group whose offsets cannot be copied, and still copies the others', async () => {
   const hidden = new BarnabasError('GROUP_AUTHORIZATION_FAILED', 'hidden');
   const { follow, committed } = positions({ secret: hidden, busy: 3, billing: 7 });
   const failures = await follow();
@@ -89,7 +89,7 @@ test('reports a group whose offsets cannot be copied, and still copies the other
   expect(failures.join()).toContain('committed offsets of group busy: The group has active members');
 });
 
-test('deletes a mirrored offset only if the source has deleted it', async () => {
+test('group offset mirroring deletes a mirrored offset only if the source has deleted it', async () => {
   const { follow, committed, state } = positions({ billing: 7, secret: 7 });
   await follow();
   committed.set('own', { topic: 'west.orders', partition: 0, offset: 3 });
@@ -101,7 +101,7 @@ test('deletes a mirrored offset only if the source has deleted it', async () => 
   expect([...committed.keys()]).toEqual(['secret', 'own']);
 });
 
-test('does not overwrite offsets once the topic has been promoted', async () => {
+test('group offset mirroring does not overwrite offsets once the topic has been promoted', async () => {
   const { follow, committed, promoteWhenAsked } = positions({ billing: 7 });
   promoteWhenAsked();
   expect(await follow()).toEqual([]);

@@ -73,7 +73,7 @@ beforeEach(() => {
   follow = () => positions.follow([pair, dead], () => true);
 });
 
-test('copies share group state up to the end of the mirror, and writes it only when it changes', async () => {
+test('share group mirroring copies share group state up to the end of the mirror, and writes it only when it changes', async () => {
   source.states.set('workers', stateOf('workers', 4));
   expect(await follow()).toEqual([]);
   expect(local.states.get('workers')).toMatchObject({
@@ -88,14 +88,14 @@ test('copies share group state up to the end of the mirror, and writes it only w
   expect(local.states.get('workers')?.partitions).toMatchObject([{ startOffset: 5 }]);
 });
 
-test('reports a share group that cannot be copied, and still copies the others', async () => {
+test('share group mirroring reports a share group that cannot be copied, and still copies the others', async () => {
   for (const id of ['busy', 'workers']) source.states.set(id, stateOf(id, 4));
   local.busy.add('busy');
   expect(await follow()).toEqual([expect.stringContaining('share group busy: The group has active members')]);
   expect([...local.states.keys()]).toEqual(['workers']);
 });
 
-test('deletes the copy of a deleted share group, but keeps unauthorized and local groups', async () => {
+test('share group mirroring deletes the copy of a deleted share group, but keeps local groups and groups that it may not read', async () => {
   for (const id of ['gone', 'hidden']) source.states.set(id, stateOf(id, 4));
   local.states.set('own', stateOf('own', 1));
   await follow();

@@ -25,7 +25,7 @@ function rangesIn(batches: Buffer): readonly string[] {
 }
 
 describe('batches from a source cluster', () => {
-  test('appends contiguous batches unchanged, and reports where leader epochs begin', () => {
+  test('a mirror appends contiguous batches unchanged, and reports where leader epochs begin', () => {
     const sent = Buffer.concat([batch(5, ['a', 'b'], 3), batch(7, ['c'], 4), batch(8, ['d'], 4)]);
     const { batches, endOffset, epochs } = continuationOf(sent, 5, 3);
     expect(batches).toEqual(sent);
@@ -33,7 +33,7 @@ describe('batches from a source cluster', () => {
     expect(epochs).toEqual([{ leaderEpoch: 4, startOffset: 7 }]);
   });
 
-  test('fills compaction gaps with empty batches', () => {
+  test('a mirror fills compaction gaps with empty batches', () => {
     const merged = fillerBatch({ baseOffset: 2, lastOffset: 8, partitionLeaderEpoch: 0 });
     const sent = Buffer.concat([batch(0, ['seen']), merged, batch(12, ['a'])]);
     const { batches, endOffset } = continuationOf(sent, 5, 0);
@@ -41,11 +41,11 @@ describe('batches from a source cluster', () => {
     expect(endOffset).toBe(13);
   });
 
-  test('rejects a non-empty batch that starts before the log end offset', () => {
+  test('a mirror rejects a non-empty batch that starts before the log end offset', () => {
     expect(() => continuationOf(batch(3, ['a', 'b', 'c']), 4, 0)).toThrow('batch that starts at offset 3');
   });
 
-  test('fills a gap that is too large for one batch with several empty batches', () => {
+  test('a mirror fills a gap that is too large for one batch with several empty batches', () => {
     expect(rangesIn(fillers(1, 2 ** 31 + 5))).toEqual([`1-${2 ** 31} empty`, `${2 ** 31 + 1}-${2 ** 31 + 4} empty`]);
   });
 });
@@ -53,7 +53,7 @@ describe('batches from a source cluster', () => {
 describe('producer ids from a source cluster', () => {
   const [west, east, north] = ['west', 'east', 'north'] as const;
 
-  test('maps producer ids in the mirror, and restores them when mirroring back', () => {
+  test('a mirror remaps the source’s producer ids, and mirroring back restores them', () => {
     const sent = Buffer.concat([batch(0, ['a'], 0, 1000), batch(1, ['b'])]);
     mapProducers(sent, producerNamespace(west, east));
     const ids = [...splitBatches(sent)].map(({ header }) => header.producerId);
@@ -64,7 +64,7 @@ describe('producer ids from a source cluster', () => {
     expect(readBatchHeader(sent, 0).producerId).toBe(1000);
   });
 
-  test('rejects a corrupt batch instead of recomputing its checksum', () => {
+  test('a mirror rejects a corrupt batch instead of recomputing its checksum', () => {
     const sent = batch(0, ['a'], 0, 1000);
     sent.writeUInt8(sent.readUInt8(sent.length - 2) ^ 1, sent.length - 2);
     expect(() => mapProducers(sent, producerNamespace(west, east))).toThrow(
@@ -83,7 +83,7 @@ describe('producer ids from a source cluster', () => {
     }
   });
 
-  test('rejects a source that is this cluster itself', () => {
+  test('a mirror rejects a source cluster that is the local cluster itself', () => {
     expect(() => producerNamespace(west, west)).toThrow('this cluster itself');
   });
 });

@@ -42,7 +42,7 @@ describe('ProduceStream', () => {
     await broker.topic('orders');
   });
 
-  it('appends requests in order, even before the log is open, and responds by correlation id', async () => {
+  it('ProduceStream appends requests in order, even before the log is open, and responds by correlation id', async () => {
     const responses = open();
     for (let id = 0; id < 20; id++) send(responses, id, produceRequest([recordsEntry('orders', ['a', 'b'])]));
     for (let id = 0; id < 20; id++) {
@@ -53,7 +53,7 @@ describe('ProduceStream', () => {
     expect(await responses.end()).toBeUndefined();
   });
 
-  it('responds with an error to an invalid request, and keeps the stream open', async () => {
+  it('ProduceStream responds with an error to an invalid request, and keeps the stream open', async () => {
     const responses = open();
     send(responses, 1, undefined);
     send(responses, 2, produceRequest([]));
@@ -68,7 +68,7 @@ describe('ProduceStream', () => {
     expect(errorCodeOf(bad.response?.results[0]?.error)).toBe('CORRUPT_MESSAGE');
   });
 
-  it('with answer_early, responds to completed entries while others wait for replicas', async () => {
+  it('with answer_early, ProduceStream responds to completed entries while other entries wait for replicas', async () => {
     broker.controller.createTopic('waiting', [{ leader: 1, replicas: [1, 2], isr: [1, 2] }]);
     await broker.caughtUp();
     const responses = open();
@@ -79,7 +79,7 @@ describe('ProduceStream', () => {
     expect(response?.results).toMatchObject([{ entry: 1, topic: 'orders', baseOffset: 0, error: undefined }]);
   });
 
-  it('sends no response for acks=none, even on failure', async () => {
+  it('ProduceStream sends no response for acks=none, even on failure', async () => {
     const responses = open();
     send(responses, 1, produceRequest([recordsEntry('orders', ['a'])], v1.Acks.NONE));
     send(responses, 2, produceRequest([recordsEntry('missing', ['a'])], v1.Acks.NONE));
@@ -91,7 +91,7 @@ describe('ProduceStream', () => {
     expect(responses.messages.map((message) => message.correlationId)).toEqual([4]);
   });
 
-  it('responds to all requests before it ends a stream that the client has half-closed', async () => {
+  it('ProduceStream responds to all requests before it ends a stream that the client has half-closed', async () => {
     const responses = open();
     for (let id = 0; id < 5; id++) send(responses, id, produceRequest([recordsEntry('orders', ['a'])]));
     responses.stream.end();
@@ -99,7 +99,7 @@ describe('ProduceStream', () => {
     expect(responses.messages).toHaveLength(5);
   });
 
-  it('keeps the fully received requests of a client that cancels its stream', async () => {
+  it('ProduceStream keeps the fully received requests of a client that cancels its stream', async () => {
     const responses = open();
     send(responses, 1, produceRequest([recordsEntry('orders', ['a'])]));
     await responseTo(responses, 1);
@@ -113,7 +113,7 @@ describe('ProduceStream', () => {
     expect(broker.metrics.sample('barnabas_queued_request_bytes')).toBe(0);
   });
 
-  it('keeps serving after a client cancels its gRPC call', async () => {
+  it('ProduceStream keeps serving after a client cancels its gRPC call', async () => {
     const connector = createConnector();
     const channel = connector.channel(await broker.serveGrpc());
     const responses = open(channel.client(v1.LogServiceDefinition));
@@ -136,7 +136,7 @@ describe('ProduceStream with a slow disk', () => {
     broker = await TestBroker.start({ config, writeHighWaterBytes: 50 * KiB });
   });
 
-  it('pauses streams to bound queued bytes, and loses no request', async () => {
+  it('ProduceStream pauses streams to bound queued bytes, and loses no request', async () => {
     const topicId = await broker.topic('orders');
     await broker.log.produce(produceRequest([batchEntry('orders', batch())]));
     const release = broker.store(topicId).stallWrites();
@@ -166,7 +166,7 @@ describe('ProduceStream with a slow disk', () => {
     expect(await endOf('orders')).toBe(1 + counts.reduce((sum, count) => sum + count, 0));
   });
 
-  it('limits the queued bytes of one stream, while other streams continue', async () => {
+  it('ProduceStream limits the queued bytes of one stream, while other streams continue', async () => {
     const slow = await broker.topic('slow');
     await broker.topic('orders');
     await broker.log.produce(produceRequest([batchEntry('slow', batch())]));
@@ -187,7 +187,7 @@ describe('ProduceStream with a slow disk', () => {
     other.stream.cancel();
   });
 
-  it('stops reading from a client that does not read its responses', async () => {
+  it('ProduceStream stops reading from a client that does not read its responses', async () => {
     await broker.topic('orders');
     const responses = open();
     responses.stream.pause();

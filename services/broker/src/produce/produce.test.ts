@@ -27,7 +27,7 @@ async function endOf(topic: string, partition = 0): Promise<number | undefined> 
 }
 
 describe('Produce', () => {
-  it('appends batches and records, and returns their offsets', async () => {
+  it('Produce appends batches and records, and returns their offsets', async () => {
     await broker.topic('orders');
     const first = await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['a', 'b']))]));
     expect(first.results).toEqual([
@@ -47,7 +47,7 @@ describe('Produce', () => {
     expect(await endOf('orders')).toBe(3);
   });
 
-  it('does not modify the batch buffer of an in-process caller', async () => {
+  it('Produce does not modify the batch buffer of an in-process caller', async () => {
     await broker.topic('orders');
     // Give the batch its own memory, which the log would take over if it had come from the network.
     const batch = Buffer.from(new Uint8Array(batchOf(['a', 'b'])).buffer);
@@ -59,7 +59,7 @@ describe('Produce', () => {
     expect(batch.equals(before)).toBe(true);
   });
 
-  it('returns a result for each entry of a request, even if a partition appears twice', async () => {
+  it('Produce returns a result for each entry of a request, even if a partition appears twice', async () => {
     await broker.topic('orders', 2);
     const { results } = await broker.log.produce(
       produceRequest([
@@ -78,7 +78,7 @@ describe('Produce', () => {
     expect(errorCodeOf(results[1]?.error)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  it('responds to acks=none without offsets, once the batch is queued for the disk', async () => {
+  it('Produce responds to acks=none without offsets, once the batch is queued for the disk', async () => {
     await broker.topic('orders');
     const { results } = await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['a']))], v1.Acks.NONE));
     expect(results[0]).toMatchObject({ baseOffset: -1, logStartOffset: -1, error: undefined });
@@ -103,7 +103,7 @@ describe('Produce', () => {
     expect(results[0]?.logAppendTimeMs).toBeGreaterThanOrEqual(before);
   });
 
-  it('does not respond before the batch is on disk', async () => {
+  it('Produce does not respond before the batch is on disk', async () => {
     const topicId = await broker.topic('orders');
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     const release = broker.store(topicId).stallWrites();
@@ -119,7 +119,7 @@ describe('Produce', () => {
     expect(await endOf('orders')).toBe(2);
   });
 
-  it('fails with REQUEST_TIMED_OUT if the disk write does not complete in time', async () => {
+  it('Produce fails with REQUEST_TIMED_OUT if the disk write does not complete in time', async () => {
     const topicId = await broker.topic('orders');
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     const release = broker.store(topicId).stallWrites();
@@ -132,7 +132,7 @@ describe('Produce', () => {
 describe('Produce request validation', () => {
   const call = (request: v1.ProduceRequest) => broker.log.produce(request);
 
-  it('rejects a request with no entries, too many entries or a negative timeout', async () => {
+  it('Produce rejects a request with no entries, too many entries or a negative timeout', async () => {
     await expect(call(produceRequest([]))).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
     const tooManyEntries = Array.from({ length: 10_001 }, () => recordsEntry('orders', []));
     await expect(call(produceRequest(tooManyEntries))).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
@@ -140,12 +140,12 @@ describe('Produce request validation', () => {
     await expect(call(negative)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   });
 
-  it('rejects a request with an invalid acks value', async () => {
+  it('Produce rejects a request with an invalid acks value', async () => {
     const request = produceRequest([recordsEntry('orders', ['a'])], 9 as v1.Acks);
     await expect(call(request)).rejects.toMatchObject({ errorName: 'INVALID_REQUIRED_ACKS' });
   });
 
-  it('rejects a request larger than socket.request.max.bytes', async () => {
+  it('Produce rejects a request larger than socket.request.max.bytes', async () => {
     const small = await TestBroker.start({
       config: { 'socket.request.max.bytes': 5000, 'message.max.bytes': 4000 },
     });
@@ -161,7 +161,7 @@ describe('Produce request validation', () => {
 describe('Produce entry validation', () => {
   beforeEach(() => broker.topic('orders'));
 
-  it('rejects an unknown topic or partition, and an invalid topic name', async () => {
+  it('Produce rejects an unknown topic or partition, and an invalid topic name', async () => {
     const batch = batchOf(['a']);
     expect(await entryErrorOf(batchEntry('missing', batch))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     expect(await entryErrorOf(batchEntry('orders', batch, 1))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
@@ -171,7 +171,7 @@ describe('Produce entry validation', () => {
     expect(await entryErrorOf(batchEntry('x'.repeat(250), batch))).toBe('INVALID_TOPIC_EXCEPTION');
   });
 
-  it('rejects an entry without a partition, or with a missing or empty payload', async () => {
+  it('Produce rejects an entry without a partition, or with a missing or empty payload', async () => {
     const payload = { $case: 'batch' as const, batch: batchOf(['a']) };
     expect(await entryErrorOf({ topic: 'orders', partition: undefined, payload })).toBe('INVALID_REQUEST');
     expect(await entryErrorOf({ topic: 'orders', partition: 0 })).toBe('INVALID_REQUEST');
@@ -226,7 +226,7 @@ describe('Produce entry validation', () => {
     expect(await entryErrorOf({ topic: 'orders', partition: 0, payload })).toBe('INVALID_TIMESTAMP');
   });
 
-  it('rejects an entry for a partition that has another leader or none', async () => {
+  it('Produce rejects an entry for a partition that has another leader or none', async () => {
     broker.controller.createTopic('elsewhere', [{ leader: 2 }, { leader: -1, replicas: [2], isr: [2] }]);
     await broker.caughtUp();
     const { results } = await broker.log.produce(
@@ -239,7 +239,7 @@ describe('Produce entry validation', () => {
     expect(results[0]?.error?.message).toContain('leader of elsewhere-0 is broker 2');
   });
 
-  it('returns UNKNOWN_LEADER_EPOCH for a newer leader epoch before it checks the sequence number', async () => {
+  it('Produce returns UNKNOWN_LEADER_EPOCH for a newer leader epoch before it checks the sequence number', async () => {
     const topicId = await broker.topic('led');
     broker.controller.changePartition(topicId, 0, { leader: 1 });
     await broker.caughtUp();

@@ -42,14 +42,17 @@ test.each([
   ['subject', [frameOf(3)], 'schema id 3, which is not registered'],
   ['subject', [Buffer.from('{"id":1}')], 'does not start with a schema id'],
   ['subject', [Buffer.alloc(0)], 'does not start with a schema id'],
-] as const)('checks schema ids with value.schema.validation=%s: %j', async (validation, values, expected) => {
-  const gate = new SchemaGate({ registry, onFault: fail });
-  const outcome = await passed(gate, partitionWith(validation), Buffer.concat([batch(frameOf(1)), batch(...values)]));
-  expect(outcome).toContain(expected);
-  if (expected !== 'appended') expect(outcome).toMatch(/^INVALID_RECORD: Topic orders/);
-});
+] as const)(
+  'with value.schema.validation=%s, the broker accepts or rejects the values %j by their schema ids',
+  async (validation, values, expected) => {
+    const gate = new SchemaGate({ registry, onFault: fail });
+    const outcome = await passed(gate, partitionWith(validation), Buffer.concat([batch(frameOf(1)), batch(...values)]));
+    expect(outcome).toContain(expected);
+    if (expected !== 'appended') expect(outcome).toMatch(/^INVALID_RECORD: Topic orders/);
+  },
+);
 
-test('keeps the order of a partition’s entries, and a rejected entry does not block later ones', async () => {
+test('schema validation keeps the order of a partition’s produce entries, and a rejected entry does not block later ones', async () => {
   let release = (): void => undefined;
   const slow = new Promise<void>((resolve) => (release = resolve));
   let reads = 0;

@@ -12,13 +12,13 @@ function records(baseOffset: number): Buffer {
   return batch;
 }
 
-test('sends a batch unchanged if it starts at the follower’s log end offset', () => {
+test('the leader sends a batch unchanged if it starts at the follower’s log end offset', () => {
   const batch = records(19);
   expect(alignBatchTo(19, batch)).toBe(batch);
   expect(alignBatchTo(15, FILLER)).toBe(FILLER);
 });
 
-test('trims an empty batch left by compaction to start at the follower’s log end offset', () => {
+test('the leader trims an empty batch left by compaction to start at the follower’s log end offset', () => {
   const rest = alignBatchTo(19, FILLER) ?? Buffer.alloc(0);
   const { baseOffset, lastOffset, partitionLeaderEpoch, recordCount } = validateBatch(rest, 0);
   expect({ baseOffset, lastOffset, partitionLeaderEpoch, recordCount }).toEqual({
@@ -29,7 +29,7 @@ test('trims an empty batch left by compaction to start at the follower’s log e
   });
 });
 
-test('does not trim a batch with records, or a batch that does not contain the offset', () => {
+test('the leader does not trim a batch with records, or a batch that does not contain the offset', () => {
   expect(alignBatchTo(20, records(19))).toBeUndefined();
   expect(alignBatchTo(14, FILLER)).toBeUndefined();
   expect(alignBatchTo(25, FILLER)).toBeUndefined();

@@ -55,7 +55,7 @@ beforeEach(() => {
 
 const nextTick = () => Promise.resolve();
 
-it('combines the writes of one event loop turn into one message, in order', async () => {
+it('a coalescing stream combines the writes of one event loop turn into one message, in order', async () => {
   stream.write(1);
   stream.write(2);
   expect(underlying.written).toEqual([]);
@@ -68,7 +68,7 @@ it('combines the writes of one event loop turn into one message, in order', asyn
   expect(stream.bufferedBytes).toBe(7);
 });
 
-it('flushes at once when a combined message reaches its byte or message limit', () => {
+it('a coalescing stream flushes at once when a combined message reaches its byte or message limit', () => {
   stream.write(1);
   stream.write(256 * 1024);
   expect(underlying.written).toEqual([[1, 256 * 1024]]);
@@ -76,7 +76,7 @@ it('flushes at once when a combined message reaches its byte or message limit', 
   expect(underlying.written.map(({ length }) => length)).toEqual([2, 128]);
 });
 
-it('signals backpressure and drain from the underlying stream without dropping messages', async () => {
+it('a coalescing stream signals backpressure and drain from the underlying stream without dropping messages', async () => {
   underlying.isFull = true;
   expect(stream.write(1)).toBe(true);
   await nextTick();
@@ -89,7 +89,7 @@ it('signals backpressure and drain from the underlying stream without dropping m
   expect(underlying.written).toEqual([[1], [2, 3]]);
 });
 
-it('delivers combined messages one at a time, and none after the stream is ended locally', () => {
+it('a coalescing stream delivers combined messages one at a time, and none after the stream is ended locally', () => {
   onPart = (part) => {
     if (part === 2) stream.end(new BarnabasError('STALE_BROKER_EPOCH', 'another stream'));
   };
@@ -101,7 +101,7 @@ it('delivers combined messages one at a time, and none after the stream is ended
 it.each([
   ['it is cancelled', () => stream.cancel()],
   ['the underlying stream closes', () => underlying.listener?.onClose(undefined)],
-])('neither delivers nor writes after %s', async (_, finish) => {
+])('a coalescing stream neither delivers nor writes after %s', async (_, finish) => {
   stream.write(1);
   onPart = () => finish();
   underlying.listener?.onMessage({ parts: [1, 2] });
@@ -111,7 +111,7 @@ it.each([
   expect(underlying.written).toEqual([]);
 });
 
-it('flushes pending messages before it ends the stream', () => {
+it('a coalescing stream flushes pending messages before it ends the stream', () => {
   stream.write(1);
   stream.end();
   expect(underlying.written).toEqual([[1]]);

@@ -196,7 +196,7 @@ describe('a follower’s stream to its leader', () => {
     expect(fixture.leaders).toHaveLength(1);
   });
 
-  it('reconnects if the leader is silent for replica.socket.timeout.ms despite pings', () => {
+  it('a follower reconnects if the leader is silent for replica.socket.timeout.ms despite pings', () => {
     fixture.startFollowing();
     const { leader } = fixture;
     fixture.time.advance(TIMEOUT_MS / 2);
@@ -236,7 +236,7 @@ describe('a follower’s stream to its leader', () => {
     expect(fixture.leaders).toHaveLength(1);
   });
 
-  it('reconnects only once if the stream ended while the leader’s address was unknown', () => {
+  it('a follower reconnects only once if the stream ended while the leader’s address was unknown', () => {
     fixture.startFollowing();
     fixture.isKnown = false;
     // Like the core, attach in the same turn. That attempt fails at once, and starts its backoff during the close.
@@ -284,7 +284,7 @@ describe('a partition that is being replicated', () => {
     ]);
   });
 
-  it('sends one acknowledgement per event loop turn, with the latest offsets', async () => {
+  it('a follower sends one acknowledgement per event loop turn, with the latest offsets', async () => {
     fixture.startFollowing(4);
     fixture.link.acknowledge(fixture.partition, 4);
     fixture.link.acknowledge(fixture.partition, 4);
@@ -295,7 +295,7 @@ describe('a partition that is being replicated', () => {
     expect(fixture.leader.received.slice(3)).toEqual([{ part: { $case: 'acknowledge', acknowledge: { partitions } } }]);
   });
 
-  it('a follower reports a full disk in only one acknowledgement', async () => {
+  it('a follower reports a full disk in one acknowledgement, and does not repeat the flag in the next', async () => {
     fixture.startFollowing(4);
     fixture.link.acknowledge(fixture.partition, 4, true);
     fixture.link.acknowledge(fixture.partition, 4);

@@ -105,7 +105,7 @@ describe('the replication handshake', () => {
 });
 
 describe('follow requests', () => {
-  it('reports whether and where the follower’s log diverges', async () => {
+  it('the leader reports whether and where the follower’s log diverges', async () => {
     await produce('a', 'b');
     const follower = await startFollower();
     follower.stream.write(follow({ handle: 1 }));
@@ -116,7 +116,7 @@ describe('follow requests', () => {
     expect(await positionOf(follower, 3)).toEqual({ $case: 'diverging', diverging: { epoch: 0, endOffset: 2 } });
   });
 
-  it('restarts a follower at the batch that contains the log start offset', async () => {
+  it('the leader restarts a follower at the batch that contains the log start offset', async () => {
     await produce('a', 'b', 'c');
     const request = { entries: [{ topic: 'orders', partition: 0, beforeOffset: 2 }] };
     // A fenced follower does not hold back the high watermark.
@@ -166,7 +166,7 @@ describe('follow requests', () => {
 });
 
 describe('replicated batches', () => {
-  it('sends batches unchanged and within credit, as soon as they are appended', async () => {
+  it('the leader sends batches unchanged and within credit, as soon as they are appended', async () => {
     await produce('a');
     const follower = await startFollower();
     follower.stream.write(follow());
@@ -192,7 +192,7 @@ describe('replicated batches', () => {
   });
 });
 
-it('an in-sync partition does not wait for credit that a lagging partition has used up', async () => {
+it('an in-sync partition does not wait for flow-control credit that a lagging partition has used up', async () => {
   await produce('a');
   const follower = await startFollower();
   follower.stream.write(follow({ handle: 1 }));
@@ -213,7 +213,7 @@ it('an in-sync partition does not wait for credit that a lagging partition has u
 });
 
 describe('follower acknowledgements', () => {
-  it('acknowledgements add the follower to the ISR and advance the high watermark, which it then receives', async () => {
+  it('a follower’s acknowledgements add it to the ISR and advance the high watermark, which the leader then sends to it', async () => {
     const follower = await startFollower();
     follower.stream.write(follow());
     await positionOf(follower);
@@ -234,7 +234,7 @@ describe('follower acknowledgements', () => {
     await follower.find(({ part }) => part?.$case === 'marks' && part.marks.partitions[0]?.highWatermark === 1);
   });
 
-  it('fails the stream for an acknowledgement beyond the log end, and ignores one for an unknown request', async () => {
+  it('the leader fails the stream for an acknowledgement beyond the log end, and ignores one for an unknown request', async () => {
     const follower = await startFollower();
     follower.stream.write(acknowledge(5, 99));
     follower.stream.write(follow());
@@ -244,7 +244,7 @@ describe('follower acknowledgements', () => {
     expect(broker.controller.proposals).toEqual([]);
   });
 
-  it('retries a rejected ISR expansion when the follower’s registration changes', async () => {
+  it('the leader retries a rejected ISR expansion when the follower’s registration changes', async () => {
     broker.controller.proposalErrors.push(new BarnabasError('INELIGIBLE_REPLICA', 'not now'));
     const follower = await startFollower();
     follower.stream.write(follow());
@@ -266,7 +266,7 @@ describe('follower acknowledgements', () => {
   });
 });
 
-it('closes the stream of a follower that is silent for replica.socket.timeout.ms', async () => {
+it('the leader closes the stream of a follower that is silent for replica.socket.timeout.ms', async () => {
   await broker.stop();
   broker = await TestBroker.start({ config: { 'replica.socket.timeout.ms': 30 } });
   const follower = connect();

@@ -33,7 +33,7 @@ describe('a token bucket', () => {
 describe('leader replication throttle', () => {
   const rules = { rate: () => 1000, names: (_topic: string, partition: number) => partition === 0 };
 
-  it('delays a throttled replica that is catching up, and notifies it when it may continue', () => {
+  it('the leader throttle delays a throttled replica that is catching up, and notifies it when it may continue', () => {
     const clock = createClock();
     const throttle = new LeaderThrottle(rules, clock, clock);
     let opened = 0;
@@ -50,7 +50,7 @@ describe('leader replication throttle', () => {
     throttle.stop();
   });
 
-  it('neither delays nor counts in-sync or unthrottled replicas', () => {
+  it('the leader throttle neither delays nor counts in-sync or unthrottled replicas', () => {
     const clock = createClock();
     const throttle = new LeaderThrottle(rules, clock, clock);
     const waiting = { throttleOpened: () => {} };
@@ -66,7 +66,7 @@ describe('leader replication throttle', () => {
 });
 
 describe('follower replication throttle', () => {
-  it('grants credit at the broker’s rate across all leaders, and only while a partition is throttled', () => {
+  it('the follower throttle grants credit at the broker’s rate across all leaders, and only while a partition is throttled', () => {
     const clock = createClock();
     const bucket = new TokenBucket(() => 1000, clock);
     const granted = [0, 0];
@@ -87,7 +87,7 @@ describe('follower replication throttle', () => {
     expect((granted[0] ?? 0) + (granted[1] ?? 0)).toBe(2000);
   });
 
-  it('never grants more outstanding credit than the window', () => {
+  it('the follower throttle never grants more outstanding credit than the window', () => {
     const clock = createClock();
     let granted = 0;
     const bucket = new TokenBucket(() => 1e9, clock);

@@ -25,7 +25,7 @@ it('the aggregating logger writes lines unchanged if there are only a few', () =
   expect(lines).toHaveLength(3);
 });
 
-it('aggregates many similar lines into one, with their count and the first partition', () => {
+it('the aggregating logger aggregates many similar lines into one, with their count and the first partition', () => {
   for (let partition = 0; partition < 1000; partition++) log.info('changed', { topic: 'a', partition });
   log.flush();
   expect(lines).toEqual([['changed', { partitions: 1000, firstTopic: 'a', firstPartition: 0 }]]);

@@ -39,11 +39,11 @@ test.each([
   ['400 MiB', 400 * MIB, 32 * MIB],
   ['10 GiB', 10_240 * MIB, 512 * MIB],
   ['4 TiB', 4 * 1024 * 1024 * MIB, 1024 * MIB],
-])('computes the reserved free space for a disk of %s', (_size, totalBytes, expected) => {
+])('the disk space monitor computes the reserved free space for a disk of %s', (_size, totalBytes, expected) => {
   expect(reserveOf(totalBytes)).toBe(expected);
 });
 
-test('rejects client writes before the disk is full, and accepts coordinator writes for longer', () => {
+test('the disk space monitor rejects client writes before the disk is full, and accepts coordinator writes for longer', () => {
   setFreeMib(0, 21);
   setFreeMib(1, 90);
   expect(monitor.writeError(partitionId(0), MIB)).toBeUndefined();
@@ -60,7 +60,7 @@ test('rejects client writes before the disk is full, and accepts coordinator wri
   expect(monitor.writeError(partitionId(0, '__consumer_offsets'), MIB)?.errorName).toBe('KAFKA_STORAGE_ERROR');
 });
 
-test('accepts writes again once a full disk has free space well above the reserve', () => {
+test('the disk space monitor accepts writes again once a full disk has free space well above the reserve', () => {
   setFreeMib(0, 20);
   expect(monitor.writeError(partitionId(0), 1)).toBeDefined();
   setFreeMib(0, 22);
@@ -74,7 +74,7 @@ test('accepts writes again once a full disk has free space well above the reserv
   ]);
 });
 
-test('reports the replicas on full disks whose leadership should move', () => {
+test('the disk space monitor reports the replicas on full disks whose leadership should move', () => {
   const on = (partition: number, topic = 't') => ({ ...partitionId(partition, topic), replicas: [7, 8] });
   const all = [on(0), on(1), on(2), on(0, '__consumer_offsets'), { ...partitionId(0, 'alone'), replicas: [7] }];
   for (const partition of [0, 1, 2]) setFreeMib(partition, partition === 1 ? 90 : 15);
@@ -96,7 +96,7 @@ test('a log directory without disk statistics is never full', () => {
   expect(monitor.mayOpen(partitionId(5))).toBe(true);
 });
 
-test('allows reopening a log only once its disk has free space', () => {
+test('the disk space monitor allows reopening a log only once its disk has free space', () => {
   setFreeMib(0, 2);
   expect(monitor.mayOpen(partitionId(0))).toBe(false);
   setFreeMib(0, 8);

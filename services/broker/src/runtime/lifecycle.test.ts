@@ -84,7 +84,7 @@ test('leadership is confirmed at once while heartbeats succeed', async () => {
   }
 });
 
-test('when the WatchBroker stream closes, leadership is unconfirmed until a heartbeat, and the stream reopens', async () => {
+test('when the broker’s stream to the controller closes, leadership is unconfirmed until a heartbeat, and the stream reopens', async () => {
   await advance(3 * INTERVAL_MS);
   expect(watches).toHaveLength(1);
   watches[0]?.();
@@ -93,7 +93,7 @@ test('when the WatchBroker stream closes, leadership is unconfirmed until a hear
   expect([lifecycle.confirmLeadership(), watches.length]).toEqual([undefined, 2]);
 });
 
-test('after a stall, confirming leadership waits for a heartbeat and for metadata to catch up', async () => {
+test('after a broker process stalls, confirming leadership waits for a heartbeat and for metadata to catch up', async () => {
   // Advance time in one step, as if the process had been paused.
   time.advance(10 * INTERVAL_MS);
   respond = async () => ({ ...(await healthyResponse()), metadataOffset: 20 });
@@ -108,7 +108,7 @@ test('after a stall, confirming leadership waits for a heartbeat and for metadat
   expect(lifecycle.confirmLeadership()).toBeUndefined();
 });
 
-test('without a controller, confirming leadership waits for one failed heartbeat each time', async () => {
+test('while no controller is reachable, each leadership confirmation waits for one heartbeat to fail, and then proceeds', async () => {
   respond = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'cut off'));
   await advance(3 * INTERVAL_MS);
   let isConfirmed = false;

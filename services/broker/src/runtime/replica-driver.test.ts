@@ -88,7 +88,7 @@ function produceBatches(fixture: DriverFixture, batches: Buffer, ownsBuffer = fa
 
 describe('a stopped replica driver', () => {
   // Otherwise a concurrent reader would get OFFSET_OUT_OF_RANGE from an empty log.
-  it('returns no log after it stops, even if the log was already opening', async () => {
+  it('a stopped replica driver returns no log, even one that was already opening', async () => {
     const { driver, partition } = await createDriver();
     const opening = driver.openLog(partition);
     const stopping = driver.stop();
@@ -143,7 +143,7 @@ describe('a produce entry', () => {
     [true, 1n],
     [false, 0n],
   ])(
-    'modifies the batch buffer in place only if the caller transferred ownership: %s',
+    'a produce entry’s batch buffer is modified in place only if the caller transferred ownership: %s',
     async (handedOver, baseOffset) => {
       const fixture = await createDriver();
       await produceBatches(fixture, createBatch());

@@ -32,7 +32,7 @@ it('a broker is ready once it is in the ISR of every partition that it follows',
   expect(await isReady(inSync, { leader: 2, isr: [2] })).toBe(false);
 });
 
-it('readiness ignores leaderless partitions, its own leaderships and replicas being added', async () => {
+it('broker readiness ignores partitions that are leaderless, led by this broker, or being reassigned to it', async () => {
   expect(await isReady({ leader: -1, isr: [2] })).toBe(true);
   expect(await isReady({ leader: 1, isr: [1] })).toBe(true);
   expect(await isReady({ leader: 2, isr: [2], addingReplicas: [1] })).toBe(true);

@@ -22,7 +22,7 @@ const driver = {
   openLog: ({ topic }: { readonly topic: string }) => Promise.resolve((sizes[topic] = 30)),
 } as unknown as Driver;
 
-test('reports a tenant’s stored bytes and throughput for led partitions, opening logs of unknown size', () => {
+test('a broker reports a tenant’s stored bytes and throughput for the partitions it leads, opening logs of unknown size', () => {
   Object.assign(sizes, { 'shop.a': 12, 'shop.followed': 1_000, other: 1_000 });
   const clock = new VirtualTime();
   const meter = new TenantMeter({

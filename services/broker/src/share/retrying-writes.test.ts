@@ -93,7 +93,7 @@ test('an acknowledgement survives rejected appends, even if the record’s lock 
   expect([writes.isPaused, partition?.startOffset, partition?.progress.tried(0)]).toEqual([false, 1, undefined]);
 });
 
-test('responds to an acknowledgement when it is committed, even after the commit timeout', async () => {
+test('a share group acknowledgement gets its response when it is committed, even after the commit timeout', async () => {
   const { time, state, acknowledge } = group();
   state.commits = false;
   let response: readonly number[] | undefined;

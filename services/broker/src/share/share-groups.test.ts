@@ -125,7 +125,7 @@ test('consumers share a topic’s records, and accepted records stay accepted af
   expect(await next.got(2)).toEqual(['a/1', 'd/1']);
 });
 
-test('redelivers a released record, and dead-letters it with the reason at the delivery limit', async () => {
+test('a share group redelivers a released record, and dead-letters it with the reason at the delivery limit', async () => {
   const consumer = new WireConsumer({ deliveryCountLimit: 2, deadLetterTopic: 'dead' });
   await send('broken', { key: 'k', headers: { trace: '1' } });
   await consumer.got(1);
@@ -146,7 +146,7 @@ test('redelivers a released record, and dead-letters it with the reason at the d
   });
 });
 
-test('logs and counts a record that is dropped at the delivery limit', async () => {
+test('a share group logs and counts a record that is dropped at the delivery limit', async () => {
   const warn = jest.fn();
   await broker.stop();
   const logger: Logger = { ...silentLogger, warn, child: () => logger };
@@ -163,7 +163,7 @@ test('logs and counts a record that is dropped at the delivery limit', async () 
   );
 });
 
-test('holds back a record until the previous one with its key is accepted, without blocking other keys', async () => {
+test('a share group holds back a record until the previous one with its key is accepted, without blocking other keys', async () => {
   const consumer = new WireConsumer({ retryBackoffMs: 1 });
   for (const [key, value] of [
     ['a', 'a1'],
@@ -178,7 +178,7 @@ test('holds back a record until the previous one with its key is accepted, witho
   expect((await consumer.got(4))[3]).toBe('a2/1');
 });
 
-test('delivers a delayed record when it is due, and never delivers an expired one', async () => {
+test('a share group delivers a delayed record when it is due, and never delivers an expired one', async () => {
   const consumer = new WireConsumer();
   const now = Date.now();
   await send('later', { headers: { 'barnabas.deliver.at.ms': String(now + 300) } });
@@ -206,7 +206,7 @@ test('BY_DURATION starts at the first recent record, or at the log end if there 
   expect(settings).toMatchObject(hour);
 });
 
-test('dead-letters an expired record without delivering it, and unblocks its key', async () => {
+test('a share group dead-letters an expired record without delivering it, and unblocks its key', async () => {
   await send('too late', { key: 'k', headers: { 'barnabas.expires.at.ms': '1' } });
   await send('in time', { key: 'k' });
   const consumer = new WireConsumer({ deadLetterTopic: 'dead' });
@@ -216,7 +216,7 @@ test('dead-letters an expired record without delivering it, and unblocks its key
   expect([String(letter?.value), String(deliveries)]).toEqual(['too late', '0']);
 });
 
-test('delivers a redriven dead letter only to its own group', async () => {
+test('a dead letter that is requeued is delivered only to the share group that dead-lettered it', async () => {
   await send('for others', { headers: { 'barnabas.group.id': 'others' } });
   await send('for workers', { headers: { 'barnabas.group.id': 'workers' } });
   const consumer = new WireConsumer();
@@ -225,7 +225,7 @@ test('delivers a redriven dead letter only to its own group', async () => {
   expect((await describeShareGroup()).partitions[0]).toMatchObject({ startOffset: 2, depth: 0 });
 });
 
-test('redelivers a record when its lock expires or its consumer leaves', async () => {
+test('a share group redelivers a record when its lock expires or its consumer leaves', async () => {
   const slow = new WireConsumer({ recordLockDurationMs: 200 }, { maxRecords: 1 });
   await send('a');
   await slow.got(1);
@@ -292,7 +292,7 @@ test('while the state topic lacks replicas, consumers keep their records and ack
   expect(next).toBe('b/1');
 });
 
-test('keeps the locks of a consumer that disconnects while the state topic lacks replicas', async () => {
+test('a share group keeps the locks of a consumer that disconnects while the share state topic lacks replicas', async () => {
   stateTopic();
   for (const value of ['done', 'open']) await send(value);
   const disconnected = new WireConsumer();
@@ -312,7 +312,7 @@ test('keeps the locks of a consumer that disconnects while the state topic lacks
   expect(next.records).toEqual([]);
 });
 
-test('dead-letters a rejected record, resets and deletes the group, and rejects invalid requests', async () => {
+test('a share group dead-letters a rejected record, can be reset and deleted, and rejects invalid requests', async () => {
   const consumer = new WireConsumer({ deadLetterTopic: 'dead' });
   await send('a');
   await consumer.got(1);
@@ -336,7 +336,7 @@ test('dead-letters a rejected record, resets and deletes the group, and rejects 
   expect(SHARE_GROUP_STATE_TOPIC).toBe('__share_group_state');
 });
 
-test('skips deleted records, and closes consumer streams when the topic is deleted', async () => {
+test('a share group skips deleted records, and closes consumer streams when the topic is deleted', async () => {
   for (const value of ['a', 'b', 'c', 'd']) await send(value);
   const first = new WireConsumer();
   await first.got(4);
@@ -353,7 +353,7 @@ test('skips deleted records, and closes consumer streams when the topic is delet
   expect((await describeShareGroup()).partitions).toEqual([]);
 });
 
-test('appends a released record again if retention could delete it before its redelivery', async () => {
+test('a share group appends a released record again if retention could delete it before its redelivery', async () => {
   await broker.stop();
   broker = await TestBroker.start({ config: { ...config, 'log.retention.ms': 1_000 } });
   await broker.topic('orders', 2);

@@ -55,12 +55,12 @@ async function committed(): Promise<[string[], number | undefined]> {
   return [values, found.offsets[0]?.offset];
 }
 
-test('commits a stream’s records together with its offsets', async () => {
+test('a streaming Transact call commits its records together with its consumer offsets', async () => {
   expect(await transact(BEGIN, records('a', 'b'), offsets(7), records('c'), COMMIT)).toBe(true);
   expect(await committed()).toEqual([['a', 'b', 'c'], 7]);
 });
 
-test('commits records and offsets in a single unary call', async () => {
+test('a unary Transact call commits records and consumer offsets together', async () => {
   const client = broker.connector.channel(BROKER_ADDRESS).client(v1.TransactionServiceDefinition);
   const request = v1.TransactRequest.create({ ...BEGIN, ...records('a'), ...offsets(3) });
   expect(await client.transact(request)).toMatchObject({ committed: true });
@@ -113,7 +113,7 @@ describe('a retried Transact call', () => {
     expect((await committed())[0]).toEqual(['a']);
   });
 
-  test('a retry succeeds if another producer committed the same call, although its condition no longer holds', async () => {
+  test('a retried Transact call is a duplicate if another producer committed it, even though its expected end offset is now stale', async () => {
     await send(call('a'));
     const [part] = records('b').records ?? [];
     const conditional = { requestId: 'b', records: [v1.TransactRecords.create({ ...part, expectedEndOffset: 2 })] };
@@ -123,25 +123,25 @@ describe('a retried Transact call', () => {
     expect((await committed())[0]).toEqual(['a', 'b']);
   });
 
-  test('executes a retry if the first attempt was aborted', async () => {
+  test('a retried Transact call is executed if the first attempt was aborted', async () => {
     expect(await transact({ ...BEGIN, ...call('a') })).toBe('INVALID_TXN_STATE');
     expect((await send(call('a'))).duplicate).toBeUndefined();
     expect((await committed())[0]).toEqual(['a']);
   });
 
-  test('recognizes a duplicate among the last 64 commits', async () => {
+  test('Transact recognizes a duplicate among the last 64 commits', async () => {
     for (let n = 0; n <= 64; n++) await send(call(`${n}`));
     await transact(BEGIN, COMMIT);
     expect((await send(call('1'))).duplicate).toBe(true);
     expect((await send(call('0'))).duplicate).toBeUndefined();
   });
 
-  test('a repeated call without a request id or a group member writes its records again', async () => {
+  test('a repeated Transact call without a request id or a group member writes its records again', async () => {
     for (const _ of [1, 2]) await send({ ...records('a'), ...offsets(1) });
     expect((await committed())[0]).toEqual(['a', 'a']);
   });
 
-  test('rejects an invalid request id', async () => {
+  test('Transact rejects an invalid request id', async () => {
     for (const request of [{ requestId: '' }, { requestId: 'x'.repeat(256) }, { requestId: 'a', prepare: true }]) {
       await expect(send(request)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
     }
@@ -168,7 +168,7 @@ test('a prepared transaction stays open until CompleteTransaction', async () => 
   expect((await committed())[0]).toEqual(['a', 'd']);
 });
 
-test('aborts the whole transaction if an expected end offset does not match', async () => {
+test('Transact aborts the whole transaction if an expected end offset does not match', async () => {
   const onlyAt = (expectedEndOffset: number, value: string): Request => ({
     records: [...(records(value).records ?? [])].map((item) => ({ ...item, expectedEndOffset })),
   });
@@ -177,13 +177,13 @@ test('aborts the whole transaction if an expected end offset does not match', as
   expect((await committed())[0]).toEqual(['a', 'b']);
 });
 
-test('aborts the transaction if the stream ends without a commit', async () => {
+test('Transact aborts the transaction if the stream ends without a commit', async () => {
   expect(await transact(BEGIN, records('a'), offsets(7))).toBe('INVALID_TXN_STATE');
   expect(await transact({ ...BEGIN, ...records('b'), ...COMMIT })).toBe(true);
   expect(await committed()).toEqual([['b'], -1]);
 });
 
-test('rejects a stream that begins no transaction, or begins two', async () => {
+test('Transact rejects a stream that begins no transaction, or begins two', async () => {
   expect(await transact(records('a'), COMMIT)).toBe('INVALID_REQUEST');
   expect(await transact(BEGIN, BEGIN)).toBe('INVALID_REQUEST');
 });

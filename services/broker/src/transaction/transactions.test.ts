@@ -223,7 +223,7 @@ test('an operator can list, describe and abort a hanging transaction', async () 
   expect(await read(READ_COMMITTED)).toEqual([]);
 });
 
-test('a batch without the transactional flag commits by itself, unless its producer is fenced', async () => {
+test('a transactional producer’s batch without the transactional flag commits on its own, unless the producer is fenced', async () => {
   const singleBatch = { isTransactional: false };
   const earlyResult = await new WireProducer('p').init();
   expect(await earlyResult.send('too early', 0, singleBatch)).toBe('UNSUPPORTED_VERSION');
@@ -254,7 +254,7 @@ describe('transactions that a partition leader may commit', () => {
     await broker.caughtUp();
   };
 
-  test('leader commits require transaction.version 5', async () => {
+  test('committing a transaction at the partition leader requires transaction.version 5', async () => {
     await setFeatureLevel(4);
     const producer = await new WireProducer('p').init();
     expect(await producer.sendTo(0, 'too early')).toBe('UNSUPPORTED_VERSION');
@@ -284,7 +284,7 @@ describe('transactions that a partition leader may commit', () => {
     expect([await read(READ_COMMITTED), await read(READ_COMMITTED, 1)]).toEqual([['a'], ['b']]);
   });
 
-  test('partitions stay registered for the next transaction, where a new producer fences the old one', async () => {
+  test('partitions stay registered for a producer’s next transaction, and a new producer fences the old one on them', async () => {
     await setFeatureLevel(5);
     const first = await new WireProducer('p').init();
     expect([await first.sendTo(0, 'a'), await first.end(true, true)]).toEqual([undefined, undefined]);
@@ -328,7 +328,7 @@ describe('transactions that a partition leader may commit', () => {
     expect(await read(READ_COMMITTED)).toEqual(['a']);
   });
 
-  test('commits offsets in a group that stayed registered, and aborts them at the transaction timeout', async () => {
+  test('offsets commit in a group that stayed registered from the previous transaction, and abort at the transaction timeout', async () => {
     await setFeatureLevel(5);
     const producer = await new WireProducer('p').init(2_000);
     await commitOffset(producer, 5);
@@ -355,7 +355,7 @@ describe('transactions that a partition leader may commit', () => {
     expect(await read(READ_COMMITTED)).toEqual(['b']);
   });
 
-  test('aborts a leader-managed transaction that exceeds its timeout', async () => {
+  test('a transaction that only the partition leader tracks is aborted when it exceeds its timeout', async () => {
     await setFeatureLevel(5);
     const producer = await new WireProducer('p').init(50);
     await producer.sendTo(0, 'slow');

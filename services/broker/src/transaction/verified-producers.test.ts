@@ -19,7 +19,7 @@ test('a cached transaction verification applies only to the same producer id, pr
   expect(verified.has({ ...partition, leaderEpoch: 4 }, producer)).toBe(false);
 });
 
-test('verifications expire, and a producer’s epochs share one entry per partition', () => {
+test('cached transaction verifications expire, and a producer’s epochs share one cache entry per partition', () => {
   nowMs = 60;
   verified.add(partition, { ...producer, producerEpoch: 2 });
   verified.add({ ...partition, partition: 1 }, producer);

@@ -49,7 +49,7 @@ test('a heartbeat that changes nothing writes no records', () => {
   expect(core.image.offset).toBe(offset);
 });
 
-test('controlled shutdown moves leaderships first, and completes once the other brokers have seen that', () => {
+test('controlled shutdown moves leaderships first, and completes once the other brokers have seen the new leaders', () => {
   for (const id of [1, 2, 3]) core.join(id);
   core.writeTopic('a', [1, 2, 3], [2, 1, 3], [1]);
   expect(core.heartbeat(1, { wantShutDown: true })).toEqual({ caughtUp: true, fenced: false, shouldShutDown: false });
@@ -85,7 +85,7 @@ describe('a broker whose disk is full', () => {
     for (const id of [1, 2, 3]) core.join(id);
   });
 
-  test('moves leaderships from a full disk to in-sync replicas with free space, and back once space is freed', () => {
+  test('the controller moves leaderships from a full disk to in-sync replicas with free space, and back once space is freed', () => {
     core.writeTopic('a', [1, 2, 3], [1, 2], [1], [1, 2]);
     heartbeat(2, 0);
     expect(heartbeat(1, 0, 1, 2)).toEqual({ caughtUp: true, fenced: false, shouldShutDown: false });
@@ -129,7 +129,7 @@ describe('a broker whose disk is full', () => {
   });
 });
 
-test('fences a broker exactly when its session expires, and updates all its partitions in one step', () => {
+test('the controller fences a broker exactly when its session expires, and updates all its partitions in one step', () => {
   for (const id of [1, 2]) core.join(id);
   core.writeTopic('a', [1, 2], [1], [2, 1]);
   core.now += SESSION_TIMEOUT_MS / 2;
@@ -148,7 +148,7 @@ test('fences a broker exactly when its session expires, and updates all its part
   expect(core.expire()).toEqual([]);
 });
 
-test('fences brokers whose sessions expire together in one step, so that none of them is elected', () => {
+test('the controller fences brokers whose sessions expire together in one step, so that none of them is elected', () => {
   for (const id of [1, 2, 3]) core.join(id);
   core.writeTopic('a', [1, 2]);
   const config = { resourceType: 1, resourceName: 'a', key: 'unclean.leader.election.enable', value: 'true' };
@@ -173,7 +173,7 @@ test('a broker that is unfenced again leads only partitions that have no leader'
   expect(core.show('a', 1)).toBe('leader 1 at 2, isr 1');
 });
 
-test('fences a broker that asks to be fenced', () => {
+test('the controller fences a broker that asks to be fenced', () => {
   core.join(1);
   core.createTopic('clicks');
   expect(core.heartbeat(1, { wantFence: true }).fenced).toBe(true);
@@ -225,7 +225,7 @@ describe('a second broker with the same id', () => {
   });
 });
 
-test('a new controller grants every broker a full session, and a stalled one half a session', () => {
+test('a new controller grants every broker a full session timeout, and a controller that stalled grants half of one', () => {
   core.join(1);
   core.now += SESSION_TIMEOUT_MS * 5;
   core.sessions.activate(core.image, core.now);
@@ -288,7 +288,7 @@ test.each([
     'INVALID_REGISTRATION',
   ],
   ['a rack name that is too long', { rack: 'r'.repeat(256) }, 'INVALID_REGISTRATION'],
-])('rejects a registration with %s', (_name, change, errorName) => {
+])('rejects a broker registration with %s', (_name, change, errorName) => {
   expect(() => core.register(core.registration(1, change))).toThrow(rejectedWith(errorName));
   expect(core.image.brokers.size).toBe(0);
 });

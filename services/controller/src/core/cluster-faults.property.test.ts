@@ -23,9 +23,12 @@ test('invariants hold and no committed record is lost under random broker and re
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(runs(20, 0));
 });
 
-test.each(['watermark-below-min-isr', 'early-admission'] as const)('detects the injected bug %s', (bug) => {
-  const find = () => {
-    for (let seed = 1; seed <= SEEDS; seed++) runCluster(seed, { bug });
-  };
-  expect(find).toThrow(/a leader holds everything that was committed/);
-});
+test.each(['watermark-below-min-isr', 'early-admission'] as const)(
+  'the controller’s invariant checks detect the injected bug %s',
+  (bug) => {
+    const find = () => {
+      for (let seed = 1; seed <= SEEDS; seed++) runCluster(seed, { bug });
+    };
+    expect(find).toThrow(/a leader holds everything that was committed/);
+  },
+);

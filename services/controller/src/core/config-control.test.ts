@@ -139,7 +139,7 @@ test('sets broker keys for one broker or as the cluster default', () => {
   ]);
 });
 
-test('changes are atomic per resource, and independent across resources', () => {
+test('configuration changes are atomic per resource, and independent across resources', () => {
   const errors = alter(
     change(topic, ['retention.ms', SET, '1'], ['segment.bytes', SET, '1']),
     change(everyBroker, ['log.retention.ms', SET, '8']),
@@ -224,7 +224,7 @@ test.each([
   expect(core.image).toBe(image);
 });
 
-test('rejects duplicate or too many resources, and writes nothing with validate_only', () => {
+test('a configuration change rejects duplicate or too many resources, and writes nothing with validate_only', () => {
   const twice = alter(change(topic, ['retention.ms', SET, '1']), change(topic, ['segment.ms', SET, '1']));
   expect(twice.map((error) => error?.code)).toEqual([ErrorCode.INVALID_REQUEST, ErrorCode.INVALID_REQUEST]);
   const resources = [change(topic, ['retention.ms', SET, '1'])];

@@ -26,7 +26,7 @@ describe('lowering min.insync.replicas', () => {
     expect(core.show('a')).toBe('leader 1 at 0, isr 1,2, elr 3');
   });
 
-  test('clears a topic’s eligible leader replicas before the lower value takes effect', () => {
+  test('lowering a topic’s min.insync.replicas clears its eligible leader replicas before the new value takes effect', () => {
     const { units } = decide(TOPIC, 'a', 'min.insync.replicas', '2');
     expect(units.map((unit) => unit.map(({ record }) => record?.$case))).toEqual([['partitionChange'], ['config']]);
     set(TOPIC, 'a', 'min.insync.replicas', '2');
@@ -36,13 +36,13 @@ describe('lowering min.insync.replicas', () => {
     expect(core.show('a')).toBe('leader 1 at 0, isr 1,2');
   });
 
-  test('a lower cluster default clears the eligible leader replicas of topics without an override', () => {
+  test('lowering the default min.insync.replicas clears the eligible leader replicas of topics without an override', () => {
     set(TOPIC, 'b', 'min.insync.replicas', '3');
     set(BROKER, '', 'min.insync.replicas');
     expect([core.show('a'), core.show('b')]).toEqual(['leader 1 at 0, isr 1,2', 'leader 1 at 0, isr 1,2, elr 3']);
   });
 
-  test('a per-broker value does not affect eligible leader replicas', () => {
+  test('a per-broker min.insync.replicas does not affect eligible leader replicas', () => {
     set(BROKER, '1', 'min.insync.replicas', '1');
     expect(core.show('a')).toBe('leader 1 at 0, isr 1,2, elr 3');
   });

@@ -60,7 +60,7 @@ test('decommissioning moves every replica to other brokers, after which the brok
   expect(() => unregister(1)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
 });
 
-test('reports a replica without a target broker as stuck, and moves it once a broker is available', () => {
+test('decommissioning reports a replica without a target broker as stuck, and moves it once a broker is available', () => {
   core.createTopic('a', { partitions: 2, replicationFactor: 3 });
   const { remainingPartitions, stuck } = decommission(1);
   expect(remainingPartitions).toBe(2);

@@ -73,7 +73,7 @@ describe('automatic leader rebalancing', () => {
   const rebalance = () => core.run(rebalanceLeaders(core.image, core.settings));
   const leaders = () => core.image.topics.named('a')?.partitions.map(({ leader }) => leader);
 
-  test('restores preferred leaders when a broker’s imbalance exceeds the threshold', () => {
+  test('automatic leader rebalancing restores preferred leaders when a broker’s imbalance exceeds the threshold', () => {
     core.writeTopic('a', ...Array.from({ length: 20 }, () => [1, 2]));
     for (const partition of [0, 1]) setPartition('a', partition, 2, [1, 2]);
     expect(rebalance()).toEqual({ moved: 0, hasMore: false });
@@ -83,7 +83,7 @@ describe('automatic leader rebalancing', () => {
     expect(rebalance()).toEqual({ moved: 0, hasMore: false });
   });
 
-  test('skips replicas that are out of sync or shutting down, and partitions being reassigned', () => {
+  test('automatic leader rebalancing skips replicas that are out of sync or shutting down, and partitions being reassigned', () => {
     core.writeTopic('a', [1, 2], [3, 2], [1, 2]);
     setPartition('a', 0, 2, [2]);
     setPartition('a', 1, 2, [2, 3]);
@@ -98,7 +98,7 @@ describe('automatic leader rebalancing', () => {
     expect(core.image).toBe(image);
   });
 
-  test('skips a broker that is still catching up on another partition', () => {
+  test('automatic leader rebalancing skips a broker that is still catching up on another partition', () => {
     core.writeTopic('a', [1, 2], [1, 2]);
     setPartition('a', 0, 2, [1, 2]);
     setPartition('a', 1, 2, [2]);
@@ -107,7 +107,7 @@ describe('automatic leader rebalancing', () => {
     expect(rebalance()).toEqual({ moved: 2, hasMore: false });
   });
 
-  test('moves at most MAX_REBALANCED_LEADERS leaders in one step', () => {
+  test('automatic leader rebalancing moves at most MAX_REBALANCED_LEADERS leaders in one step', () => {
     core.writeTopic('a', ...Array.from({ length: MAX_REBALANCED_LEADERS + 5 }, () => [1, 2]));
     for (const partition of leaders()?.keys() ?? []) setPartition('a', partition, 2, [1, 2]);
     expect(rebalance()).toEqual({ moved: MAX_REBALANCED_LEADERS, hasMore: true });

@@ -55,7 +55,7 @@ test('upgrades a feature level when every node supports it', () => {
   expect(core.image).toBe(image);
 });
 
-test('rejects an upgrade that a broker does not support, even a fenced one', () => {
+test('rejects a feature upgrade that a broker does not support, even a fenced one', () => {
   core.register(core.registration(7, { features: ONLY_FIRST }));
   expect(() => update(2)).toThrow(rejectionOf(/broker 7 supports levels 1 to 1\. Upgrade the node, or unregister it/));
   core.register(core.registration(7, { features: [] }));
@@ -64,7 +64,7 @@ test('rejects an upgrade that a broker does not support, even a fenced one', () 
   expect(update(2)).toBe(2);
 });
 
-test('rejects an upgrade if a controller does not support it or does not respond', () => {
+test('rejects a feature upgrade if a controller does not support it or does not respond', () => {
   const withThirdController = (supported: ReadonlyMap<string, FeatureRangeImage> | undefined) => [
     ...all.slice(0, 2),
     { id: 3, supported },
@@ -91,14 +91,14 @@ test('storage.version cannot be downgraded', () => {
   expect(() => update(0, { name, allowDowngrade: true })).toThrow(rejectionOf(/Cannot downgrade storage.version/));
 });
 
-test('rejects the registration of a broker that does not support the current level', () => {
+test('rejects the registration of a broker that does not support the current feature level', () => {
   setLevel(2);
   expect(() => core.register(core.registration(1, { features: ONLY_FIRST }))).toThrow(
     expect.objectContaining({ errorName: 'UNSUPPORTED_VERSION' }),
   );
 });
 
-test('a downgrade requires allow_downgrade, and metadata that the lower level can represent', () => {
+test('a feature downgrade requires allow_downgrade, and metadata that the lower level can represent', () => {
   setLevel(2);
   for (const id of [1, 2]) core.join(id);
   expect(() => update(1)).toThrow(rejectionOf(/allow_downgrade/));
@@ -125,7 +125,7 @@ test.each([
   ['GROUP', 'readers', 'consumer.session.timeout.ms', 4, /consumer group configurations/i],
   ['CLIENT_QUOTA', 'users/olga', 'producer_byte_rate', 3, /quotas exist/],
 ] as const)(
-  'rejects a downgrade below the level that existing %s configurations need',
+  'rejects a feature downgrade below the level that existing %s configurations need',
   (kind, resourceName, key, level, message) => {
     setLevel(6);
     const resourceType = internal.ConfigRecordResourceType[kind];

@@ -15,21 +15,21 @@ function heartbeat(incarnationId: string, nowMs: number, { set = 'one', leaving 
   return { alive: hosts(response.alive), leaving: hosts(response.leaving), partial: response.partial };
 }
 
-test('lists the gateways of the same set until their leases expire', () => {
+test('the controller lists the gateways of the same set until their leases expire', () => {
   heartbeat('a', 0);
   heartbeat('c', 0, { set: 'other' });
   for (let nowMs = 0; nowMs <= GATEWAY_LEASE_MS; nowMs += 500) expect(heartbeat('b', nowMs).alive).toBe('ab');
   expect(heartbeat('b', GATEWAY_LEASE_MS + 1)).toEqual({ alive: 'b', leaving: '', partial: false });
 });
 
-test('removes a leaving gateway at once, and a late heartbeat does not restore it', () => {
+test('the controller removes a leaving gateway at once, and a late heartbeat does not restore it', () => {
   heartbeat('a', 0);
   heartbeat('b', 0);
   expect(heartbeat('a', 1, { leaving: true })).toMatchObject({ alive: 'b', leaving: 'a' });
   expect(heartbeat('a', 2)).toMatchObject({ alive: 'b', leaving: 'a' });
 });
 
-test('lists an address once, as long as any gateway at that address is alive', () => {
+test('the controller lists an address once, as long as any gateway at that address is alive', () => {
   heartbeat('a1', 0);
   expect(heartbeat('a2', 0).alive).toBe('a');
   expect(heartbeat('a2', 1, { leaving: true })).toMatchObject({ alive: 'a', leaving: '' });
@@ -37,7 +37,7 @@ test('lists an address once, as long as any gateway at that address is alive', (
   expect(heartbeat('a3', 3)).toMatchObject({ alive: 'a', leaving: '' });
 });
 
-test('flags the gateway list as incomplete for one lease period after a gap in heartbeats', () => {
+test('the controller flags the gateway list as incomplete for one lease period after a gap in heartbeats', () => {
   for (const from of [0, 60_000]) {
     const partial = [0, 1_000, 2_000, 3_000].map((afterMs) => heartbeat('a', from + afterMs).partial);
     expect(partial).toEqual([true, true, true, false]);

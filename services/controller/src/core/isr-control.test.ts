@@ -30,7 +30,7 @@ function setConfig(key: string, value: string): void {
 }
 
 describe('AlterPartition', () => {
-  test('shrinks and expands the ISR, and returns the new partition state', () => {
+  test('AlterPartition shrinks and expands the ISR, and returns the new partition state', () => {
     expect(core.alterPartition('a', 0, [1, 3])).toMatchObject({
       error: undefined,
       leader: 1,
@@ -47,7 +47,7 @@ describe('AlterPartition', () => {
     expect(core.show('a')).toBe('leader 1 at 0, isr 1,3,2');
   });
 
-  test('bumps the partition epoch even for an unchanged ISR, which invalidates in-flight proposals', () => {
+  test('AlterPartition bumps the partition epoch even for an unchanged ISR, which invalidates in-flight proposals', () => {
     expect(core.alterPartition('a', 0, [3, 2, 1])).toMatchObject({
       error: undefined,
       isr: [1, 2, 3],
@@ -56,7 +56,7 @@ describe('AlterPartition', () => {
     expect(codeOf(core.alterPartition('a', 0, [1], { partitionEpoch: 0 }))).toBe(ErrorCode.INVALID_UPDATE_VERSION);
   });
 
-  test('returns the eligible leader replicas while the ISR is below min.insync.replicas', () => {
+  test('AlterPartition returns the eligible leader replicas while the ISR is below min.insync.replicas', () => {
     setConfig('min.insync.replicas', '2');
     expect(core.alterPartition('a', 0, [1])).toMatchObject({ isr: [1], eligibleLeaderReplicas: [2, 3] });
     expect(core.alterPartition('a', 0, [1, 3])).toMatchObject({ isr: [1, 3], eligibleLeaderReplicas: [] });
@@ -118,7 +118,7 @@ describe('AlterPartition', () => {
     expect(codeOf(core.alterPartition('a', 0, [1, 2]))).toBe(0);
   });
 
-  test('handles each partition independently, and rejects duplicates', () => {
+  test('AlterPartition handles each partition independently, and rejects duplicate partitions', () => {
     const entry = (partition: number, isr: readonly number[]) => {
       const members = isr.map((brokerId) => ({ brokerId, brokerEpoch: -1 }));
       return { topicId: 'id of a', partition, leaderEpoch: 0, partitionEpoch: 0, isr: members };
@@ -164,7 +164,7 @@ describe('AlterPartition', () => {
     expect(core.partition('a', 2)).toMatchObject({ replicas: [2, 3], addingReplicas: [], removingReplicas: [] });
   });
 
-  test('requires metadata.version 2, and accepts at most 100,000 partitions', () => {
+  test('AlterPartition requires metadata.version 2, and accepts at most 100,000 partitions', () => {
     const tooManyEntries = Array.from({ length: 100_001 }, () => ({
       topicId: 'x',
       partition: 0,
@@ -198,7 +198,7 @@ describe('ReportOfflineReplicas', () => {
     expect(core.show('a', 1)).toBe('leader 2 at 2, isr 2,3');
   });
 
-  test('keeps the last replica in the ISR without a leader, until its broker restarts', () => {
+  test('an offline last replica stays in the ISR, and its partition stays leaderless, until its broker restarts', () => {
     core.alterPartition('a', 0, [1]);
     core.reportOffline(1, 'a');
     expect(core.show('a')).toBe('leader -1 at 1, isr 1, offline 1');
@@ -213,7 +213,7 @@ describe('ReportOfflineReplicas', () => {
     expect(core.show('a')).toBe('leader 1 at 2, isr 1');
   });
 
-  test('ignores unknown topics, partitions and replicas', () => {
+  test('ReportOfflineReplicas ignores unknown topics, partitions and replicas', () => {
     const { image } = core;
     const replicas = [
       { topicId: 'x', partition: 0, leaderEpoch: 0 },
@@ -245,7 +245,7 @@ describe('a replica that has lost records', () => {
     expect(lostBrokerIds()).toEqual([]);
   });
 
-  test('a last replica that lost records stays offline, even after a restart, until the loss is accepted', () => {
+  test('a partition’s last replica that lost records stays offline, even after a restart, until the loss is accepted', () => {
     setConfig('unclean.leader.election.enable', 'true');
     core.alterPartition('a', 0, [1]);
     expireBroker(2);

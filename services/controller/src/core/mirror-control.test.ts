@@ -67,7 +67,7 @@ test('promoting a mirror topic or resuming mirroring bumps the leader epoch of e
   expect(topic('orders')).toMatchObject({ mirror: { state: 'mirroring', topicId: '' }, partitions: [following, {}] });
 });
 
-test('stores the source epochs that a mirror leader reports, and bumps the leader epoch on truncation', () => {
+test('the controller stores the source epochs that a mirror leader reports, and bumps the leader epoch on truncation', () => {
   createMirror('orders');
   const { id: topicId = '' } = topic('orders') ?? {};
   const broker = core.image.brokers.get(1);

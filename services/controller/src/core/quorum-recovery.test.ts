@@ -14,7 +14,7 @@ test.each([
   ['a log that lags', imageAt(3, 80), imageAt(3, 90), 'copy'],
   ['the uncommitted entries of a deposed leader', imageAt(2, 100), imageAt(3, 90), 'copy'],
   ['a controller that started with an empty disk', imageAt(5, 10), imageAt(3, 90), 'copy'],
-])('picks the newer metadata between a broker’s copy and %s', (_, logImage, copied, expected) => {
+])('quorum recovery picks the newer metadata between a broker’s copy and %s', (_, logImage, copied, expected) => {
   const { newest, image } = recover([log(logImage), copy(copied)]);
   expect(newest.name).toBe(expected);
   expect(fateInRecovery(copied, image)).toBe('kept');
@@ -37,7 +37,7 @@ test('a broker with newer metadata blocks a quorum recovery until its copy is us
   expect(fateInRecovery(ahead, recover([log(accepted)]).image)).toBe('discarded');
 });
 
-test('rejects recovery sources from different clusters', () => {
+test('quorum recovery rejects metadata sources from different clusters', () => {
   expect(() => recover([log(imageAt(1, 1)), copy({ ...imageAt(1, 2), clusterId: 'b' })])).toThrow(
     'belongs to cluster b',
   );

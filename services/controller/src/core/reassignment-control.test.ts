@@ -36,7 +36,7 @@ function expireBroker(id: number): void {
   core.expire();
 }
 
-test('adds the new replicas first, and removes the old ones once the new ones are in sync', () => {
+test('a reassignment adds the new replicas first, and removes the old ones once the new ones are in sync', () => {
   expect(move(3, 4)).toBe(0);
   expect([placement(), core.show('a')]).toEqual(['3,4,1,2 +3,4 -1,2', 'leader 1 at 0, isr 1,2']);
   core.alterPartition('a', 0, [1, 2, 3]);
@@ -47,7 +47,7 @@ test('adds the new replicas first, and removes the old ones once the new ones ar
   expect(placement()).toBe('3,4 + -');
 });
 
-test('changes the replication factor, unless the request forbids it', () => {
+test('a reassignment changes the replication factor, unless the request forbids it', () => {
   expect(reassign([[0, [1, 2, 3]]], true)).toEqual(['INVALID_REPLICATION_FACTOR']);
   expect(reassign([[0, [3, 2]]], true)).toEqual([0]);
   expect(placement()).toBe('3,2,1 +3 -1');
@@ -90,7 +90,7 @@ test('cancelling a reassignment restores the original replicas', () => {
   expect(placement()).toBe('1,2 + -');
 });
 
-test('rejects a cancellation that would leave no in-sync replica, unless unclean elections are enabled', () => {
+test('cancelling a reassignment is rejected if no in-sync replica would remain, unless unclean elections are enabled', () => {
   move(3, 4);
   core.alterPartition('a', 0, [1, 3]);
   expireBroker(1);
@@ -135,7 +135,7 @@ test.each([
   expect(core.image).toBe(image);
 });
 
-test('handles each partition independently, and rejects duplicates', () => {
+test('a reassignment request handles each partition independently, and rejects duplicate partitions', () => {
   expect(
     reassign([
       [0, [3]],

@@ -114,7 +114,7 @@ test('spreads the second replicas of one broker’s partitions over many brokers
   expect(successors.size).toBeGreaterThan(4);
 });
 
-test('the same seed gives the same placement', () => {
+test('the same seed gives the same replica placement', () => {
   fc.assert(fc.property(anyRacks, (input) => expect(placeCase(input)).toEqual(placeCase(input))));
 });
 

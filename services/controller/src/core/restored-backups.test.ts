@@ -12,13 +12,13 @@ beforeEach(() => {
 });
 
 describe('the disk generation of a broker', () => {
-  test('returns a broker’s disk generation counter only to registrations with the same directory id', () => {
+  test('a broker’s disk generation (a counter that reveals restored backups) is returned only for the same directory id', () => {
     core.heartbeat(1, { diskGeneration: 7 });
     expect([registerAgain(), registerAgain()]).toMatchObject([{ diskGeneration: 7 }, { diskGeneration: 7 }]);
     expect(registerAgain('two').diskGeneration).toBeUndefined();
   });
 
-  test('writes the disk generation to the metadata log on fencing, and every 60 generations', () => {
+  test('the controller persists a broker’s disk generation counter when it fences the broker, and every 60 increments', () => {
     const { offset } = core.image;
     core.heartbeat(1, { diskGeneration: 59 });
     expect(core.image.offset).toBe(offset);
@@ -46,7 +46,7 @@ describe('detection of a restored metadata log', () => {
     nextProducerId: core.image.nextProducerId,
   });
 
-  test('reports no rollback if the metadata log has everything that a broker has seen', () => {
+  test('the controller reports no metadata rollback if its metadata log has everything that a broker has seen', () => {
     expect(core.register(core.registration(1, { seen: seenNow() })).isMetadataOlder).toBeUndefined();
     expect(core.partition('a', 0).leaderEpoch).toBe(1);
   });
@@ -62,14 +62,14 @@ describe('detection of a restored metadata log', () => {
     },
   );
 
-  test('reports a metadata rollback to a broker only after a commit, which a deposed controller cannot make', () => {
+  test('the controller reports a metadata rollback to a broker only after a commit, which proves that it is still the leader', () => {
     const { offset } = core.image;
     expect(core.heartbeat(1, { diskGeneration: 1, metadataOffset: offset + 5 }).isMetadataOlder).toBe(true);
     expect(core.image.offset).toBe(offset + 1);
   });
 });
 
-test('re-elects the last replica when it retries after a transient failure, in the current leader epoch only', () => {
+test('the controller re-elects a last replica that retries after a transient failure, but only in the current leader epoch', () => {
   const retry = (leaderEpoch: number) => {
     const replicas = [{ topicId: 'id of a', partition: 0, leaderEpoch, retry: true }];
     core.run(reportOffline(core.image, core.broker(1), replicas, core.settings.defaults));

@@ -140,13 +140,13 @@ test.each([
   ['a', { configs: { 'retention.ms': 'x' } }, ErrorCode.INVALID_CONFIG],
   ['a', { configs: { 'cleanup.policy': 'shred' } }, ErrorCode.INVALID_CONFIG],
   ['a', { configs: { 'retention.ms': ' '.repeat(32_768) } }, ErrorCode.INVALID_CONFIG],
-])('rejects topic %j with %j, and writes nothing', (name, change, code) => {
+])('creating the topic %j with %j is rejected, and writes no records', (name, change, code) => {
   const before = core.image;
   expect(core.createTopic(name, change).error?.code).toBe(code);
   expect(core.image).toBe(before);
 });
 
-test('error messages state the broker count or the nearest configuration key', () => {
+test('topic creation errors state the broker count or the nearest configuration key', () => {
   expect(core.createTopic('a', { replicationFactor: 3 }).error?.message).toMatch(
     /3 exceeds the number of brokers that accept replicas \(1\)/,
   );
@@ -176,7 +176,7 @@ test("names that differ only in '.' and '_' collide, within a request and with e
   expect(core.createTopic('a_b').error).toBeUndefined();
 });
 
-test('rejects an existing topic, and gives a recreated topic a new id', () => {
+test('creating an existing topic is rejected, and a recreated topic gets a new id', () => {
   const { topicId } = core.createTopic('a', { configs: { 'retention.ms': '1' } });
   expect(core.createTopic('a').error?.code).toBe(ErrorCode.TOPIC_ALREADY_EXISTS);
   expect(core.run(core.topics.deleteTopics(core.image, ['a', 'b']))).toMatchObject([
@@ -187,7 +187,7 @@ test('rejects an existing topic, and gives a recreated topic a new id', () => {
   expect(core.image.configs.of({ type: 'topic', name: 'a' }).size).toBe(0);
 });
 
-test('rejects a deletion with duplicate names, or when topic deletion is disabled', () => {
+test('rejects a topic deletion with duplicate names, or when topic deletion is disabled', () => {
   core.createTopic('a');
   const twice = core.run(core.topics.deleteTopics(core.image, ['a', 'a']));
   expect(twice.map(({ error }) => error?.code)).toEqual([ErrorCode.INVALID_REQUEST, ErrorCode.INVALID_REQUEST]);
@@ -197,7 +197,7 @@ test('rejects a deletion with duplicate names, or when topic deletion is disable
   );
 });
 
-test('one request creates at most 10,000 partitions', () => {
+test('one CreateTopics request creates at most 10,000 partitions', () => {
   const topics = ['a', 'b', 'c'].map((name) => v1.NewTopic.create({ name, partitions: 5_000 }));
   expect(create({ topics }).map(({ error }) => error?.code ?? 0)).toEqual([0, 0, ErrorCode.POLICY_VIOLATION]);
   expect(create({ topics: topics.slice(2) })[0]?.error).toBeUndefined();
@@ -334,7 +334,7 @@ describe('internal topics', () => {
   });
 });
 
-test('fails when producer ids would exceed Number.MAX_SAFE_INTEGER', () => {
+test('allocating producer ids fails when they would exceed Number.MAX_SAFE_INTEGER', () => {
   const broker = core.cluster.registered(core.image, 1, core.image.brokers.get(1)?.epoch ?? -1);
   const nextProducerId = Number.MAX_SAFE_INTEGER - 500;
   core.write({ record: { $case: 'producerIds', producerIds: { brokerId: 1, brokerEpoch: 1, nextProducerId } } });

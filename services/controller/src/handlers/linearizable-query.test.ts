@@ -68,7 +68,7 @@ const describeConfigs = () => admin().describeConfigs(v1.DescribeConfigsRequest.
 const retention = ({ results }: v1.DescribeConfigsResponse) =>
   results[0]?.entries.find(({ key }) => key === 'log.retention.ms')?.value;
 
-test('waits for the Raft read barrier, and includes writes acknowledged in the meantime', async () => {
+test('a linearizable query waits for the Raft read barrier, and includes writes acknowledged in the meantime', async () => {
   const response = describeConfigs();
   const ops = [{ key: 'log.retention.ms', value: '4711' }];
   const { results } = await admin().incrementalAlterConfigs(
@@ -79,7 +79,7 @@ test('waits for the Raft read barrier, and includes writes acknowledged in the m
   expect(retention(await response)).toBe('4711');
 });
 
-test('returns NOT_CONTROLLER if the read barrier fails', async () => {
+test('a linearizable query returns NOT_CONTROLLER if the read barrier fails', async () => {
   const rejected = expect(describeConfigs()).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
   readBarrier.reject(new BarnabasError('NOT_CONTROLLER', 'another one leads'));
   await rejected;

@@ -36,7 +36,7 @@ async function dump(store: MemoryStoreFactory): Promise<DumpedMetadata[]> {
 
 const recordsOf = (items: readonly DumpedMetadata[]) => items.flatMap((item) => (item.kind === 'record' ? [item] : []));
 
-test('dumps every record with its offset, and hides secrets', async () => {
+test('the metadata log dump dumps every record with its offset, and hides secrets', async () => {
   const items = await dump(await populatedStore());
   expect(items[0]).toMatchObject({
     kind: 'snapshot',
@@ -52,7 +52,7 @@ test('dumps every record with its offset, and hides secrets', async () => {
   expect(JSON.stringify(items)).not.toContain('c3RvcmVk');
 });
 
-test('builds the image from a snapshot and the log entries after it', async () => {
+test('builds the metadata image from a snapshot and the log entries after it', async () => {
   const store = await populatedStore({ withSnapshot: true });
   const stored = await readStoredMetadata(store, DIRECTORY);
   expect(stored?.problem).toBeUndefined();
@@ -63,7 +63,7 @@ test('builds the image from a snapshot and the log entries after it', async () =
   expect(snapshotRecords.length).toBeGreaterThan(1);
 });
 
-test('reports a corrupt entry; the dump continues after it, but the image ends before it', async () => {
+test('a corrupt metadata log entry is reported; the dump continues after it, but the metadata image ends before it', async () => {
   const store = await populatedStore();
   const open = await store.open(DIRECTORY);
   const { entries } = await open.readChunk({ gte: Buffer.from('e'), lt: Buffer.from('f'), chunkBytes: 1 << 20 });

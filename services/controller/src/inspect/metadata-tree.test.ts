@@ -24,7 +24,7 @@ function lookUp(node: MetadataNode, ...names: string[]): unknown {
   return current?.kind === 'directory' ? [...current.children.keys()] : current?.value;
 }
 
-test('lists topics by name and by id, with partitions in numeric order', () => {
+test('the metadata tree lists topics by name and by id, with partitions in numeric order', () => {
   const partition = (number: number) => {
     const state = { topicId: TOPIC_ID, partition: number, replicas: [1], isr: [1], leader: 1 };
     return { record: { $case: 'partition' as const, partition: internal.PartitionRecord.create(state) } };
@@ -37,7 +37,7 @@ test('lists topics by name and by id, with partitions in numeric order', () => {
   expect(lookUp(tree, 'image', 'topics', 'byName', 'clicks', '10')).toMatchObject({ leader: 1, isr: [1] });
 });
 
-test('hides credentials, and shows the owner of a delegation token', () => {
+test('the metadata tree hides credentials, and shows the owner of a delegation token', () => {
   const token = 'owner=User%3Aalice,requester=User%3Aalice,renewers=,issued=1,expires=2,max=3';
   const tree = treeOf(
     config(ConfigRecordResourceType.USER, 'alice', 'SCRAM-SHA-256', CREDENTIAL),
@@ -51,7 +51,7 @@ test('hides credentials, and shows the owner of a delegation token', () => {
   expect(lookUp(tree, 'image', 'delegationTokens', 'token-1')).toMatchObject({ owner: 'User:alice', expiresAt: 2 });
 });
 
-test('escapes names that contain path syntax', () => {
+test('the metadata tree escapes names that contain path syntax', () => {
   const rule = { resourceType: 'GROUP', patternType: 'LITERAL', resourceName: 'a/b', host: '*' } as const;
   const tree = treeOf(
     config(ConfigRecordResourceType.GROUP, '..', 'consumer.session.timeout.ms', '45000'),

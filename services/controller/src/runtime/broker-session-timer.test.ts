@@ -33,7 +33,7 @@ test('expires a broker’s session at the session timeout', () => {
   expect(fixture.expiredAt).toEqual([SESSION_TIMEOUT_MS]);
 });
 
-test('a controller that was stalled extends sessions by half the timeout', () => {
+test('a controller that was stalled extends broker sessions by half the session timeout', () => {
   const fixture = new WatchFixture();
   fixture.watch.stop();
   fixture.lateMs = 10 * SESSION_TIMEOUT_MS;
@@ -45,7 +45,7 @@ test('a controller that was stalled extends sessions by half the timeout', () =>
   expect(fixture.expiredAt).toEqual([11.5 * SESSION_TIMEOUT_MS]);
 });
 
-test('a controller whose timers are always late extends sessions only once', () => {
+test('a controller whose timers are always late extends broker sessions only once', () => {
   const fixture = new WatchFixture();
   fixture.watch.stop();
   fixture.lateMs = SESSION_TIMEOUT_MS;
@@ -55,7 +55,7 @@ test('a controller whose timers are always late extends sessions only once', () 
   expect(fixture.expiredAt).toEqual([3.5 * SESSION_TIMEOUT_MS]);
 });
 
-test('after a session check runs on time, the next controller stall extends sessions again', () => {
+test('after a broker session check runs on time, the next controller stall extends broker sessions again', () => {
   const fixture = new WatchFixture();
   const stall = (sessions: number) => {
     fixture.watch.stop();

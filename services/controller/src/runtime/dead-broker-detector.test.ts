@@ -38,21 +38,24 @@ test.each<[string, Result[], number[]]>([
   ['refuses only once', ['accepted', 'refused', 'accepted'], []],
   ['cannot be reached', ['accepted', 'unknown'], []],
   ['never accepted this controller', ['refused'], []],
-])('decides whether a broker is dead when its stream closes and its port %s', async (_what, results, expected) => {
-  const { open, advance, gone } = watching(...results);
-  open().end();
-  await advance(3_000);
-  expect(gone).toEqual(expected);
-});
+])(
+  'the controller probes a broker whose stream closed, and decides whether it is dead if its port %s',
+  async (_what, results, expected) => {
+    const { open, advance, gone } = watching(...results);
+    open().end();
+    await advance(3_000);
+    expect(gone).toEqual(expected);
+  },
+);
 
-test('a broker whose stream stays open is never declared dead', async () => {
+test('a broker whose stream to the controller stays open is never declared dead', async () => {
   const { open, advance, gone } = watching('accepted', 'refused');
   open();
   await advance(3_000);
   expect(gone).toEqual([]);
 });
 
-test('a broker that opens a new stream is not declared dead', async () => {
+test('a broker that opens a new stream to the controller is not declared dead', async () => {
   const { open, advance, gone } = watching('accepted', 'refused');
   open().end();
   await advance(0);

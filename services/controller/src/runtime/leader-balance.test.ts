@@ -27,7 +27,7 @@ async function advance(ms: number): Promise<void> {
   for (let round = 0; round < 10; round++) await Promise.resolve();
 }
 
-test('checks the leader balance at every interval while it is running', async () => {
+test('the controller checks the leader balance at every interval while it is running', async () => {
   await advance(500);
   expect(calls).toBe(0);
   balance.start();
@@ -42,7 +42,7 @@ test('checks the leader balance at every interval while it is running', async ()
   expect(calls).toBe(2);
 });
 
-test('repeats the rebalance at once while there are more leaders to move', async () => {
+test('the controller repeats a leader rebalance at once while there are more leaders to move', async () => {
   steps = [
     { moved: 3, hasMore: true },
     { moved: 3, hasMore: true },
@@ -55,7 +55,7 @@ test('repeats the rebalance at once while there are more leaders to move', async
   expect(calls).toBe(4);
 });
 
-test('stops when the controller loses leadership, even mid-rebalance, and can be restarted', async () => {
+test('leader balancing stops when the controller loses leadership, even mid-rebalance, and can be restarted', async () => {
   steps = [undefined];
   balance.start();
   await advance(100);

@@ -81,7 +81,7 @@ test('a new metadata follower gets a chunked snapshot, then every batch', () => 
   expect(plainImage(applyMessages(more, applyMessages(first)))).toEqual(plainImage(timeline.committed));
 });
 
-test('a reconnecting follower gets only the batches that it missed', () => {
+test('a reconnecting metadata follower gets only the batches that it missed', () => {
   commitTopics(0, 3);
   const stream = follow(3);
   expect(stream.take().map(({ part }) => part)).toEqual([
@@ -101,7 +101,7 @@ test('a reconnecting metadata follower gets a snapshot if its offset is no longe
   expect(plainImage(applyMessages(messages))).toEqual(plainImage(timeline.committed));
 });
 
-test('applies backpressure for a slow follower, which then catches up from a snapshot', () => {
+test('the metadata feed applies backpressure for a slow follower, which then catches up from a snapshot', () => {
   const stream = follow(1, 2);
   const received = stream.take();
   commitTopics(0, 20);
@@ -120,7 +120,7 @@ test('applies backpressure for a slow follower, which then catches up from a sna
   expect(plainImage(applyMessages(received.slice(2)))).toEqual(plainImage(timeline.committed));
 });
 
-test('a follower that is ahead of the controller gets nothing until the controller catches up', () => {
+test('a metadata follower that is ahead of the controller gets nothing until the controller catches up', () => {
   const stream = follow(3);
   expect(kinds(stream.take())).toEqual(['leader']);
   commitTopics(0, 2);
@@ -129,7 +129,7 @@ test('a follower that is ahead of the controller gets nothing until the controll
   expect(stream.take().map(({ part }) => part)).toMatchObject([{ records: { baseOffset: 3 } }]);
 });
 
-test('sends a snapshot to its followers after the controller installs one from the Raft leader', () => {
+test('the metadata feed sends followers a snapshot after the controller installs one from the Raft leader', () => {
   const stream = follow(1);
   stream.take();
   const { image } = new Timeline().commit({
@@ -146,7 +146,7 @@ test('sends a snapshot to its followers after the controller installs one from t
   expect(plainImage(applyMessages(stream.take()))).toEqual(plainImage(image));
 });
 
-test('announces a new Raft leader once', () => {
+test('the metadata feed announces a new Raft leader once', () => {
   const stream = follow(1);
   stream.take();
   feeds.announceQuorum();
@@ -157,7 +157,7 @@ test('announces a new Raft leader once', () => {
   expect(stream.take()).toMatchObject([{ leaderId: 2, part: undefined }]);
 });
 
-test('sends the voters at first, and again only when they change', () => {
+test('the metadata feed sends the list of voters at the start, and again only when it changes', () => {
   const stream = follow(1);
   expect(stream.take().map((message) => message.voters)).toEqual([[voter(1)]]);
   commitTopics(0, 1);
@@ -170,7 +170,7 @@ test('sends the voters at first, and again only when they change', () => {
   expect(stream.take()).toMatchObject([{ leaderId: 1, voters: [{ id: 1 }, { id: 2 }], part: undefined }]);
 });
 
-test('rejects another cluster’s id or a negative offset, and ends streams cleanly on stop', () => {
+test('the metadata feed rejects another cluster’s id or a negative offset, and ends streams cleanly on stop', () => {
   expect(() => follow(1, 1, 'other')).toThrow(expect.objectContaining({ errorName: 'INCONSISTENT_CLUSTER_ID' }));
   expect(() => follow(-1)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' }));
   const stream = follow(1, 1, 'cluster');

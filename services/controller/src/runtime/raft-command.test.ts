@@ -15,7 +15,7 @@ test('packs atomic groups of records into Raft commands in order, without splitt
   expect(packUnits([])).toEqual([]);
 });
 
-test('keeps each command below Raft’s size limit, even with large records', () => {
+test('keeps each Raft command below Raft’s size limit, even with large records', () => {
   const config = (key: string): internal.MetadataRecord => ({
     record: { $case: 'config', config: { resourceType: 2, resourceName: '', key, value: 'v'.repeat(30_000) } },
   });

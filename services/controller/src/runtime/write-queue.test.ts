@@ -72,7 +72,7 @@ function commit(proposal: Proposal | undefined): void {
 
 const topicNames = (image: MetadataImage) => [...image.topics.idsByName.keys()].sort().join();
 
-test('batches concurrent requests into one proposal, each seeing the previous one’s result', async () => {
+test('the controller’s write queue batches concurrent requests into one proposal, each seeing the previous one’s result', async () => {
   const responses = [submit('a'), submit('b'), submit('a')];
   // Errors wait too, because they depend on state that may never be committed.
   expect(await outcomes(...responses)).toEqual(['pending', 'pending', 'pending']);
@@ -95,7 +95,7 @@ test('requests that arrive during a Raft proposal are batched into the next one'
   expect(await outcomes(...laterSubmissions)).toEqual(['b', 'c', 'TOPIC_ALREADY_EXISTS']);
 });
 
-test('splits a large batch of requests into several commands of one proposal', async () => {
+test('the controller’s write queue splits a large batch of requests into several commands of one proposal', async () => {
   const many = (prefix: string) => (image: MetadataImage) => {
     const plan = new Plan(image);
     for (let index = 0; index < 4_000; index++) {
@@ -112,20 +112,20 @@ test('splits a large batch of requests into several commands of one proposal', a
   expect(timeline.committed.topics.size).toBe(8_000);
 });
 
-test('treats a result that has records but no new metadata image as an internal error', async () => {
+test('the controller’s write queue treats a result that has records but no new metadata image as an internal error', async () => {
   const unit = [{ record: { $case: 'topic', topic: { name: 'a', topicId: 'A' } } } as const];
   const response = queue.submit(() => ({ units: [unit], response: 'done' }), 1000);
   expect(await outcomes(response)).toEqual(['UNKNOWN_SERVER_ERROR']);
   expect(faults).toHaveLength(1);
 });
 
-test('responds without a Raft proposal if no request writes records', async () => {
+test('the controller’s write queue responds without a Raft proposal if no request writes records', async () => {
   const response = queue.submit(() => ({ units: [], response: 'nothing' }), 1000);
   expect(await response).toBe('nothing');
   expect(proposals).toEqual([]);
 });
 
-test('discards the uncommitted metadata of a rejected Raft proposal', async () => {
+test('the controller’s write queue discards the uncommitted metadata of a rejected Raft proposal', async () => {
   const responses = [submit('a'), submit('a')];
   await outcomes(...responses);
   proposals[0]?.done.reject(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'later'));
@@ -137,7 +137,7 @@ test('discards the uncommitted metadata of a rejected Raft proposal', async () =
   expect(await resubmitted).toBe('a');
 });
 
-test('after a proposal with an unknown outcome, rejects requests until leadership is known again', async () => {
+test('after a Raft proposal with an unknown outcome, the write queue rejects requests until leadership is known again', async () => {
   const response = submit('a');
   await outcomes(response);
   const waiting = submit('b');
@@ -151,7 +151,7 @@ test('after a proposal with an unknown outcome, rejects requests until leadershi
   expect(timeline.latest).toBe(timeline.committed);
 });
 
-test('after losing and regaining leadership, fails in-flight requests without proposing them again', async () => {
+test('after losing and regaining leadership, the controller fails in-flight requests without proposing them again', async () => {
   const lost = submit('a');
   const waiting = submit('b');
   await outcomes(lost);
@@ -173,7 +173,7 @@ test('after losing and regaining leadership, fails in-flight requests without pr
   expect(topicNames(timeline.committed)).toBe('d');
 });
 
-test('does not execute a request that waited past its deadline', async () => {
+test('the controller’s write queue does not execute a request that waited past its deadline', async () => {
   const first = submit('a');
   await outcomes(first);
   const lateSubmission = submit('b');
@@ -183,7 +183,7 @@ test('does not execute a request that waited past its deadline', async () => {
   expect(topicNames(timeline.latest)).toBe('a');
 });
 
-test('rejects a request with THROTTLING_QUOTA_EXCEEDED when the queue is full', async () => {
+test('the controller’s write queue rejects a request with THROTTLING_QUOTA_EXCEEDED when the queue is full', async () => {
   const first = submit('a');
   await outcomes(first);
   const flood = Array.from({ length: 20_000 }, (_, index) => submit(`t${index}`));
@@ -209,7 +209,7 @@ test('the controller throws if a Raft command that it did not propose is committ
 });
 
 test.each(Array.from({ length: 12 }, (_, depth) => depth))(
-  'processes a request that arrives %i microtasks after a response',
+  'the controller’s write queue processes a request that arrives %i microtasks after a response',
   async (depth) => {
     const chained = submit('a').then(async () => {
       for (let n = 0; n < depth; n++) await Promise.resolve();
@@ -223,7 +223,7 @@ test.each(Array.from({ length: 12 }, (_, depth) => depth))(
   },
 );
 
-test('a retry with the same key gets the first attempt’s response, once that attempt has committed', async () => {
+test('a retried request with the same deduplication key gets the first attempt’s response, once that attempt has committed', async () => {
   const first = queue.submit(topic('a'), 1000, 'key');
   await outcomes(first);
   const retry = queue.submit(topic('a'), 1000, 'key');

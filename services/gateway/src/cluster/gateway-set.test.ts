@@ -42,7 +42,7 @@ async function after(heartbeats: number): Promise<string> {
   return set.alive.map(({ host }) => host).join('');
 }
 
-test('tracks the controller’s gateway list, and keeps the same array until the list changes', async () => {
+test('a gateway tracks the controller’s gateway list, and keeps the same array until the list changes', async () => {
   await set.join();
   const { alive } = set;
   response = responseOf('cba');
@@ -58,7 +58,7 @@ test('an incomplete gateway list from a new controller removes only gateways tha
   expect(await after(1)).toBe('abd');
 });
 
-test('keeps the gateway list during an election, but clears it if the controllers stay unavailable', async () => {
+test('a gateway keeps the gateway list during an election, but clears it if the controllers stay unavailable', async () => {
   await set.join();
   response = new BarnabasError('NETWORK_EXCEPTION', 'away');
   expect(await after(19)).toBe('abc');
@@ -68,7 +68,7 @@ test('keeps the gateway list during an election, but clears it if the controller
   expect(await after(1)).toBe('ab');
 });
 
-test('lists no gateways until controllers from an older release are upgraded', async () => {
+test('a gateway lists no gateways until controllers from an older release are upgraded', async () => {
   response = new BarnabasError('UNSUPPORTED_VERSION', 'no such method');
   await set.join();
   expect(await after(3)).toBe('');
@@ -77,7 +77,7 @@ test('lists no gateways until controllers from an older release are upgraded', a
   expect(await after(1)).toBe('ab');
 });
 
-test('announces at once that it is leaving, and keeps sending heartbeats until it is closed', async () => {
+test('a stopping gateway announces at once that it is leaving, and keeps sending heartbeats until it is closed', async () => {
   await set.join();
   await set.leave();
   await after(1);

@@ -37,7 +37,7 @@ const ends = (inbox: FetchInbox) =>
 const bytesOf = (inbox: FetchInbox) => inbox.messages.reduce((sum, { batches }) => sum + batches.length, 0);
 
 describe('a fetch stream', () => {
-  test('streams partitions from several leaders, each in order, as records are produced', async () => {
+  test('a gateway’s fetch stream streams partitions from several leaders, each in order, as records are produced', async () => {
     await twoBrokers();
     await cluster.log.produce(request(batchEntry('clicks', 0, batchOf('a0')), batchEntry('clicks', 1, batchOf('b0'))));
     const inbox = new Inbox(cluster.log.fetch());
@@ -56,7 +56,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('sends no batches without credit, and exceeds the credit by at most one message', async () => {
+  test('a gateway’s fetch stream sends no batches without credit, and exceeds the credit by at most one message', async () => {
     await twoBrokers();
     for (let index = 0; index < 20; index += 1) cluster.broker(1).append('clicks', 0, batchOf(Buffer.alloc(1_000)));
     const inbox = new Inbox(cluster.log.fetch());
@@ -76,7 +76,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('resumes from the same offset on the new leader after a leader change', async () => {
+  test('a gateway’s fetch stream resumes from the same offset on the new leader after a leader change', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('one', 'two'));
     const inbox = new Inbox(cluster.log.fetch());
@@ -94,7 +94,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('resumes after a broker crashes and restarts', async () => {
+  test('a gateway’s fetch stream resumes after a broker crashes and restarts', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     broker.append('clicks', 0, batchOf('before'));
@@ -111,7 +111,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('ends a subscription exactly once on unsubscribe, and sends nothing more for it', async () => {
+  test('a gateway ends a fetch subscription exactly once on unsubscribe, and sends nothing more for it', async () => {
     await twoBrokers();
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
@@ -130,7 +130,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('discards buffered batches of a subscription on unsubscribe', async () => {
+  test('a gateway’s fetch stream discards buffered batches of a subscription on unsubscribe', async () => {
     await twoBrokers();
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
@@ -146,7 +146,7 @@ describe('a fetch stream', () => {
     inbox.stream.cancel();
   });
 
-  test('ends the stream when the client has half-closed it and its credit is used up', async () => {
+  test('a gateway ends a fetch stream when the client has half-closed it and its credit is used up', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('x'));
     const inbox = new Inbox(cluster.log.fetch());
@@ -157,7 +157,7 @@ describe('a fetch stream', () => {
     expect(valuesOf(inbox, 1)).toEqual(['x']);
   });
 
-  test('ends the subscriptions of a deleted topic, even if it is recreated', async () => {
+  test('a gateway’s fetch stream ends the subscriptions of a deleted topic, even if it is recreated', async () => {
     await twoBrokers();
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
@@ -177,7 +177,7 @@ describe('a fetch stream', () => {
     ['a negative size', { maxBytes: -1 }, 'INVALID_REQUEST'],
     ['a future leader epoch', { leaderEpoch: 9 }, 'UNKNOWN_LEADER_EPOCH'],
     ['a mismatched topic id', { topicId: 'another' }, 'INCONSISTENT_TOPIC_ID'],
-  ])('ends only the subscription with %s', async (_what, bad, name) => {
+  ])('a fetch subscription with %s is ended without affecting the other subscriptions', async (_what, bad, name) => {
     await twoBrokers();
     cluster.controller.moveLeader('clicks', 0, 2);
     cluster.controller.moveLeader('clicks', 0, 1);
@@ -193,7 +193,7 @@ describe('a fetch stream', () => {
     ['an empty message', [{ request: undefined }]],
     ['a duplicate subscription id', [subscription(1), subscription(1)]],
     ['too many subscriptions', [subscription(1), subscription(2), subscription(3), subscription(4)]],
-  ])('fails the whole stream for %s', async (_what, messages) => {
+  ])('a gateway fails the whole fetch stream for %s', async (_what, messages) => {
     await twoBrokers({ 'barnabas.fetch.max.stream.subscriptions': 3 });
     const inbox = new Inbox(cluster.log.fetch());
     for (const message of messages) inbox.stream.write(message);
@@ -219,7 +219,7 @@ describe('a client that never reads', () => {
   const BUFFER = 256 * 1024;
   const MESSAGE = 32 * 1024;
 
-  test('the gateway stays within the stream buffer limit, even with unlimited credit', async () => {
+  test('the gateway stays within the stream buffer limit, for a client that never reads, even with unlimited credit', async () => {
     await twoBrokers({ 'barnabas.fetch.stream.buffer.bytes': BUFFER });
     const log = await cluster.overGrpc();
     const stream = log.fetch();
@@ -252,7 +252,7 @@ describe('a client that never reads', () => {
     inbox.stream.cancel();
   });
 
-  test('the gateway stays within the stream buffer limit on Consume', async () => {
+  test('the gateway stays within the stream buffer limit for a Consume client that never reads', async () => {
     await twoBrokers({ 'barnabas.fetch.stream.buffer.bytes': BUFFER });
     const log = await cluster.overGrpc();
     const stream = log.consume(
@@ -293,7 +293,7 @@ describe('Consume through a gateway', () => {
   const texts = (inbox: { messages: v1.ConsumeResponse[] }) =>
     records(inbox).map(({ value }) => Buffer.from(value ?? []).toString());
 
-  test('streams decoded records from all partitions, and ends with stop_at_end', async () => {
+  test('Consume through a gateway streams decoded records from all partitions, and ends with stop_at_end', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
     cluster.broker(1).append('clicks', 0, batchOf('c'));
@@ -312,14 +312,14 @@ describe('Consume through a gateway', () => {
     expect(byPartition(1)).toEqual([[0, 'd', 1000]]);
   });
 
-  test('ends at once with stop_at_end if all partitions are empty', async () => {
+  test('Consume through a gateway ends at once with stop_at_end if all partitions are empty', async () => {
     await twoBrokers();
     const inbox = consume({ start: earliest, stopAtEnd: true });
     expect(await inbox.closed).toBeUndefined();
     expect(inbox.messages).toEqual([]);
   });
 
-  test('starts in the middle of a batch, and ends after max_records', async () => {
+  test('Consume through a gateway starts in the middle of a batch, and ends after max_records', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('a', 'b', 'c', 'd'));
     const start: v1.StartPosition = { position: { $case: 'offset', offset: 1 } };
@@ -328,7 +328,7 @@ describe('Consume through a gateway', () => {
     expect(texts(inbox)).toEqual(['b', 'c']);
   });
 
-  test('starts at the log end by default, and streams new records', async () => {
+  test('Consume through a gateway starts at the log end by default, and streams new records', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('old'));
     const inbox = consume({ maxRecords: 1 });
@@ -338,7 +338,7 @@ describe('Consume through a gateway', () => {
     expect(texts(inbox)).toEqual(['new']);
   });
 
-  test('starts at a timestamp, or at the log end if all records are older', async () => {
+  test('Consume through a gateway starts at a timestamp, or at the log end if all records are older', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('old'));
     const atTimestamp = (timestampMs: number): v1.StartPosition => ({
@@ -357,7 +357,7 @@ describe('Consume through a gateway', () => {
     expect(texts(later)).toEqual(['new']);
   });
 
-  test('continues across a leader change', async () => {
+  test('Consume through a gateway continues across a leader change', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('one'));
     const inbox = consume({ start: earliest, partitions: [0], maxRecords: 2 });
@@ -369,7 +369,7 @@ describe('Consume through a gateway', () => {
     expect(texts(inbox)).toEqual(['one', 'two']);
   });
 
-  test('delivers the available partitions, reports a leaderless one, and reads it once it has a leader', async () => {
+  test('Consume through a gateway delivers the available partitions, reports a leaderless one, and reads it once it has a leader', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('one'));
     cluster.broker(2).append('clicks', 1, batchOf('two'));
@@ -388,7 +388,7 @@ describe('Consume through a gateway', () => {
     inbox.stream.cancel();
   });
 
-  test('splits a large batch into messages of bounded size', async () => {
+  test('Consume through a gateway splits a large batch into messages of bounded size', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf(...Array.from({ length: 60 }, () => Buffer.alloc(20_000))));
     const inbox = consume({ start: earliest, partitions: [0], stopAtEnd: true });
@@ -397,7 +397,7 @@ describe('Consume through a gateway', () => {
     for (const { records: some } of inbox.messages) expect(some.length * 20_000).toBeLessThan(300_000);
   });
 
-  test('fails with CORRUPT_MESSAGE for a corrupt batch', async () => {
+  test('Consume through a gateway fails with CORRUPT_MESSAGE for a corrupt batch', async () => {
     await twoBrokers();
     const damaged = batchOf('good');
     cluster.broker(1).append('clicks', 0, damaged);
@@ -421,7 +421,7 @@ describe('Consume through a gateway', () => {
     expect((await consume(bad).closed)?.errorName).toBe(name);
   });
 
-  test('fails when its topic is deleted, and when the gateway stops', async () => {
+  test('Consume through a gateway fails when its topic is deleted, and when the gateway stops', async () => {
     await twoBrokers();
     cluster.controller.createTopic('doomed', [1]);
     const deleted = consume({ topic: 'doomed' });

@@ -32,7 +32,7 @@ const lists = (...groupIds: string[]): Partial<GroupHandlers> => ({
 
 const failsWith = (error: BarnabasError): Partial<GroupHandlers> => ({ listGroups: () => Promise.reject(error) });
 
-test('lists the groups of all brokers, sorted and without duplicates', async () => {
+test('a gateway lists the groups of all brokers, sorted and without duplicates', async () => {
   serves(1, lists('a', 'c'));
   serves(2, lists('b', 'c'));
   const listed = await groups().listGroups({ states: [] });
@@ -40,7 +40,7 @@ test('lists the groups of all brokers, sorted and without duplicates', async () 
   expect(listed.errors).toEqual([]);
 });
 
-test('reports an unreachable broker, and lists the groups of the others', async () => {
+test('a gateway reports an unreachable broker, and lists the groups of the others', async () => {
   serves(1, lists('a'));
   cluster.kill(cluster.broker(2));
   const listed = await groups().listGroups({ states: [] });
@@ -49,7 +49,7 @@ test('reports an unreachable broker, and lists the groups of the others', async 
   expect(listed.errors[0]?.message).toContain('broker 2');
 });
 
-test('reports UNSUPPORTED_VERSION from an older broker without failing ListGroups', async () => {
+test('a gateway reports UNSUPPORTED_VERSION from an older broker without failing ListGroups', async () => {
   serves(1, lists('a'));
   serves(2, failsWith(new BarnabasError('UNSUPPORTED_VERSION', 'an earlier release')));
   const listed = await groups().listGroups({ states: [] });
@@ -64,7 +64,7 @@ test('fails ListGroups with INVALID_REQUEST for an unknown group state', async (
   });
 });
 
-test('forwards a heartbeat to the coordinator with the client’s host, and returns its error', async () => {
+test('a gateway forwards a heartbeat to the coordinator with the client’s host, and returns its error', async () => {
   cluster.controller.createTopic(CONSUMER_OFFSETS_TOPIC, [2]);
   const received: v1.ConsumerGroupHeartbeatRequest[] = [];
   const error = errorToProto(new BarnabasError('FENCED_MEMBER_EPOCH', 'join again'));
@@ -80,9 +80,12 @@ test('forwards a heartbeat to the coordinator with the client’s host, and retu
   expect(received).toMatchObject([{ groupId: 'g', memberId: 'm', clientHost: 'local' }]);
 });
 
-test.each(['describeGroups', 'deleteGroups'] as const)('rejects %s with no groups or too many', async (method) => {
-  for (const count of [0, 10_001]) {
-    const groupIds = Array.from({ length: count }, (_, index) => `g${index}`);
-    await expect(groups()[method]({ groupIds })).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
-  }
-});
+test.each(['describeGroups', 'deleteGroups'] as const)(
+  'a gateway rejects a %s request that names no groups or too many',
+  async (method) => {
+    for (const count of [0, 10_001]) {
+      const groupIds = Array.from({ length: count }, (_, index) => `g${index}`);
+      await expect(groups()[method]({ groupIds })).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
+    }
+  },
+);

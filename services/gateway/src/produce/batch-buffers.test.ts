@@ -1,12 +1,15 @@
 import { BatchBuffers } from './batch-buffers';
 
-test.each([0, 1, 2_048, 2_049, 65_536, 2 ** 20, 2 ** 20 + 1])('a buffer for %i bytes is large enough', (bytes) => {
-  const buffers = new BatchBuffers();
-  buffers.release(buffers.take(Math.floor(bytes / 2)));
-  expect(buffers.take(bytes).length).toBeGreaterThanOrEqual(bytes);
-});
+test.each([0, 1, 2_048, 2_049, 65_536, 2 ** 20, 2 ** 20 + 1])(
+  'a batch buffer allocated for %i bytes is at least that large',
+  (bytes) => {
+    const buffers = new BatchBuffers();
+    buffers.release(buffers.take(Math.floor(bytes / 2)));
+    expect(buffers.take(bytes).length).toBeGreaterThanOrEqual(bytes);
+  },
+);
 
-test('reuses a buffer only after it is released', () => {
+test('a batch buffer is reused only after it is released', () => {
   const buffers = new BatchBuffers();
   const first = buffers.take(3_000);
   expect(buffers.take(3_000)).not.toBe(first);
@@ -15,7 +18,7 @@ test('reuses a buffer only after it is released', () => {
   expect(buffers.take(4_096)).not.toBe(first);
 });
 
-test('at most 8 MiB of free buffers are retained', () => {
+test('at most 8 MiB of free batch buffers are retained', () => {
   const buffers = new BatchBuffers();
   const takeTen = () => Array.from({ length: 10 }, () => buffers.take(2 ** 20));
   const released = new Set(takeTen());

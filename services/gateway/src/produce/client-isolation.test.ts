@@ -18,7 +18,7 @@ async function start(config: Record<string, unknown> = {}, time?: VirtualTime): 
 }
 
 describe('a topic without a leader', () => {
-  test('exhausts the buffer memory only of clients that produce to it', async () => {
+  test('a leaderless topic exhausts the buffer memory of only those clients that produce to it', async () => {
     await start({ 'queued.max.request.bytes': 3000 * KiB, 'buffer.memory': 1024 * KiB });
     cluster.controller.createTopic('dead', [2]);
     cluster.controller.moveLeader('dead', 0, -1);
@@ -64,31 +64,34 @@ describe('a record that its topic rejects', () => {
     ['that is too large', { 'max.message.bytes': '1000' }, { value: Buffer.alloc(2000) }, 'MESSAGE_TOO_LARGE'],
   ];
 
-  test.each(cases)('rejects only a record %s, and writes the rest of its entry and batch', async (...each) => {
-    const [, config, defect, name] = each;
-    await start({ 'linger.ms': 20 }, new VirtualTime(now));
-    for (const [key, value] of Object.entries(config)) cluster.controller.setConfig('alive', key, value);
-    const record = (value: string) => v1.Record.create({ key: Buffer.from('k'), value: Buffer.from(value) });
-    const entry = (records: v1.Record[]) => ({
-      topic: 'alive',
-      partition: 0,
-      payload: { $case: 'records' as const, records: { records } },
-    });
-    const client = cluster.client('one');
-    const responses = await cluster.run(
-      Promise.all([
-        client.produce(request(entry([record('a')]))),
-        client.produce(request(entry([record('b'), { ...record('bad'), ...defect }, record('c')]))),
-        client.produce(request(entry([record('d')]))),
-      ]),
-    );
-    expect(responses.map(codes)).toEqual([[0], [0, code(name)], [0]]);
-    expect(responses[1]?.results.map(({ recordIndexes }) => recordIndexes)).toEqual([[0, 2], [1]]);
-    expect(cluster.broker(1).values('alive', 0)).toEqual(['a', 'b', 'c', 'd']);
-    expect(cluster.broker(1).partition('alive', 0).batches).toHaveLength(1);
-  });
+  test.each(cases)(
+    'a gateway rejects only the record %s, and writes the other records of its request entry and batch',
+    async (...each) => {
+      const [, config, defect, name] = each;
+      await start({ 'linger.ms': 20 }, new VirtualTime(now));
+      for (const [key, value] of Object.entries(config)) cluster.controller.setConfig('alive', key, value);
+      const record = (value: string) => v1.Record.create({ key: Buffer.from('k'), value: Buffer.from(value) });
+      const entry = (records: v1.Record[]) => ({
+        topic: 'alive',
+        partition: 0,
+        payload: { $case: 'records' as const, records: { records } },
+      });
+      const client = cluster.client('one');
+      const responses = await cluster.run(
+        Promise.all([
+          client.produce(request(entry([record('a')]))),
+          client.produce(request(entry([record('b'), { ...record('bad'), ...defect }, record('c')]))),
+          client.produce(request(entry([record('d')]))),
+        ]),
+      );
+      expect(responses.map(codes)).toEqual([[0], [0, code(name)], [0]]);
+      expect(responses[1]?.results.map(({ recordIndexes }) => recordIndexes)).toEqual([[0, 2], [1]]);
+      expect(cluster.broker(1).values('alive', 0)).toEqual(['a', 'b', 'c', 'd']);
+      expect(cluster.broker(1).partition('alive', 0).batches).toHaveLength(1);
+    },
+  );
 
-  test('isolates the record that a broker rejects, and writes the rest of its batch', async () => {
+  test('a gateway isolates the record that a broker rejects, and writes the rest of its batch', async () => {
     await start({ 'linger.ms': 20 }, new VirtualTime());
     cluster.broker(1).errorForValue = (value) =>
       value === 'bad' ? new BarnabasError('INVALID_RECORD', 'a rule of the broker') : undefined;
@@ -107,7 +110,7 @@ describe('a record that its topic rejects', () => {
 });
 
 describe('records from many clients', () => {
-  test('each client gets its own batches, which share requests to the leader', async () => {
+  test('each client of a gateway gets its own batches, and batches of different clients share requests to the leader', async () => {
     await start();
     const clients = Array.from({ length: 40 }, (_, index) => cluster.client(`${index}`));
     const write = () =>
@@ -121,7 +124,7 @@ describe('records from many clients', () => {
     expect(cluster.broker(1).partition('alive', 0).batches).toHaveLength(80);
   });
 
-  test('consecutive clients reuse one producer id', async () => {
+  test('clients that produce through a gateway one after another reuse one producer id', async () => {
     await start();
     for (let index = 0; index < 10; index += 1) {
       const response = await cluster.client(`${index}`).produce(request(recordsEntry('alive', [`${index}`])));
@@ -135,13 +138,16 @@ describe('record size limits', () => {
   test.each([
     ['of the topic', '3000000', 4_000_000, "topic alive's max.message.bytes (3000000 bytes)"],
     ['of the gateway', undefined, 1_100_000, "this gateway's message.max.bytes (1048588 bytes)"],
-  ])('the error states the record size and the limit %s', async (_name, topicLimit, size, limit) => {
-    await start();
-    if (topicLimit !== undefined) cluster.controller.setConfig('alive', 'max.message.bytes', topicLimit);
-    const { results } = await cluster.log.produce(request(recordsEntry('alive', ['x'.repeat(size)])));
-    expect(results[0]?.error?.message).toContain(limit);
-    expect(results[0]?.error?.message).toMatch(new RegExp(`A record of ${String(size).slice(0, 4)}\\d+ bytes`));
-  });
+  ])(
+    'the error for an oversized record states the record size and the limit %s',
+    async (_name, topicLimit, size, limit) => {
+      await start();
+      if (topicLimit !== undefined) cluster.controller.setConfig('alive', 'max.message.bytes', topicLimit);
+      const { results } = await cluster.log.produce(request(recordsEntry('alive', ['x'.repeat(size)])));
+      expect(results[0]?.error?.message).toContain(limit);
+      expect(results[0]?.error?.message).toMatch(new RegExp(`A record of ${String(size).slice(0, 4)}\\d+ bytes`));
+    },
+  );
 
   test('a topic’s max.message.bytes may exceed the gateway’s default limit', async () => {
     await start();

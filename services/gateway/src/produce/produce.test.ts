@@ -17,7 +17,7 @@ async function twoBrokers(config: Record<string, unknown> = {}, time?: VirtualTi
 }
 
 describe('producing batches', () => {
-  test('forwards batches to their partition leaders', async () => {
+  test('a gateway forwards batches to their partition leaders', async () => {
     await twoBrokers();
     const batch = batchOf('a', 'b');
     const response = await cluster.log.produce(request(batchEntry('clicks', 0, batch), batchEntry('clicks', 1, batch)));
@@ -31,7 +31,7 @@ describe('producing batches', () => {
     expect(cluster.broker(1).values('clicks', 1)).toEqual([]);
   });
 
-  test('keeps the order of a stream’s batches across retries', async () => {
+  test('a gateway keeps the order of a stream’s batches across retries', async () => {
     await twoBrokers();
     let rejections = 3;
     cluster.broker(1).appendError = () =>
@@ -55,7 +55,7 @@ describe('producing batches', () => {
     expect(cluster.broker(1).values('clicks', 0)).toEqual(sent);
   });
 
-  test('waits for a leader election, and sends the batch to the new leader', async () => {
+  test('a gateway waits for a leader election, and sends the batch to the new leader', async () => {
     await twoBrokers();
     cluster.controller.moveLeader('clicks', 0, -1);
     const response = cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x'))));
@@ -65,13 +65,13 @@ describe('producing batches', () => {
     expect(cluster.broker(2).values('clicks', 0)).toEqual(['x']);
   });
 
-  test('rejects every record if message.max.bytes is 0', async () => {
+  test('a gateway rejects every record if message.max.bytes is 0', async () => {
     await twoBrokers({ 'message.max.bytes': 0 });
     const response = await cluster.log.produce(request(recordsEntry('clicks', ['a'], { partition: 0 })));
     expect(codes(response)).toEqual([code('MESSAGE_TOO_LARGE')]);
   });
 
-  test('fails with REQUEST_TIMED_OUT if the partition gets no leader in time', async () => {
+  test('a gateway fails with REQUEST_TIMED_OUT if the partition gets no leader in time', async () => {
     await twoBrokers({}, new VirtualTime());
     cluster.controller.moveLeader('clicks', 0, -1);
     const response = await cluster.run(
@@ -80,7 +80,7 @@ describe('producing batches', () => {
     expect(codes(response)).toEqual([code('REQUEST_TIMED_OUT')]);
   });
 
-  test('returns a non-retriable error at once', async () => {
+  test('a gateway returns a non-retriable error at once', async () => {
     await twoBrokers();
     cluster.broker(1).appendError = () => new BarnabasError('MESSAGE_TOO_LARGE', 'too large');
     const response = await cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x'))));
@@ -88,7 +88,7 @@ describe('producing batches', () => {
     expect(response.results[0]).toMatchObject({ baseOffset: -1, logStartOffset: -1, partition: 0 });
   });
 
-  test('does not retry a non-idempotent batch whose outcome is unknown', async () => {
+  test('a gateway does not retry a non-idempotent batch whose outcome is unknown', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     broker.hold();
@@ -101,7 +101,7 @@ describe('producing batches', () => {
     expect(broker.values('clicks', 0)).toEqual(['once']);
   });
 
-  test('sends no response for acks=0 on a stream', async () => {
+  test('a gateway sends no response for acks=0 on a stream', async () => {
     await twoBrokers();
     const inbox = new Inbox(cluster.log.produceStream());
     const unanswered = { ...request(batchEntry('clicks', 0, batchOf('quiet'))), acks: v1.Acks.NONE };
@@ -121,7 +121,7 @@ describe('producing batches', () => {
 });
 
 describe('producing records', () => {
-  test('partitions records by key as Kafka’s clients do', async () => {
+  test('a gateway partitions records by key as Kafka’s clients do', async () => {
     cluster = await new TestCluster().start(1);
     cluster.controller.createTopic('orders', [1, 1, 1, 1]);
     const keys = ['a', 'b', 'c', 'd', 'e', 'f'].map((key) => Buffer.from(key));
@@ -145,7 +145,7 @@ describe('producing records', () => {
     }
   });
 
-  test('preserves null values, headers, timestamps and order in an explicit partition', async () => {
+  test('a gateway preserves null values, headers, timestamps and order in an explicit partition', async () => {
     await twoBrokers();
     const headers = [
       { key: 'h', value: Buffer.from('1') },
@@ -174,7 +174,7 @@ describe('producing records', () => {
     expect(stored[2]?.timestamp).toBeGreaterThan(1_600_000_000_000);
   });
 
-  test('batches the records of concurrent calls together', async () => {
+  test('a gateway batches the records of concurrent calls together', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     await cluster.log.produce(request(recordsEntry('clicks', ['warm up'], { partition: 0 })));
@@ -188,14 +188,14 @@ describe('producing records', () => {
     expect(broker.values('clicks', 0).slice(1)).toEqual(calls.map((_, index) => `${index}`));
   });
 
-  test('sends keyless records to one sticky partition', async () => {
+  test('a gateway sends keyless records to one sticky partition', async () => {
     cluster = await new TestCluster().start(1);
     cluster.controller.createTopic('logs', [1, 1, 1]);
     const { results } = await cluster.log.produce(request(recordsEntry('logs', ['a', 'b', 'c'])));
     expect(results).toHaveLength(1);
   });
 
-  test('returns the log append time only if the leader sets it', async () => {
+  test('a gateway returns the log append time only if the leader sets it', async () => {
     await twoBrokers();
     const unstamped = await cluster.log.produce(request(recordsEntry('clicks', ['a'], { partition: 0 })));
     cluster.broker(1).logAppendTimeMs = 777;
@@ -203,7 +203,7 @@ describe('producing records', () => {
     expect([...unstamped.results, ...stamped.results].map(({ logAppendTimeMs }) => logAppendTimeMs)).toEqual([-1, 777]);
   });
 
-  test('fails with REQUEST_TIMED_OUT when the request timeout expires', async () => {
+  test('a gateway fails with REQUEST_TIMED_OUT when the request timeout expires', async () => {
     await twoBrokers({}, new VirtualTime());
     cluster.broker(1).hold();
     const response = await cluster.run(
@@ -216,7 +216,7 @@ describe('producing records', () => {
     cluster.broker(1).release();
   });
 
-  test('returns NOT_ENOUGH_REPLICAS after a few retries, then without retries while it persists', async () => {
+  test('a gateway returns NOT_ENOUGH_REPLICAS after a few retries, then without retries while the replica shortage persists', async () => {
     await twoBrokers({}, new VirtualTime());
     let attempts = 0;
     cluster.broker(1).appendError = () => {
@@ -230,7 +230,7 @@ describe('producing records', () => {
     }
   });
 
-  test('returns NOT_ENOUGH_REPLICAS for records queued after a batch that the leader has not answered', async () => {
+  test('a gateway returns NOT_ENOUGH_REPLICAS for records queued after a batch that the leader has not answered', async () => {
     await twoBrokers({}, new VirtualTime());
     const broker = cluster.broker(1);
     broker.hold(1);
@@ -247,7 +247,7 @@ describe('producing records', () => {
     expect(broker.values('clicks', 0)).toEqual(['a', 'b', 'a']);
   });
 
-  test('keeps the order in one partition while another partition lacks replicas', async () => {
+  test('a gateway keeps the order in one partition while another partition lacks replicas', async () => {
     await twoBrokers();
     const [underReplicated, healthy] = [cluster.broker(1), cluster.broker(2)];
     const inbox = new Inbox(cluster.log.produceStream());
@@ -276,7 +276,7 @@ describe('producing records', () => {
     expect(healthy.values('clicks', 1)).toEqual(['first', 'second']);
   });
 
-  test('includes the last retriable error in the timeout message', async () => {
+  test('a gateway includes the last retriable error in the timeout message', async () => {
     await twoBrokers({}, new VirtualTime());
     cluster.broker(1).appendError = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
     const produceRequest = request(recordsEntry('clicks', ['a'], { partition: 0 }));
@@ -287,7 +287,7 @@ describe('producing records', () => {
     );
   });
 
-  test('auto-creates the topic if allowed, and keeps the order of the stream', async () => {
+  test('a gateway auto-creates the topic if allowed, and keeps the order of the produce stream', async () => {
     cluster = await new TestCluster().start(1);
     cluster.controller.autoCreate = (name) => cluster.controller.createTopic(name, [1]);
     const inbox = new Inbox(cluster.log.produceStream());
@@ -306,7 +306,7 @@ describe('producing records', () => {
 });
 
 describe('a topic that is being created', () => {
-  test('keeps request order even if the topic appears in metadata before the creation response', async () => {
+  test('a gateway keeps request order even if the topic appears in metadata before the creation response', async () => {
     cluster = await new TestCluster().start(1);
     const hasResponded = deferred<void>();
     cluster.controller.autoCreate = (name) => cluster.controller.createTopic(name, [1]);
@@ -329,7 +329,7 @@ describe('a topic that is being created', () => {
     inbox.stream.cancel();
   });
 
-  test('sends all waiting requests concurrently once the topic exists', async () => {
+  test('a gateway sends all waiting requests concurrently once the topic exists', async () => {
     cluster = await new TestCluster().start(1);
     const broker = cluster.broker(1);
     broker.hold();
@@ -374,7 +374,7 @@ describe('invalid produce requests', () => {
       'UNKNOWN_LEADER_EPOCH',
     ],
     ['a record that is too large', recordsEntry('clicks', ['x'.repeat(1_100_000)]), 'MESSAGE_TOO_LARGE'],
-  ])('fails only the entry with %s', async (_what, bad, name) => {
+  ])('a gateway fails only the produce entry with %s, not the whole request', async (_what, bad, name) => {
     await twoBrokers();
     const response = await cluster.log.produce(request(bad, batchEntry('clicks', 0, batchOf('good'))));
     expect(codes(response)).toEqual([code(name), 0]);
@@ -397,7 +397,7 @@ describe('invalid produce requests', () => {
     ],
     ['too many records', request(recordsEntry('clicks', new Array<string>(11).fill('x'))), 'INVALID_REQUEST'],
     ['too many bytes', request(recordsEntry('clicks', ['x'.repeat(2_000_000)])), 'RECORD_LIST_TOO_LARGE'],
-  ])('rejects a whole request with %s, and keeps the stream open', async (_what, bad, name) => {
+  ])('a gateway rejects a whole request with %s, and keeps the stream open', async (_what, bad, name) => {
     await twoBrokers({ 'barnabas.request.max.records': 10, 'socket.request.max.bytes': 1_500_000 });
     await expect(cluster.log.produce(bad)).rejects.toMatchObject({ errorName: name });
     const inbox = new Inbox(cluster.log.produceStream());
@@ -417,7 +417,7 @@ describe('invalid produce requests', () => {
     inbox.stream.cancel();
   });
 
-  test('writes the fully received requests of a client that cancels its stream', async () => {
+  test('a gateway writes the fully received requests of a client that cancels its stream', async () => {
     await twoBrokers();
     const log = await cluster.overGrpc();
     const broker = cluster.broker(1);
@@ -441,7 +441,7 @@ describe('invalid produce requests', () => {
 });
 
 describe('backpressure', () => {
-  test('pauses a stream while too many of its bytes are queued, and resumes once they are written', async () => {
+  test('a gateway pauses a stream while too many of its bytes are queued, and resumes once they are written', async () => {
     await twoBrokers({ 'barnabas.queued.max.stream.bytes': 200_000 });
     const broker = cluster.broker(1);
     broker.hold();
@@ -472,7 +472,7 @@ describe('backpressure', () => {
     expect(await inbox.closed).toBeUndefined();
   });
 
-  test('rejects a call while queued.max.request.bytes is exceeded', async () => {
+  test('a gateway rejects a call while queued.max.request.bytes is exceeded', async () => {
     await twoBrokers({ 'queued.max.request.bytes': 100_000 });
     const broker = cluster.broker(1);
     broker.hold();
@@ -487,7 +487,7 @@ describe('backpressure', () => {
     expect(codes(await cluster.log.produce(request(batchEntry('clicks', 0, batch))))).toEqual([0]);
   });
 
-  test('shutdown responds to accepted requests, and then ends the stream', async () => {
+  test('a stopping gateway responds to accepted produce requests, and then ends the stream', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     broker.hold();
@@ -510,7 +510,7 @@ describe('backpressure', () => {
     expect((await new Inbox(cluster.log.fetch()).closed)?.errorName).toBe('BROKER_NOT_AVAILABLE');
   });
 
-  test('shutdown waits no longer than the grace period', async () => {
+  test('a stopping gateway waits for pending produce requests no longer than the grace period', async () => {
     await twoBrokers();
     cluster.broker(1).hold();
     const inbox = new Inbox(cluster.log.produceStream());

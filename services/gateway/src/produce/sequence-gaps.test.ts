@@ -44,7 +44,7 @@ test('a batch waits for an earlier batch that was sent through another node', as
   expect(await outcomesOf({ stream: 0, delayMs: 1_000 }, { stream: 1, delayMs: 0 })).toEqual(['written', 'written']);
 });
 
-test.each([0, 1])('returns OUT_OF_ORDER_SEQUENCE_NUMBER if the predecessor is lost (stream %d)', async (stream) => {
+test.each([0, 1])('returns OUT_OF_ORDER_SEQUENCE_NUMBER if the preceding batch is lost (stream %d)', async (stream) => {
   const outcomes = await outcomesOf({ stream: 0, delayMs: 0, isLost: true }, { stream, delayMs: 0 });
   expect(outcomes).toEqual(['REQUEST_TIMED_OUT', 'OUT_OF_ORDER_SEQUENCE_NUMBER']);
 });

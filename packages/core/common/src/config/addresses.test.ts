@@ -18,7 +18,7 @@ const arbitraryHost = fc.oneof(
 );
 const arbitraryAddress = fc.record({ host: arbitraryHost, port: fc.integer({ min: 1, max: 65_535 }) });
 
-test('round-trips addresses with host names, IPv4 and IPv6', () => {
+test('addresses with host names, IPv4 and IPv6 round-trip through formatting and parsing', () => {
   fc.assert(
     fc.property(arbitraryAddress, (value) => {
       expect(parseAddress(formatAddress(value))).toEqual(value);
@@ -26,7 +26,7 @@ test('round-trips addresses with host names, IPv4 and IPv6', () => {
   );
 });
 
-test('round-trips listeners and quorum voters', () => {
+test('listener and quorum voter lists round-trip through formatting and parsing', () => {
   const arbitraryListeners = fc.uniqueArray(
     fc.record({
       name: fc.stringMatching(/^[A-Z][A-Z0-9_]{0,8}$/),
@@ -100,7 +100,7 @@ test.each([
   ['peer', ':7700'],
   ['peer', 'ho st:7700'],
   ['peer', '-host:7700'],
-])('rejects %s = %j', (name, value) => {
+])('rejects the invalid address setting %s = %j', (name, value) => {
   expect(() => definition.parse({ [name]: value })).toThrow(`Configuration key ${name} must be`);
 });
 

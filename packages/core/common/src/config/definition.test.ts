@@ -72,7 +72,7 @@ function failure(action: () => unknown): ConfigError {
 }
 
 describe('parse', () => {
-  test('returns typed defaults for absent keys', () => {
+  test('the configuration parser returns typed defaults for absent keys', () => {
     const config: Config = definition.parse({ 'node.id': 1 });
     const retention: number = config['log.retention.ms'];
     const policies: readonly ('delete' | 'compact')[] = config['cleanup.policy'];
@@ -81,7 +81,7 @@ describe('parse', () => {
     expect(Object.isFrozen(config)).toBe(true);
   });
 
-  test('accepts both strings and typed values, and round-trips its own formatting', () => {
+  test('the configuration parser accepts both strings and typed values, and round-trips its own formatting', () => {
     fc.assert(
       fc.property(arbitraryValues, (values) => {
         const fromTyped = definition.parse(values);
@@ -128,13 +128,13 @@ describe('parse', () => {
     ['log.segment.ratio', '1.01'],
     ['log.segment.ratio', 'NaN'],
     ['compression.type', 'GZIP'],
-  ])('rejects %s = %j', (name, value) => {
+  ])('the configuration parser rejects the invalid setting %s = %j', (name, value) => {
     const error = failure(() => definition.parse({ 'node.id': 1, [name]: value }));
     expect(error.key).toBe(name);
     expect(error.message).toContain(`Configuration key ${name} must be`);
   });
 
-  test("reads Kafka's Long.MAX_VALUE as unlimited, as text and as a number", () => {
+  test("the configuration parser reads Kafka's Long.MAX_VALUE as unlimited, as text and as a number", () => {
     for (const value of ['9223372036854775807', 2 ** 63]) {
       expect(definition.parse({ 'node.id': 1, 'log.retention.ms': value })['log.retention.ms']).toBe(
         Number.MAX_SAFE_INTEGER,
@@ -142,7 +142,7 @@ describe('parse', () => {
     }
   });
 
-  test('names the key, the value and the allowed range in an error', () => {
+  test('a configuration error names the key, the value and the allowed range', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'log.retention.ms': 'soon' }));
     expect(error.message).toBe('Configuration key log.retention.ms must be a whole number, at least -1, not "soon"');
     expect(error.problems[0]).toMatchObject({ key: 'log.retention.ms', value: 'soon' });
@@ -153,19 +153,19 @@ describe('parse', () => {
     expect(error.problems.map((problem) => problem.key)).toEqual(['node.id', 'log.retention.ms', 'compression.type']);
   });
 
-  test('rejects an unknown key, and suggests the nearest known one', () => {
+  test('the configuration parser rejects an unknown key, and suggests the nearest known one', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'log.retention.msec': 1 }));
     expect(error.message).toBe(
       'Unknown configuration key "log.retention.msec": the nearest known key is log.retention.ms',
     );
   });
 
-  test('checks constraints between configuration keys', () => {
+  test('the configuration parser checks constraints between configuration keys', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'fetch.min.bytes': 101 }));
     expect(error.message).toBe('Configuration key fetch.min.bytes must be at most fetch.max.bytes, not "101"');
   });
 
-  test('does not treat an inherited property such as toString as a key', () => {
+  test('the configuration parser does not treat an inherited property such as toString as a key', () => {
     for (const name of ['constructor', '__proto__x', 'toString']) {
       expect(failure(() => definition.parse({ 'node.id': 1, [name]: '1' })).key).toBe(name);
       expect(definition.has(name)).toBe(false);
@@ -208,7 +208,7 @@ describe('precedence', () => {
     );
   });
 
-  test('errors name the source of the invalid value', () => {
+  test('a configuration error names the source of the invalid value', () => {
     const environment = fromEnvironment({ BARNABAS_LOG_RETENTION_MS: 'x' }, definition.names);
     const flags = fromAssignments(['compression.type=rar', 'node.id=1']);
     const error = failure(() => definition.parseLayers([environment, flags]));
@@ -218,7 +218,7 @@ describe('precedence', () => {
 });
 
 describe('parsePartial', () => {
-  test('parses only the given keys, without defaults', () => {
+  test('parsePartial parses only the given keys, and adds no defaults', () => {
     expect(definition.parsePartial({ 'log.retention.ms': '5' })).toEqual({ 'log.retention.ms': 5 });
     expect(() => definition.parsePartial({ 'log.retention.m': '5' })).toThrow('nearest known key is log.retention.ms');
     expect(definition.parseValue('cleanup.policy', 'compact, delete')).toEqual(['compact', 'delete']);
@@ -226,7 +226,7 @@ describe('parsePartial', () => {
 });
 
 describe('JSON schema', () => {
-  test('describes every key with its type, bounds and default', () => {
+  test('the JSON schema of a configuration describes every key with its type, bounds and default', () => {
     const schema = definition.jsonSchema();
     expect(schema).toMatchObject({
       $schema: 'http://json-schema.org/draft-07/schema#',

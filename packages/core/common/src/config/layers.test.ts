@@ -8,7 +8,7 @@ import { loadYaml, parseYaml } from './file.js';
 const knownKeys = ['log.retention.ms', 'log.dir', 'node.id', 'listeners', 'http.port', 'client_rack'];
 
 describe('environment', () => {
-  test('maps each variable to its key, whether the key has dots or underscores', () => {
+  test('each environment variable maps to its configuration key, whether the key has dots or underscores', () => {
     fc.assert(
       fc.property(fc.subarray(knownKeys), (keys) => {
         const environment = Object.fromEntries(keys.map((key) => [environmentName(key), `value of ${key}`]));
@@ -18,14 +18,14 @@ describe('environment', () => {
     );
   });
 
-  test('rejects an unknown variable, and suggests the nearest known one', () => {
+  test('rejects an unknown environment variable, and suggests the nearest known one', () => {
     expect(() => fromEnvironment({ BARNABAS_LOG_RETENTION_MSEC: '1' }, knownKeys)).toThrow(
       'Unknown environment variable BARNABAS_LOG_RETENTION_MSEC: the nearest known variable is BARNABAS_LOG_RETENTION_MS',
     );
     expect(fromEnvironment({ BARNABAS_BOOTSTRAP: 'x:1' }, knownKeys, ['BARNABAS_BOOTSTRAP']).values).toEqual({});
   });
 
-  test('ignores the variables that Kubernetes sets for a service named barnabas', () => {
+  test('ignores the environment variables that Kubernetes sets for a service named barnabas', () => {
     const links = {
       BARNABAS_SERVICE_HOST: '10.0.0.1',
       BARNABAS_SERVICE_PORT: '7600',
@@ -41,24 +41,24 @@ describe('environment', () => {
 });
 
 describe('assignments', () => {
-  test('splits key=value at the first equals sign, and the last value of a key wins', () => {
+  test('a key=value override is split at the first equals sign, and the last value of a key wins', () => {
     expect(fromAssignments(['a=1', 'b==2=', 'a=3', 'c=']).values).toEqual({ a: '3', b: '=2=', c: '' });
   });
 
-  test.each(['a', '=1', ''])('rejects %j, which is not key=value', (text) => {
+  test.each(['a', '=1', ''])('rejects the configuration override %j, which is not key=value', (text) => {
     expect(() => fromAssignments([text])).toThrow('must be key=value');
   });
 });
 
 describe('YAML', () => {
-  test('treats nested and dotted keys as equivalent', () => {
+  test('nested and dotted keys are equivalent in a YAML configuration', () => {
     const nested = parseYaml('log:\n  retention:\n    ms: 5\n  dir: /x\nnode.id: 1\n', 'f');
     const dotted = parseYaml('log.retention.ms: 5\nlog.dir: /x\nnode:\n  id: 1\n', 'f');
     expect(nested.values).toEqual({ 'log.retention.ms': '5', 'log.dir': '/x', 'node.id': '1' });
     expect(dotted.values).toEqual(nested.values);
   });
 
-  test('any nesting of dotted keys flattens to the same keys', () => {
+  test('any way of nesting dotted keys in YAML flattens to the same configuration keys', () => {
     const segments = fc.array(fc.stringMatching(/^[a-z]{1,3}$/), { minLength: 1, maxLength: 4 });
     const keys = fc.uniqueArray(segments, { selector: (parts) => parts.join('.'), maxLength: 8 });
     fc.assert(
@@ -83,12 +83,12 @@ describe('YAML', () => {
     );
   });
 
-  test('keeps scalars as written, and preserves lists and null', () => {
+  test('the YAML configuration parser keeps scalars as written, and preserves lists and null', () => {
     const { values } = parseYaml('a: 9223372036854775807\nb: 1.10\nc: [x, y]\nd: ~\ne: yes\nf: "null"\n', 'f');
     expect(values).toEqual({ a: '9223372036854775807', b: '1.10', c: ['x', 'y'], d: null, e: 'yes', f: null });
   });
 
-  test.each(['', '# only a comment\n', '---\n'])('parses %j as an empty configuration', (text) => {
+  test.each(['', '# only a comment\n', '---\n'])('parses the YAML %j as an empty configuration', (text) => {
     expect(parseYaml(text, 'f').values).toEqual({});
   });
 
@@ -98,7 +98,7 @@ describe('YAML', () => {
     ['a:\n  b: 1\na.b: 2', 'key a.b is set twice in file /etc/b.yaml'],
     ['- a', 'mapping of keys to values'],
     ['just text', 'mapping of keys to values'],
-  ])('rejects %j, and names the file', (text, message) => {
+  ])('rejects the YAML configuration %j, and names the file in the error', (text, message) => {
     expect(() => parseYaml(text, '/etc/b.yaml')).toThrow(message);
     expect(() => parseYaml(text, '/etc/b.yaml')).toThrow('/etc/b.yaml');
   });

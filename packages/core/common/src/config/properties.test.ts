@@ -18,7 +18,7 @@ const fileOf = (content: string | Buffer) => {
   return file;
 };
 
-test('parses comments, separators, continuation lines and escapes', () => {
+test('the properties file parser parses comments, separators, continuation lines and escapes', () => {
   const text = [
     '# c',
     '! c',
@@ -47,7 +47,7 @@ test.each([
   ['a\u00a0b=c', 'a\u00a0b', 'c'],
   ['a b=c', 'a', 'b=c'],
   ['a\\', 'a', ''],
-])('parses %j as key %j and value %j', (text, key, value) => {
+])('parses the properties line %j as key %j and value %j', (text, key, value) => {
   expect(parseProperties(text)[0]).toMatchObject({ key, value });
 });
 
@@ -81,7 +81,7 @@ test('reports all unsupported Kafka keys at once, each with a remedy', () => {
   }
 });
 
-test('parses any text or rejects it with a ConfigError', () => {
+test('the properties file parser parses any text or rejects it with a ConfigError', () => {
   const unit = fc.constantFrom('a', '.', '=', ':', ' ', '\\', 'u', '0', '\n', '\r', '#', '\t', '-', '"', '{', '\uFEFF');
   fc.assert(
     fc.property(fc.string({ unit }), (text) => {

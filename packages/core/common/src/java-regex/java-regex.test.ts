@@ -45,7 +45,7 @@ test('a pattern with anchors and nested repetitions takes linear time', () => {
   expect(new JavaPattern('^(a+)+$').test(`${'a'.repeat(5_000)}!`)).toBe(false);
 });
 
-test('any text is either rejected with a message or usable, and matches itself once quoted', () => {
+test('any text is either a usable Java pattern or rejected with a message, and matches itself once quoted', () => {
   const text = fc.string({ unit: fc.constantFrom(...'ab1()[]{}|&^$.*+?-\\,<>=!:ipé\n'), maxLength: 8 });
   fc.assert(
     fc.property(text, (source) => {

@@ -37,7 +37,7 @@ test('on Windows, syncs a file through a writable descriptor', () => {
 test.each([
   ['win32', 'file'],
   ['linux', '.'],
-])('on %s, reports a failed sync of "%s"', (name, target) => {
+])('on %s, reports a failed fsync of the path "%s"', (name, target) => {
   setPlatform(name);
   jest.spyOn(fs, 'fsyncSync').mockImplementation(() => {
     throw Object.assign(new Error('operation not permitted'), { code: 'EPERM' });

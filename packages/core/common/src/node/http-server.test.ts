@@ -4,7 +4,7 @@ import type { HttpServer } from './http-server.js';
 let server: HttpServer | undefined;
 afterEach(() => server?.close());
 
-test('serves liveness, readiness and metrics, and rejects other paths and methods', async () => {
+test('the HTTP server serves liveness, readiness and metrics, and rejects other paths and methods', async () => {
   let reason: string | undefined = 'starting';
   const metricsPage = { contentType: 'text/plain', expose: async () => 'a 1\n' };
   server = await startHttpServer({ host: '127.0.0.1', port: 0, notReady: () => reason, metricsPage });

@@ -6,7 +6,7 @@ import { PrometheusMetrics } from './prometheus.js';
 import { systemClock, systemRandom, systemTimers } from './system.js';
 
 describe('pino logger', () => {
-  it('writes one JSON object per line with the level, inherited fields and the error', () => {
+  it('the logger writes one JSON object per line with the level, inherited fields and the error', () => {
     const lines: string[] = [];
     const logger = createPinoLogger({ level: 'info', destination: { write: (line: string) => lines.push(line) } });
     const child = logger.child({ role: 'broker' }).child({ nodeId: 3 });
@@ -34,7 +34,7 @@ describe('pino logger', () => {
 });
 
 describe('Prometheus metrics', () => {
-  it('exposes counters, gauges, samples and histograms, shared by name', async () => {
+  it('the metrics registry exposes counters, gauges, samples and histograms, shared by name', async () => {
     const metrics = new PrometheusMetrics({ processMetrics: false });
     metrics.counter({ name: 'c_total', help: 'c', labels: ['topic'] }).add(2, { topic: 't' });
     metrics.counter({ name: 'c_total', help: 'c', labels: ['topic'] }).add(3, { topic: 't' });
@@ -51,7 +51,7 @@ describe('Prometheus metrics', () => {
     expect(text).toContain('h_seconds_bucket{le="0.1"} 0');
   });
 
-  it("produces the same output as prom-client's counters and histograms", async () => {
+  it("the metrics registry produces the same output as prom-client's counters and histograms", async () => {
     const metrics = new PrometheusMetrics({ processMetrics: false, labels: { node: 1 } });
     const registry = new prometheus.Registry();
     registry.setDefaultLabels({ node: 1 });
@@ -77,7 +77,7 @@ describe('Prometheus metrics', () => {
     expect(lines(await metrics.expose())).toEqual(lines(await registry.metrics()));
   });
 
-  it('rejects negative and non-finite increments, NaN observations, and unknown labels', () => {
+  it('the metrics registry rejects negative and non-finite increments, NaN observations, and unknown labels', () => {
     const metrics = new PrometheusMetrics({ processMetrics: false });
     const counter = metrics.counter({ name: 'c_total', help: 'c', labels: ['topic'] });
     for (const amount of [-1, NaN, Infinity]) expect(() => counter.add(amount)).toThrow('Cannot increment');
@@ -95,7 +95,7 @@ describe('Prometheus metrics', () => {
     expect(await metrics.expose()).not.toContain('group="a"');
   });
 
-  it('limits the number of time series of a metric', async () => {
+  it('the metrics registry limits the number of time series of a metric', async () => {
     const metrics = new PrometheusMetrics({ processMetrics: false });
     const counter = metrics.counter({ name: 'c_total', help: 'c', labels: ['topic'] });
     for (let topic = 0; topic < 2_500; topic++) counter.add(1, { topic });
@@ -108,7 +108,7 @@ describe('Prometheus metrics', () => {
 });
 
 describe('system clock, timers and randomness', () => {
-  it('fires timers, except cancelled ones', async () => {
+  it('system timers fire unless they are cancelled', async () => {
     const fired = deferred<void>();
     let cancelled = true;
     systemTimers
@@ -123,7 +123,7 @@ describe('system clock, timers and randomness', () => {
     expect(cancelled).toBe(true);
   });
 
-  it('provides a monotonic clock, and random numbers within bounds', () => {
+  it('the system clock is monotonic, and system random numbers stay within their bounds', () => {
     const first = systemClock.monotonic();
     expect(systemClock.monotonic()).toBeGreaterThanOrEqual(first);
     expect(Math.abs(systemClock.now() - Date.now())).toBeLessThan(60_000);

@@ -10,17 +10,20 @@ test.each([
   { signals: ['SIGINT', 'SIGINT', 'SIGINT'], exits: [[130]] },
   { signals: ['SIGBREAK'], exits: [] },
   { signals: ['SIGTERM', 'SIGINT'], exits: [[130]] },
-] as const)('$signals requests one graceful shutdown, and exits with $exits', ({ signals, exits }) => {
-  const exit = jest.spyOn(process, 'exit').mockImplementation(() => undefined as never);
-  // Signals arrive 200 ms apart.
-  let nowMs = 0;
-  jest.spyOn(performance, 'now').mockImplementation(() => (nowMs += 200));
-  const onStop = jest.fn();
-  const before = process.listenerCount('SIGHUP');
-  const release = onStopSignal(onStop);
-  for (const signal of signals) process.emit(signal, signal);
-  release();
-  expect(onStop.mock.calls).toEqual([[signals[0]]]);
-  expect(exit.mock.calls).toEqual(exits);
-  expect(process.listenerCount('SIGHUP')).toBe(before);
-});
+] as const)(
+  'the signal sequence $signals starts one graceful shutdown, and forces the exit codes $exits',
+  ({ signals, exits }) => {
+    const exit = jest.spyOn(process, 'exit').mockImplementation(() => undefined as never);
+    // Signals arrive 200 ms apart.
+    let nowMs = 0;
+    jest.spyOn(performance, 'now').mockImplementation(() => (nowMs += 200));
+    const onStop = jest.fn();
+    const before = process.listenerCount('SIGHUP');
+    const release = onStopSignal(onStop);
+    for (const signal of signals) process.emit(signal, signal);
+    release();
+    expect(onStop.mock.calls).toEqual([[signals[0]]]);
+    expect(exit.mock.calls).toEqual(exits);
+    expect(process.listenerCount('SIGHUP')).toBe(before);
+  },
+);

@@ -15,7 +15,7 @@ test.each([
   ['producer_byte_rate', '5MB', '5000000'],
   ['max.message.bytes', '2k', '2000'],
   ['cleanup.policy', '7d', '7d'],
-])('converts the typed value %s=%s to %s', (key, text, value) => {
+])('converts the user-entered configuration value %s=%s to %s', (key, text, value) => {
   expect(typedValue(key, text)).toBe(value);
 });
 
@@ -25,6 +25,6 @@ test.each([
   ['log.retention.hours', '36', '1d12h'],
   ['segment.bytes', '1073741824', '1 GiB'],
   ['producer_byte_rate', '2500000', '2.5 MB'],
-])('displays %s=%s as %s, which parses back to the same value', (key, value, shown) => {
+])('displays the configuration value %s=%s as %s, which parses back to the same value', (key, value, shown) => {
   expect([humanValue(key, value), typedValue(key, shown)]).toEqual([shown, value]);
 });

@@ -13,7 +13,7 @@ test('converts a distinguished name between Node’s and Kafka’s formats', () 
 });
 
 test.each(['ann', '*', 'CN=ann', 'a+b@example.com', '2.5.4.5=#1305ff', 'CN=a\\0Ab'])(
-  'leaves the principal name %s unchanged',
+  'converting distinguished names leaves the principal name %s unchanged',
   (name) => {
     expect(fromKafkaSpelling(name)).toBe(name);
   },

@@ -11,7 +11,7 @@ function read(bytes: Buffer, places: readonly number[], encoding?: string): stri
   return texts.join('') + reader.end();
 }
 
-test('decodes the same text from every detectable encoding, wherever it is split', () => {
+test('the same text is decoded from every detectable encoding, wherever the input is split into chunks', () => {
   const text = fc.string({ unit: 'binary', minLength: 2 }).filter((item) => !/[\0\uFEFF]/.test(item));
   fc.assert(
     fc.property(text, fc.array(fc.nat(30), { maxLength: 4 }), (clean, places) => {
@@ -29,7 +29,7 @@ test.each([
   ['key=1', 'utf-16le'],
   ['ä', 'utf-16le'],
   ['\nx', 'utf-16be'],
-] as const)('detects %j as %s without a byte order mark, from its NUL bytes', (text, encoding) => {
+] as const)('detects the encoding of %j as %s from its NUL bytes, without a byte order mark', (text, encoding) => {
   const bytes = encoding === 'utf-16le' ? Buffer.from(text, 'utf16le') : utf16be(text);
   expect(detectEncoding(bytes, true)).toEqual({ encoding, markBytes: 0 });
   expect(decodeText(bytes)).toBe(text);
@@ -43,7 +43,7 @@ test('detectEncoding waits only while more bytes could change its result', () =>
   expect(detectEncoding(Buffer.alloc(0), true)).toEqual({ encoding: 'utf-8', markBytes: 0 });
 });
 
-test('rejects an undetectable encoding with the line number, and decodes it when it is specified', () => {
+test('text in an undetectable encoding is rejected with the line number, and decoded once the encoding is specified', () => {
   const western = Buffer.from('one\r\ncosts 3 \x80\r\n', 'latin1');
   for (const splitPoints of [[], [3], [8, 14]])
     expect(() => read(western, splitPoints)).toThrow('line 2 is not UTF-8: save');
@@ -54,7 +54,7 @@ test('rejects an undetectable encoding with the line number, and decodes it when
   expect(() => decodeText(Buffer.from('a'), 'utf-9')).toThrow('unknown encoding "utf-9"');
 });
 
-test('decodes any bytes or rejects them with a TextEncodingError, wherever they are split', () => {
+test('the text decoder decodes any bytes or rejects them with a TextEncodingError, wherever they are split', () => {
   fc.assert(
     fc.property(fc.uint8Array(), fc.array(fc.nat(9), { maxLength: 3 }), (bytes, places) => {
       const outcome = (run: () => string) => {

@@ -48,7 +48,7 @@ test.each([
   ...['1969-12-31', '2026-01-31T12:00+99', '2026-01-31-05', '2026-01-31 9:30pm-5', '9'.repeat(21)],
 ])('rejects %j as a time', (text) => expect(parseTime(text)).toBeUndefined());
 
-test('accepts a bare year or month in user input', () => {
+test('the time parser accepts a bare year or month in user input', () => {
   expect(['2026', '2026-02', '1000', `${noon}`, '2026-13'].map(parseTypedTime)).toEqual([
     ...[Date.UTC(2026, 0), Date.UTC(2026, 1), 1_000, noon, undefined],
   ]);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { writeFailure } from './write-failure.js';
 
-test('explains a failed write by the state of the nearest existing directory, or else by its error code', () => {
+test('the message for a failed file write describes the nearest existing directory, or else the error code', () => {
   const root = mkdtempSync(path.join(tmpdir(), 'barnabas-write-'));
   const enoent = Object.assign(new Error('no'), { code: 'ENOENT' });
   expect(writeFailure('/proc/barnabas/x', enoent)).toMatch(/read-only file system|permission|ENOENT/);

@@ -17,7 +17,7 @@ function errorNamed(name: ErrorName): Error {
   return expect.objectContaining({ errorName: name }) as Error;
 }
 
-test.each(COMPRESSION_TYPES)('%s round-trips any bytes', (type) => {
+test.each(COMPRESSION_TYPES)('%s compression round-trips any bytes', (type) => {
   const runs = fc
     .array(fc.tuple(fc.nat(255), fc.nat(300)))
     .map((parts) => Buffer.concat(parts.map(([byte, length]) => Buffer.alloc(length, byte))));
@@ -28,7 +28,7 @@ test.each(COMPRESSION_TYPES)('%s round-trips any bytes', (type) => {
   );
 });
 
-test.each(COMPRESSION_TYPES)('%s round-trips more than one block of its framing', (type) => {
+test.each(COMPRESSION_TYPES)('%s compression round-trips data that spans several blocks', (type) => {
   const noise = Buffer.alloc(300_000);
   for (let position = 0; position < noise.length; position += 4)
     noise.writeUInt32BE(crc32c(noise.subarray(Math.max(0, position - 8), position), position), position);
@@ -116,12 +116,12 @@ describe('snappy', () => {
     expect(decompress('snappy', snappyBlock(TEXT))).toEqual(TEXT);
   });
 
-  test('rejects a short input that declares a large size, without allocating it', () => {
+  test('rejects a short snappy input that declares a large size, without allocating it', () => {
     // The varint of 60 MiB, below the cap, and three bytes of data.
     expect(() => decompress('snappy', Buffer.from('8080801e000000', 'hex'))).toThrow(/more bytes than it can hold/);
   });
 
-  test('rejects a declared size of more than 32 bits', () => {
+  test('rejects a declared snappy size of more than 32 bits', () => {
     expect(() => decompress('snappy', Buffer.from('ffffffffff7f00', 'hex'))).toThrow(errorNamed('CORRUPT_MESSAGE'));
   });
 });
@@ -153,7 +153,7 @@ describe('gzip', () => {
 });
 
 describe('zstd', () => {
-  test('rejects a frame that declares more bytes than its blocks can produce, before allocating', () => {
+  test('rejects a zstd frame that declares more bytes than its blocks can produce, before allocating', () => {
     // Single segment, eight-byte size of 60 MiB, one raw block of one byte.
     const frame = Buffer.from('28b52ffde0' + '0000c00300000000' + '090000' + '61', 'hex');
     expect(() => decompress('zstd', frame)).toThrow(/declares more bytes than it holds/);
@@ -174,7 +174,7 @@ describe('zstd', () => {
     return Buffer.concat([header, frame.subarray(9)]);
   }
 
-  test('bounds a frame without a declared size by its blocks and by the size limit', () => {
+  test('the output of a zstd frame without a declared size is bounded by its blocks and by the size limit', () => {
     const data = Buffer.alloc(1_000_000, 'zstd');
     const frame = undeclared(data);
     expect(walkZstdFrame(frame, 64 << 20)).toEqual({ contentBound: 8 * 128 * 1024, contentSize: undefined });
@@ -185,7 +185,7 @@ describe('zstd', () => {
     expect(() => decompress('zstd', frame, 300_000)).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
   });
 
-  test('the WebAssembly fallback for Node before 22.15 is compatible with the native codec', () => {
+  test('the zstd WebAssembly fallback for Node before 22.15 is compatible with the native codec', () => {
     const frame = zstdCompressByWasm(TEXT, 3);
     expect(zstdDecompressByWasm(frame, walkZstdFrame(frame, TEXT.length), TEXT.length)).toEqual(TEXT);
     expect(decompress('zstd', frame)).toEqual(TEXT);
@@ -193,7 +193,7 @@ describe('zstd', () => {
     expect(() => zstdDecompressByWasm(frame, short, 1000)).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
   });
 
-  test('the WebAssembly fallback frees its memory even when decompression fails', () => {
+  test('the zstd WebAssembly fallback frees its memory even when decompression fails', () => {
     // WebAssembly has 2 GiB. If these buffers leaked, the last ones could not be allocated.
     for (let round = 0; round < 40; round++) {
       const frame = { contentBound: 64 << 20, contentSize: undefined };

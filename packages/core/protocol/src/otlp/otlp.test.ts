@@ -99,7 +99,7 @@ const decoded = (signal: Signal, bytes: Uint8Array): unknown => {
   return JSON.parse(JSON.stringify(plain), bytesOf);
 };
 
-test.each(SIGNALS)('converts %s between JSON and bytes as protobufjs does', (signal) => {
+test.each(SIGNALS)('converts OTLP %s between JSON and Protobuf as protobufjs does', (signal) => {
   const bytes = encodeExample(signal);
   expect(decoded(signal, bytes)).toEqual(EXAMPLES[signal]);
   expect(JSON.parse(otlp.toOtlpJson(signal, bytes))).toEqual(EXAMPLES[signal]);
@@ -116,7 +116,7 @@ test('decodes repeated Protobuf numbers that are not packed', () => {
   expect(otlp.toOtlpJson('metrics', bytes)).toContain('"positive":{"bucketCounts":["1","5"]}');
 });
 
-test('keeps all digits of JSON integers, and ignores unknown fields', () => {
+test('the OTLP decoder keeps all digits of JSON integers, and ignores unknown fields', () => {
   const text = `{"new":1,"resourceLogs":[{"scopeLogs":[{"logRecords":[{"timeUnixNano":${TIME},"body":null}]}]}]}`;
   const bytes = otlp.encodeResources(otlp.requestFromJson('logs', text).resources);
   expect(otlp.toOtlpJson('logs', bytes)).toContain(`{"timeUnixNano":"${TIME}"}`);
@@ -130,7 +130,7 @@ test.each<[Signal, object, string]>([
   ['traces', spanOf({ kind: 'SPAN_KIND_SERVER' }), 'kind must be a signed 32-bit integer'],
   ['traces', spanOf({ startTimeUnixNano: '-1' }), 'startTimeUnixNano must be an unsigned 64-bit integer'],
   ['traces', spanOf({ name: 1 }), 'name must be a string'],
-])('rejects invalid %s JSON: %j', (signal, request, reason) => {
+])('rejects invalid OTLP JSON for %s: %j', (signal, request, reason) => {
   expect(() => otlp.requestFromJson(signal, JSON.stringify(request))).toThrow(reason);
 });
 
@@ -138,7 +138,7 @@ function spanOf(span: object) {
   return { resourceSpans: [{ scopeSpans: [{ spans: [span] }] }] };
 }
 
-test('rejects corrupted bytes unless protobufjs also accepts them', () => {
+test('the OTLP decoder rejects corrupted bytes unless protobufjs also accepts them', () => {
   let rejected = 0;
   const damaged = fc.constantFrom(...SIGNALS).chain((signal) => {
     const bytes = encodeExample(signal);

@@ -63,7 +63,7 @@ test('a batch without records keeps its producer and its offsets', () => {
   expect(isFiller(header)).toBe(false);
 });
 
-test('an empty batch can cover an offset range that has no records', () => {
+test('an empty batch can span an offset range whose records were all compacted away', () => {
   const filler = fillerBatch({ baseOffset: 2 ** 40, lastOffset: 2 ** 40 + MAX_OFFSET_DELTA, partitionLeaderEpoch: 3 });
   const header = validateBatch(filler);
   expect(header).toMatchObject({ lastOffset: 2 ** 40 + MAX_OFFSET_DELTA, partitionLeaderEpoch: 3, recordCount: 0 });

@@ -70,7 +70,7 @@ const record: fc.Arbitrary<Record> = fc.record({
 });
 
 describe('records encoded from batches', () => {
-  it('encodes the same records that consumedRecords decodes', () => {
+  it('encoding records directly from batches yields the same records that consumedRecords decodes', () => {
     const batches = fc.array(
       fc.record({
         records: fc.array(record, { minLength: 1, maxLength: 8 }),
@@ -98,7 +98,7 @@ describe('records encoded from batches', () => {
     );
   });
 
-  it('skips control batches, and continues after them', () => {
+  it('the consumed records encoder skips control batches, and continues after them', () => {
     const batches = Buffer.concat([numberedBatch(0, 2), marker(2), numberedBatch(3, 1), marker(4)]);
     const chunks = read({ batches, from: 0, nextOffset: 5 }, { maxRecords: 2, maxBytes: Infinity });
     expect(offsets(chunks)).toEqual([0, 1, 3]);
@@ -106,7 +106,7 @@ describe('records encoded from batches', () => {
     expect(read({ batches: marker(7), from: 7, nextOffset: 8 })).toEqual([{ records: [], bytes: 0, nextOffset: 8 }]);
   });
 
-  it('ends a chunk with the record that reaches maxBytes', () => {
+  it('the consumed records encoder ends a chunk with the record that reaches maxBytes', () => {
     const batches = batch(
       0,
       Array.from({ length: 5 }, () => plainRecord(Buffer.alloc(100, 1))),
@@ -115,7 +115,7 @@ describe('records encoded from batches', () => {
     expect(chunks.map(({ bytes: weight }) => weight)).toEqual([200, 200, 100]);
   });
 
-  it('splits records into messages that stay within the size limit', () => {
+  it('the consumed records encoder splits records into messages that stay within the size limit', () => {
     const value = Buffer.alloc(100_000, 1);
     const batches = batch(
       0,
@@ -124,7 +124,7 @@ describe('records encoded from batches', () => {
     expect(read({ batches, from: 0, nextOffset: 8 }).map(({ records }) => records.length)).toEqual([2, 2, 2, 2]);
   });
 
-  it('returns the valid records before it reports a later corrupt batch', () => {
+  it('the consumed records encoder returns the valid records before it reports a later corrupt batch', () => {
     const corrupt = numberedBatch(3, 2);
     corrupt.writeUInt8(corrupt.readUInt8(corrupt.length - 2) ^ 1, corrupt.length - 2);
     const encoder = new ConsumedRecordsEncoder({

@@ -72,12 +72,15 @@ describe('consumed records', () => {
     expect(chunk?.bytes).toBe(2 * 24 + 2 * 8 + 1 + 4 + 5 + 2 + 4);
   });
 
-  it.each(['none', 'zstd'] as const)('returns only the records in the requested offset range (%s)', (compression) => {
-    const batches = Buffer.concat([numberedBatch(0, 5, compression), numberedBatch(5, 5, compression)]);
-    expect(offsets(chunks(batches, { from: 3, until: 8 }))).toEqual([3, 4, 5, 6, 7]);
-    expect(chunks(batches, { from: 10 })).toEqual([]);
-    expect(chunks(batches, { until: 0 })).toEqual([]);
-  });
+  it.each(['none', 'zstd'] as const)(
+    'consumedRecords returns only the records in the requested offset range (%s)',
+    (compression) => {
+      const batches = Buffer.concat([numberedBatch(0, 5, compression), numberedBatch(5, 5, compression)]);
+      expect(offsets(chunks(batches, { from: 3, until: 8 }))).toEqual([3, 4, 5, 6, 7]);
+      expect(chunks(batches, { from: 10 })).toEqual([]);
+      expect(chunks(batches, { until: 0 })).toEqual([]);
+    },
+  );
 
   it('omits control batches from the consumed records', () => {
     const marker = buildTransactionMarker({
@@ -91,7 +94,7 @@ describe('consumed records', () => {
     expect(offsets(chunks(Buffer.concat([numberedBatch(0, 2), marker, numberedBatch(3, 1)])))).toEqual([0, 1, 3]);
   });
 
-  it('splits records into chunks that exceed the size limit by at most one record', () => {
+  it('consumedRecords splits records into chunks that exceed the size limit by at most one record', () => {
     const value = Buffer.alloc(100_000, 1);
     const large = chunks(
       batch(
@@ -106,7 +109,7 @@ describe('consumed records', () => {
     }
   });
 
-  it('counts record headers toward the chunk size', () => {
+  it('consumedRecords counts record headers toward the chunk size', () => {
     const headers = [{ key: 'h', value: Buffer.alloc(200_000) }];
     const heavy = chunks(
       batch(
@@ -117,7 +120,7 @@ describe('consumed records', () => {
     expect(heavy.map(({ records }) => records.length)).toEqual([2, 2]);
   });
 
-  it('splits records into chunks by record count, across batches', () => {
+  it('consumedRecords splits records into chunks by record count, across batches', () => {
     const small = chunks(Buffer.concat([numberedBatch(0, 4_000), numberedBatch(4_000, 4_000)]));
     expect(small.map(({ records }) => records.length)).toEqual([5_000, 3_000]);
     expect(offsets(small)).toEqual(Array.from({ length: 8_000 }, (_, offset) => offset));

@@ -64,7 +64,7 @@ test('a filtered read has exactly the matching records, valid checksums and the 
   );
 });
 
-test('a corrupt batch is passed on, and does not get a new checksum', () => {
+test('a fetch filter passes a corrupt batch through without recomputing its checksum', () => {
   const builder = new BatchBuilder({ compression: 'none', maxBytes: 1_000_000 });
   for (const key of ['a', 'b'])
     builder.tryAppend({ key: Buffer.from(key), value: Buffer.from('value'), headers: [], timestamp: 1 });

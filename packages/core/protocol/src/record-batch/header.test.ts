@@ -98,7 +98,7 @@ describe('malformed headers', () => {
         batch.writeInt32BE(1_000_000, 57);
       },
     ],
-  ])('rejects %s with %s', (_what, name, write) => {
+  ])('reading a batch header rejects %s with the error %s', (_what, name, write) => {
     const batch = patched(write);
     expect(() => readBatchHeader(batch)).toThrow(errorNamed(name));
     expect(() => validateBatch(batch)).toThrow(errorNamed(name));
@@ -119,7 +119,7 @@ describe('malformed headers', () => {
   });
 });
 
-test('rejects any flipped bit, except in the two fields outside the CRC', () => {
+test('rejects a batch with any flipped bit, except in the two fields outside the CRC', () => {
   const batch = batchOf(['some value', 'another']);
   fc.assert(
     fc.property(fc.integer({ min: 8 * 8, max: batch.length * 8 - 1 }), (bit) => {
@@ -186,11 +186,11 @@ describe('producer batch validation', () => {
     ['log append time', 'INVALID_TIMESTAMP', (batch) => batch.writeInt16BE(0x08, 21)],
     ['a transaction without a producer id', 'INVALID_RECORD', (batch) => batch.writeInt16BE(0x10, 21)],
     ['a producer id without an epoch', 'INVALID_RECORD', (batch) => batch.writeBigInt64BE(5n, 43)],
-  ])('rejects %s', (_what, name, write) => {
+  ])('producer batch validation rejects %s', (_what, name, write) => {
     expect(check(write)).toThrow(errorNamed(name));
   });
 
-  test('rejects an empty batch', () => {
+  test('producer batch validation rejects an empty batch', () => {
     const empty = Buffer.from(batchOf(['a']).subarray(0, 61));
     empty.writeInt32BE(49, 8);
     empty.writeInt32BE(0, 57);
@@ -223,7 +223,7 @@ describe('modifying a batch in place', () => {
     expect(validateBatch(batch)).toMatchObject({ producerId: 4, producerEpoch: 1, baseSequence: 0 });
   });
 
-  test('throws for an offset or epoch that the format cannot represent', () => {
+  test('modifying a batch throws for an offset or epoch that the format cannot represent', () => {
     const batch = batchOf(['a']);
     const assign = (baseOffset: number) => () => {
       patchBatch(batch, 0, { baseOffset, partitionLeaderEpoch: 0 });

@@ -54,40 +54,43 @@ const records = fc
   )
   .map((list) => list.map((record, offset) => ({ offset, ...record })));
 
-test.each(['none', 'gzip'] as const)('kafkajs decodes our batches with compression %s', async (compression) => {
-  await fc.assert(
-    fc.asyncProperty(records, async (list) => {
-      const builder = new BatchBuilder({ compression, maxBytes: 1 << 20 });
-      for (const record of list) expect(builder.tryAppend(record)).toBe(true);
-      const batch = builder.build({
-        producerId: 123_456_789_012,
-        producerEpoch: 7,
-        baseSequence: 3,
-        isTransactional: true,
-      });
-      const read = await decodeByKafkaJs(new Decoder(batch));
-      expect(read).toMatchObject({
-        maxTimestamp: String(Math.max(...list.map((record) => record.timestamp))),
-        partitionLeaderEpoch: -1,
-        producerId: '123456789012',
-        producerEpoch: 7,
-        inTransaction: true,
-        isControlBatch: false,
-        lastOffsetDelta: list.length - 1,
-      });
-      expect(read.records.map((record) => ({ ...record, headers: Object.entries(record.headers) }))).toMatchObject(
-        list.map((record) => ({
-          offset: String(record.offset),
-          timestamp: String(record.timestamp),
-          key: record.key,
-          value: record.value,
-          headers: record.headers.map((header) => [header.key, header.value]),
-        })),
-      );
-    }),
-    { numRuns: 50 },
-  );
-});
+test.each(['none', 'gzip'] as const)(
+  'kafkajs decodes the batches that Barnabas builds with compression %s',
+  async (compression) => {
+    await fc.assert(
+      fc.asyncProperty(records, async (list) => {
+        const builder = new BatchBuilder({ compression, maxBytes: 1 << 20 });
+        for (const record of list) expect(builder.tryAppend(record)).toBe(true);
+        const batch = builder.build({
+          producerId: 123_456_789_012,
+          producerEpoch: 7,
+          baseSequence: 3,
+          isTransactional: true,
+        });
+        const read = await decodeByKafkaJs(new Decoder(batch));
+        expect(read).toMatchObject({
+          maxTimestamp: String(Math.max(...list.map((record) => record.timestamp))),
+          partitionLeaderEpoch: -1,
+          producerId: '123456789012',
+          producerEpoch: 7,
+          inTransaction: true,
+          isControlBatch: false,
+          lastOffsetDelta: list.length - 1,
+        });
+        expect(read.records.map((record) => ({ ...record, headers: Object.entries(record.headers) }))).toMatchObject(
+          list.map((record) => ({
+            offset: String(record.offset),
+            timestamp: String(record.timestamp),
+            key: record.key,
+            value: record.value,
+            headers: record.headers.map((header) => [header.key, header.value]),
+          })),
+        );
+      }),
+      { numRuns: 50 },
+    );
+  },
+);
 
 test.each([
   ['none', 0],

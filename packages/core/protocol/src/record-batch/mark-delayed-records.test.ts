@@ -21,7 +21,7 @@ function batch(compression: CompressionType, ...dueMs: readonly (number | string
 const latest = (batches: Buffer) => validateBatch(batches).maxTimestamp - NOW;
 
 test.each(COMPRESSION_TYPES)(
-  'encodes the retention time of delayed records in the max timestamp (compression %s)',
+  'a batch’s max timestamp encodes how long its delayed records must be retained (compression %s)',
   (compression) => {
     const sent = batch(compression, undefined, NOW + HOUR, NOW + 2 * HOUR);
     const [before, records] = [Buffer.from(sent), decodeRecords(sent)];
@@ -43,13 +43,13 @@ test('extends the max timestamp only of batches that contain a delayed record', 
   for (const same of [plain, batch('none', NOW - HOUR), batch('none', 'soon')]) expect(markWaiting(same)).toBe(same);
 });
 
-test('markCompressed marks a compressed batch, and leaves an uncompressed one to the leader', () => {
+test('markCompressed extends the max timestamp of a compressed batch with a delayed record, and skips an uncompressed batch', () => {
   const plainBatch = batch('none', NOW + HOUR);
   expect(markCompressed(plainBatch)).toBe(plainBatch);
   expect(latest(markCompressed(batch('lz4', NOW + HOUR)))).toBe(2 * HOUR);
 });
 
-test('marking delayed records leaves a corrupt batch unchanged', () => {
+test('extending the max timestamp for delayed records leaves a corrupt batch unchanged', () => {
   const sent = batch('none', NOW + HOUR);
   sent[sent.length - 1] = 7;
   expect(markWaiting(sent)).toBe(sent);

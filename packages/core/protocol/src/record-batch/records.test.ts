@@ -64,14 +64,17 @@ test.each(COMPRESSION_TYPES)('rejects a batch truncated at any byte (compression
   }
 });
 
-test.each(COMPRESSION_TYPES)('rejects a flip of any bit that the CRC covers (compression %s)', (compression) => {
-  const batch = build([record('one'.repeat(20)), record('two'), record(null)], compression);
-  for (let bit = 16 * 8; bit < batch.length * 8; bit++) {
-    const flipped = Buffer.from(batch);
-    flipped.writeUInt8(flipped.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
-    expect(() => validateBatch(flipped)).toThrow(/Invalid|CRC/);
-  }
-});
+test.each(COMPRESSION_TYPES)(
+  'rejects a batch with a flip in any bit that the CRC covers (compression %s)',
+  (compression) => {
+    const batch = build([record('one'.repeat(20)), record('two'), record(null)], compression);
+    for (let bit = 16 * 8; bit < batch.length * 8; bit++) {
+      const flipped = Buffer.from(batch);
+      flipped.writeUInt8(flipped.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
+      expect(() => validateBatch(flipped)).toThrow(/Invalid|CRC/);
+    }
+  },
+);
 
 test('decodes records lazily, and throws when reading past the last one', () => {
   const records = iterateRecords(build([record('one'), record('two')]));
@@ -135,7 +138,7 @@ function around(records: readonly Buffer[], compression: CompressionType = 'none
 }
 
 describe.each(COMPRESSION_TYPES)('malformed records in a valid %s batch', (compression) => {
-  test('decodes well-formed records built by this suite’s helpers', () => {
+  test('well-formed records that the test helpers build by hand decode without an error', () => {
     expect(decodeRecords(around([encode({}), encode({ offsetDelta: 1 })], compression))).toMatchObject([
       { offset: 0, timestamp: NOW, key: Buffer.from('k'), value: Buffer.from('v') },
       { offset: 1 },
@@ -192,7 +195,7 @@ describe.each(COMPRESSION_TYPES)('malformed records in a valid %s batch', (compr
     expect(() => [...iterateRecords(batch)]).toThrow(errorNamed('INVALID_RECORD'));
   });
 
-  test('rejects an overlong varint', () => {
+  test('rejects an overlong varint in a record', () => {
     const body = encode({});
     body[0] = ((body[0] as number) + 2) | 0;
     const overlong = Buffer.concat([body.subarray(0, 2), Buffer.from([0x80, 0x00]), body.subarray(3)]);
@@ -214,7 +217,7 @@ test('decodes a batch with offset gaps from compaction', () => {
 });
 
 describe('BatchBuilder', () => {
-  test('fills a batch to exactly maxBytes', () => {
+  test('BatchBuilder fills a batch to exactly maxBytes', () => {
     const size = build([record('one'), record('two')]).length;
     const exact = new BatchBuilder({ maxBytes: size });
     expect([exact.tryAppend(record('one')), exact.tryAppend(record('two'))]).toEqual([true, true]);
@@ -225,7 +228,7 @@ describe('BatchBuilder', () => {
     expect(decodeRecords(tight.build())).toHaveLength(1);
   });
 
-  test('accepts a single record above maxBytes, but never one above maxBatchBytes', () => {
+  test('BatchBuilder accepts a single record above maxBytes, but never one above maxBatchBytes', () => {
     const builder = new BatchBuilder({ maxBytes: 100, maxBatchBytes: 1000 });
     expect(() => builder.tryAppend(record('x'.repeat(1000)))).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
     expect(builder.tryAppend(record('x'.repeat(500)))).toBe(true);
@@ -234,7 +237,7 @@ describe('BatchBuilder', () => {
     expect(decodeRecords(builder.build())).toHaveLength(1);
   });
 
-  test('rejects invalid timestamps', () => {
+  test('BatchBuilder rejects invalid timestamps', () => {
     const builder = new BatchBuilder({ maxBytes: 100 });
     for (const timestamp of [-2, 0.5, NaN, MAX_TIMESTAMP + 1, 2 ** 53, Infinity]) {
       expect(() => builder.tryAppend(record('x', timestamp))).toThrow(errorNamed('INVALID_TIMESTAMP'));
@@ -251,7 +254,7 @@ describe('BatchBuilder', () => {
     expect(() => builder.tryAppend(record('x'))).toThrow(/one batch/);
   });
 
-  test('rejects an invalid compression level in the constructor', () => {
+  test('BatchBuilder rejects an invalid compression level in the constructor', () => {
     expect(() => new BatchBuilder({ compression: 'gzip', compressionLevel: 42, maxBytes: 100 })).toThrow(
       errorNamed('INVALID_CONFIG'),
     );
@@ -259,7 +262,7 @@ describe('BatchBuilder', () => {
 });
 
 describe('transaction markers', () => {
-  test.each(['commit', 'abort'] as const)('round-trips a marker with outcome %s', (outcome) => {
+  test.each(['commit', 'abort'] as const)('round-trips a transaction marker with outcome %s', (outcome) => {
     const batch = buildTransactionMarker({
       outcome,
       coordinatorEpoch: 12,

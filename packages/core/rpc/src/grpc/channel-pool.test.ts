@@ -35,14 +35,14 @@ async function end(chats: readonly Chat[]): Promise<void> {
   await Promise.all(chats.map(({ closed }) => closed));
 }
 
-test('opens more connections so that long-lived streams do not block other calls', async () => {
+test('the channel pool opens more connections so that long-lived streams do not block other calls', async () => {
   const chats = await open(25);
   expect(connections(chats)).toBe(4);
   expect(text(await connection.client.unary(record('passes')))).toBe('passes');
   await end(chats);
 });
 
-test('closes idle pooled connections, but keeps a spare while the first is at its stream limit', async () => {
+test('the channel pool closes idle pooled connections, but keeps a spare while the first is at its stream limit', async () => {
   const closed = jest.spyOn(GrpcChannel.prototype, 'close');
   const chats = await open(32);
   await end(chats.slice(8));

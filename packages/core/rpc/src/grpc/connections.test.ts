@@ -102,7 +102,7 @@ sinceNode22('many cancelled calls do not end the connection that others use', as
   expect(chat.events).not.toContain('close');
 });
 
-test('closes a connection at its maximum age without failing unary calls, and ends streams after the grace', async () => {
+test('a server closes a connection at its maximum age without failing unary calls, and ends streams after the grace period', async () => {
   // The test ends each grace period itself, between calls: a real one could expire during a call on a busy machine.
   const maxAgeGraceMs = 654_321;
   const timers = jest.spyOn(globalThis, 'setTimeout');
@@ -159,7 +159,7 @@ describe('connection lifetime', () => {
   beforeEach(() => void jest.useFakeTimers());
   afterEach(() => void jest.useRealTimers());
 
-  test('closes a connection after maxIdleMs without calls, but not while a call is open', () => {
+  test('a server closes a connection after maxIdleMs without calls, but not while a call is open', () => {
     const session = fakeSession();
     live(session, { maxIdleMs: 1_000 });
     jest.advanceTimersByTime(900);
@@ -173,7 +173,7 @@ describe('connection lifetime', () => {
     expect(session.close).toHaveBeenCalledTimes(1);
   });
 
-  test('closes a connection gracefully at maxAgeMs, destroys it after the grace period, and leaves no timers', () => {
+  test('a server closes a connection gracefully at maxAgeMs, destroys it after the grace period, and leaves no timers', () => {
     const [old, closed] = [fakeSession(), fakeSession()];
     for (const session of [old, closed]) live(session, { maxAgeMs: 1_000, maxAgeGraceMs: 500, maxIdleMs: 60_000 });
     closed.emit('close');
@@ -247,7 +247,7 @@ describe('callers', () => {
     ]);
   });
 
-  test('accepts a forwarded identity only from a principal that may forward', async () => {
+  test('a server accepts a forwarded identity only from a principal that may forward', async () => {
     const server = await start({ identity });
     await server.unary(record(''), { onBehalfOf: client, headers: { authorization: 'gateway' } });
     expect(callers[0]).toEqual({ ...client, listener: 'INTERNAL', gateway: 'User:gateway' });
@@ -258,7 +258,7 @@ describe('callers', () => {
     expect(callers[1]).toMatchObject({ principal: 'User:Frieda', clientId: 'gateway-1', gateway: undefined });
   });
 
-  test('rejects unary calls and streams without credentials', async () => {
+  test('a server rejects unary calls and streams without credentials', async () => {
     const server = await start({ identity });
     await expect(server.unary(record(''))).rejects.toMatchObject({ errorName: 'SASL_AUTHENTICATION_FAILED' });
     expect((await new StreamRecorder(server.chat()).closed)?.errorName).toBe('SASL_AUTHENTICATION_FAILED');
@@ -266,7 +266,7 @@ describe('callers', () => {
   });
 });
 
-test('closes a stream soon after its credentials become invalid', () => {
+test('a server closes a stream soon after its credentials become invalid', () => {
   const time = new VirtualTime();
   let isValid = true;
   const authenticator = { authenticate: () => ({ principal: 'User:Olga', isValid: () => isValid }) };

@@ -59,7 +59,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     await server.stop(0);
   });
 
-  test('listens without a host when given the wildcard address, because IPv6 may be unavailable', async () => {
+  test('a gRPC server binds without a host name when configured with the wildcard address, because IPv6 may be unavailable', async () => {
     const listen = jest.spyOn(Server.prototype, 'listen');
     listen.mockImplementationOnce(function (this: Server, options: unknown, onListening: unknown) {
       expect(options).toEqual({ port: 0 });
@@ -71,7 +71,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     await start({});
   });
 
-  test('announces its flow control windows and limits in SETTINGS', async () => {
+  test('a gRPC server announces its flow control windows and limits in SETTINGS', async () => {
     const settings = await start({});
     expect(settings.initialWindowSize).toBe(1 * MiB);
     expect(settings.maxConcurrentStreams).toBe(1_000);
@@ -81,7 +81,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     expect(session.state.remoteWindowSize).toBe(8 * MiB);
   });
 
-  test('can ping a caller at any time to check that it is still connected', async () => {
+  test('a gRPC server can ping a caller at any time to check that it is still connected', async () => {
     await start({});
     const stream = deferred<Parameters<TestHandlers['chat']>[0]>();
     onChat = (serverStream) => {
@@ -102,7 +102,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     await expect(ping()).rejects.toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
   });
 
-  test('does not report a lost connection as a half-close', async () => {
+  test('a gRPC server does not report a lost connection as a half-close', async () => {
     await start({});
     const received = deferred<StreamRecorder<v1.Record, v1.Record>>();
     onChat = (serverStream) =>
@@ -119,7 +119,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     expect(recorder.events).toEqual(['message', 'close']);
   });
 
-  test('lets a sender get only one flow control window ahead of a paused reader', async () => {
+  test('a gRPC server lets a sender get only one flow control window ahead of a paused reader', async () => {
     await start({ streamWindowBytes: 256 * KiB, connectionWindowBytes: 2 * MiB });
     onChat = (stream) => {
       stream.handle({ onMessage() {}, onClose() {} });
@@ -142,7 +142,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     stream.close();
   });
 
-  test('yields to the event loop between slow messages, and still delivers all of them in order', async () => {
+  test('a gRPC server yields to the event loop between slow messages, and still delivers all of them in order', async () => {
     await start({});
     const received: string[] = [];
     const turns = new Set<number>();
@@ -175,7 +175,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     expect(turns.size).toBeGreaterThanOrEqual(10);
   });
 
-  test('rejects oversized headers without affecting other calls', async () => {
+  test('a gRPC server rejects oversized headers without affecting other calls', async () => {
     await start({ maxHeaderBytes: 4 * KiB });
     const large = call('Unary', { 'x-large': 'x'.repeat(8 * KiB) });
     const failed = deferred<void>();
@@ -193,7 +193,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     ['an unknown encoding', { 'grpc-encoding': 'brotli' }],
     ['a content type of another protocol', { 'content-type': 'text/html' }],
     ['binary headers that are not base64', { 'x-data-bin': '%%%' }],
-  ])('keeps serving after %s', async (_what, headers) => {
+  ])('a gRPC server keeps serving after %s', async (_what, headers) => {
     await start({});
     const malformed = call('Unary', headers);
     const closed = once(malformed, 'close');
@@ -211,7 +211,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     ['a compressed message without an encoding', Buffer.concat([Buffer.from([1, 0, 0, 0, 1]), Buffer.from([9])])],
     ['two messages to a unary call', Buffer.concat([frame(Buffer.alloc(0)), frame(Buffer.alloc(0))])],
     ['empty', Buffer.alloc(0)],
-  ])('keeps serving after a request body that is %s', async (_what, body) => {
+  ])('a gRPC server keeps serving after a request body that is %s', async (_what, body) => {
     await start({});
     const malformed = call('Unary');
     const closed = once(malformed, 'close');
@@ -227,7 +227,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     ['an unterminated varint', Buffer.concat([Buffer.from([0x20]), Buffer.alloc(12, 0xff)])],
     // Record.timestamp_ms = 2^53
     ['an integer beyond 2^53', Buffer.from([0x20, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10])],
-  ])('responds with INVALID_ARGUMENT and INVALID_REQUEST to %s', async (_what, message) => {
+  ])('a gRPC server responds with INVALID_ARGUMENT and INVALID_REQUEST to %s', async (_what, message) => {
     await start({});
     onChat = (stream) => stream.handle({ onMessage() {}, onClose() {} });
     for (const method of ['Unary', 'List', 'Chat']) {
@@ -240,7 +240,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     }
   });
 
-  test('reports the error in grpc-status-details-bin and barnabas-error-code', async () => {
+  test('a gRPC server reports the error in grpc-status-details-bin and barnabas-error-code', async () => {
     await start({});
     const malformed = call('Unary');
     const trailers = trailersOf(malformed);
@@ -253,7 +253,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     expect(bytes.includes('type.googleapis.com/barnabas.v1.Error')).toBe(true);
   });
 
-  test('keeps serving after an error on one session or stream', async () => {
+  test('a gRPC server keeps serving after an error on one session or stream', async () => {
     await start({});
     const malformed = call('Chat');
     malformed.on('error', () => {});

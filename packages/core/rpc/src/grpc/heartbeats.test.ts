@@ -38,12 +38,12 @@ test('every stream of the public API has heartbeats, with the same encoding in b
 describe('a client that does not support heartbeats', () => {
   const sourceOf = (method: string) => planHeartbeats(`barnabas.v1.${method}`, undefined)?.source;
 
-  test('a client without heartbeat support gets none where it could mistake one for a write result', () => {
+  test('a client without heartbeat support is sent no heartbeat that it could mistake for a write result', () => {
     expect(sourceOf('LogService/ProduceStream')?.next()).toBeUndefined();
     expect(sourceOf('TransactionService/TransactStream')?.next()).toBeUndefined();
   });
 
-  test('on Fetch, a client without heartbeat support gets a subscription’s last offsets instead', () => {
+  test('on Fetch, a client without heartbeat support gets the subscription’s last offsets as a heartbeat', () => {
     const source = sourceOf('LogService/Fetch');
     const state = v1.FetchResponse.create({ subscriptionId: 7, nextOffset: 12, highWatermark: 12 });
     const more = { responses: [{ ...state, subscriptionId: 8, batches: Buffer.from('bundled') }] };
@@ -53,7 +53,7 @@ describe('a client that does not support heartbeats', () => {
     expect(source?.next()).toBeUndefined();
   });
 
-  test('on WatchMetadata, a client without heartbeat support gets an empty update instead', () => {
+  test('on WatchMetadata, a client without heartbeat support gets an empty update as a heartbeat', () => {
     const source = sourceOf('MetadataService/WatchMetadata');
     const unchanged = v1.WatchMetadataResponse.create({ clusterId: 'c', controllerId: 3, metadataOffset: 9 });
     source?.observe?.({ ...unchanged, full: true, removedTopics: ['t'] });
@@ -76,7 +76,7 @@ describe('the heartbeat timer', () => {
     return { time, seen, timer };
   }
 
-  test('sends one heartbeat per interval, and none while other messages are sent', () => {
+  test('the heartbeat timer sends one heartbeat per interval, and none while other messages are sent', () => {
     const { time, seen, timer } = start();
     time.advance(3_000);
     expect(seen.idle).toBe(3);
@@ -89,7 +89,7 @@ describe('the heartbeat timer', () => {
     expect(time.nextDeadline()).toBeUndefined();
   });
 
-  test('times out a silent peer only if it is monitored, and only while this side is reading', () => {
+  test('the heartbeat timer times out a silent peer only if the peer is monitored and the local side is reading', () => {
     const { time, seen, timer } = start();
     time.advance(60_000);
     expect(timer.isOverdue).toBe(false);
@@ -151,7 +151,7 @@ describe('on the wire', () => {
     });
   });
 
-  test("an idle stream gets heartbeats, and the handler does not see the client's", async () => {
+  test('an idle stream gets heartbeats, and the handler does not see the client’s heartbeats', async () => {
     const { stream } = await fetch({ [HEARTBEAT_HEADER]: '500' });
     stream.write(FRAME);
     expect((await once(stream, 'data'))[0]).toEqual(FRAME);
@@ -178,7 +178,7 @@ describe('on the wire', () => {
     await new Promise((resolve) => frozen.close(resolve));
   });
 
-  test("the client waits one interval for headers behind a proxy, also after the proxy's error page", async () => {
+  test('behind a proxy, the client waits one heartbeat interval for response headers, also after a proxy error page', async () => {
     const responses = [
       { ':status': 200, 'content-type': 'application/grpc', [HEARTBEAT_HEADER]: '500' },
       { ':status': 502, 'content-type': 'text/html' },

@@ -30,7 +30,7 @@ describe('hedging timing', () => {
     });
   const sentAtMs = (): number[] => copies.map(({ atMs }) => atMs);
 
-  test('sends hedged requests at growing intervals, and cancels the others on the first response', async () => {
+  test('the client sends hedged requests at growing intervals, and cancels the others on the first response', async () => {
     hedging.activate();
     const response = call('GroupService/CommitOffsets');
     time.advance(750);
@@ -41,7 +41,7 @@ describe('hedging timing', () => {
     expect(copies.map(({ signal }) => signal?.aborted)).toEqual([true, true, true, true]);
   });
 
-  test('hedges a waiting call only if a gateway was recently found unresponsive', () => {
+  test('the client hedges a waiting call only if a gateway was recently found unresponsive', () => {
     void call('TransactionService/EndTransaction');
     time.advance(950);
     expect(sentAtMs()).toEqual([0]);
@@ -52,7 +52,7 @@ describe('hedging timing', () => {
     expect(hedging.isActive).toBe(false);
   });
 
-  test('hedges a long poll only after its maximum wait time', () => {
+  test('the client hedges a long poll only after its maximum wait time', () => {
     hedging.activate();
     void call('GroupService/ConsumerGroupHeartbeat', { maxWaitMs: 5_000 });
     time.advance(5_100);
@@ -64,14 +64,14 @@ describe('hedging timing', () => {
     ['AdminService/CreateTopics', {}],
     ['LogService/Produce', {}],
     ['AuthenticationService/Authenticate', { mechanism: 'GSSAPI' }],
-  ])('does not hedge %s %j', (method, request) => {
+  ])('the client sends no hedged request for %s with the request %j', (method, request) => {
     hedging.activate();
     void call(method, request);
     time.advance(30_000);
     expect(sentAtMs()).toEqual([0]);
   });
 
-  test('cancels every hedged request when the caller cancels', () => {
+  test('the client cancels every hedged request when the caller cancels', () => {
     hedging.activate();
     const caller = new AbortController();
     void call('MetadataService/GetMetadata', {}, caller.signal);
@@ -121,7 +121,7 @@ describe('through a round-robin proxy with a frozen gateway', () => {
     for (let count = 0; count < 3; count++) expect(await getMetadata()).toMatchObject({ topics: [] });
   });
 
-  test('a stream times out early, and succeeds on retry even if a successful call precedes each attempt', async () => {
+  test('a stream routed to a frozen gateway times out early, and a retry succeeds even with other calls in between', async () => {
     const outcomes: unknown[] = [];
     for (let attempt = 0; attempt < 2; attempt++) {
       await getMetadata();

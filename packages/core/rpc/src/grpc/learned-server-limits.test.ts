@@ -2,7 +2,7 @@ import { ServerProfile } from './learned-server-limits.js';
 
 const MiB = 1024 * 1024;
 
-test("assumes nginx's default body size limit from its Server header, and no limit for other servers", () => {
+test("the client assumes nginx's default body size limit from its Server header, and no limit for other servers", () => {
   const profile = new ServerProfile(() => 0);
   const limits = ['envoy', 'nginx/1.22.1', 'undefined'].map((server) => {
     profile.responded(server);
@@ -11,7 +11,7 @@ test("assumes nginx's default body size limit from its Server header, and no lim
   expect(limits).toEqual([Infinity, MiB, Infinity]);
 });
 
-test('infers a proxy’s size limit when it resets a large stream, and forgets the limit later', () => {
+test('the client infers a proxy’s size limit when the proxy resets a large stream, and forgets the limit later', () => {
   let nowMs = 0;
   const profile = new ServerProfile(() => nowMs);
   expect([profile.wasReset(1_000), profile.maxStreamBytes]).toEqual([false, Infinity]);

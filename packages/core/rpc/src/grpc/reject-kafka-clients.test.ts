@@ -40,7 +40,7 @@ describe('a Kafka client on a gRPC port', () => {
     ]);
   });
 
-  test('does not affect a gRPC client whose preface arrives in several packets', async () => {
+  test('Kafka client detection does not affect a gRPC client whose preface arrives in several packets', async () => {
     const socket = connect({ port: server.port, host: '127.0.0.1', noDelay: true });
     await once(socket, 'connect');
     socket.write('PRI');

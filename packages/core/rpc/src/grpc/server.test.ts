@@ -43,7 +43,7 @@ describe('a server', () => {
     });
   });
 
-  test('reports its own health and that of each service through Check and Watch', async () => {
+  test('a gRPC server reports its own health and that of each service through Check and Watch', async () => {
     server = await serve({ listen, services });
     const health = connector.channel(`127.0.0.1:${server.port}`).client(HealthDefinition);
     const name = TestDefinition.fullName;
@@ -65,7 +65,7 @@ describe('a server', () => {
     expect(watch.messages.map(({ status }) => status)).toEqual([2, 1, 2]);
   });
 
-  test('lists health statuses in a form that a generated client can read', async () => {
+  test('a gRPC server lists health statuses in a form that a generated client can read', async () => {
     server = await serve({ listen, services });
     server.setServing('', true);
     const { service: generated } = await import('grpc-health-check');
@@ -83,7 +83,7 @@ describe('a server', () => {
     });
   });
 
-  test('lets a running call finish during graceful shutdown, and rejects later calls', async () => {
+  test('a gRPC server lets a running call finish during graceful shutdown, and rejects later calls', async () => {
     let finish: () => void = () => {};
     const startedAt = new Promise<void>((started) => {
       shutdownHandlers.unary = (request) =>
@@ -104,7 +104,7 @@ describe('a server', () => {
   });
   const shutdownHandlers = { ...handlers };
 
-  test('does not wait out the grace period for a client that disconnects during shutdown', async () => {
+  test('a gRPC server does not wait out the grace period for a client that disconnects during shutdown', async () => {
     server = await serve({ listen, services });
     const client = connector.channel(`127.0.0.1:${server.port}`).client(TestDefinition);
     await client.unary(record('x'));
@@ -130,7 +130,7 @@ describe('a server', () => {
     server = undefined;
   });
 
-  test('closes connections beyond maxConnections', async () => {
+  test('a gRPC server closes connections beyond maxConnections', async () => {
     server = await serve({ listen, services, limits: { maxConnections: 1 } });
     const address = `127.0.0.1:${server.port}`;
     await connector.channel(address).client(TestDefinition).unary(record('first'));
@@ -170,7 +170,7 @@ describe('TLS', () => {
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test('serves clients that trust its certificate, and no others', async () => {
+  test('a TLS server serves only clients that trust its certificate', async () => {
     const server = await serve({ listen, services, tls });
     const address = `127.0.0.1:${server.port}`;
     const trusting = createConnector({ tls: { ca, serverName: 'localhost' } });
@@ -187,7 +187,7 @@ describe('TLS', () => {
     await server.stop(0);
   });
 
-  test('rejects a client without a certificate if requireClientCertificate is set', async () => {
+  test('a gRPC server rejects a client without a certificate if requireClientCertificate is set', async () => {
     const server = await serve({ listen, services, tls: { ...tls, requireClientCertificate: true } });
     const address = `127.0.0.1:${server.port}`;
     const known = createConnector({ tls: { ca, cert: tls.cert, key: tls.key, serverName: 'localhost' } });

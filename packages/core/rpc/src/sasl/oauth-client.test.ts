@@ -44,7 +44,7 @@ const client = {
 };
 const basic = (text: string) => `Basic ${Buffer.from(text).toString('base64')}`;
 
-test('fetches a token with the client ID and secret, and caches it while it is valid', async () => {
+test('the OAuth client fetches a token with the client ID and secret, and caches it while it is valid', async () => {
   reply = json({ access_token: 'abc.def', expires_in: 60 });
   expect(await headers({ ...client, 'sasl.oauthbearer.scope': 'read write' })).toEqual({
     authorization: 'Bearer abc.def',
@@ -56,7 +56,7 @@ test('fetches a token with the client ID and secret, and caches it while it is v
   expect(requests[1]).toEqual({ authorization: basic('shop%3A1:a%20secret'), body: 'grant_type=client_credentials' });
 });
 
-test('reads the client ID and secret from sasl.jaas.config', async () => {
+test('the OAuth client reads the client ID and secret from sasl.jaas.config', async () => {
   reply = json({ access_token: 'abc' });
   const line =
     'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId="a" clientSecret="b";';
@@ -74,14 +74,17 @@ test.each<[string, (response: ServerResponse) => void, string, string]>([
   ['is unavailable', json({}, 503), 'NETWORK_EXCEPTION', 'HTTP 503'],
   ['returns no valid token', json({ access_token: 'a\r\nb: c' }), 'SASL_AUTHENTICATION_FAILED', 'has no token'],
   ['closes the connection', (response) => response.destroy(), 'NETWORK_EXCEPTION', 'Cannot get a token from http'],
-])('fails without revealing the secret if the token endpoint %s', async (_, respond, errorName, message) => {
-  reply = respond;
-  const failure = await headers(client).catch((error: unknown) => error);
-  expect(failure).toMatchObject({ errorName, message: expect.stringContaining(message) });
-  expect(String(failure)).not.toContain('a secret');
-});
+])(
+  'the OAuth client fails without revealing the secret if the token endpoint %s',
+  async (_, respond, errorName, message) => {
+    reply = respond;
+    const failure = await headers(client).catch((error: unknown) => error);
+    expect(failure).toMatchObject({ errorName, message: expect.stringContaining(message) });
+    expect(String(failure)).not.toContain('a secret');
+  },
+);
 
-test('sends no token request without a client ID and secret', async () => {
+test('the OAuth client sends no token request without a client ID and secret', async () => {
   await expect(headers({})).rejects.toThrow('client.credentials.client.id');
   expect(requests).toEqual([]);
 });

@@ -16,7 +16,7 @@ const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-sasl-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 describe('PLAIN', () => {
-  test('accepts a configured password, and returns the same error for every kind of failure', async () => {
+  test('SASL/PLAIN accepts a configured password, and returns the same error for every kind of failure', async () => {
     const authenticator = new CredentialsAuthenticator([new PlainMechanism(new Map([['alice', 'se:cret']]))]);
     expect(await authenticator.authenticate(basic('alice:se:cret'))).toMatchObject({ principal: 'User:alice' });
     const responses = await Promise.all(
@@ -29,7 +29,7 @@ describe('PLAIN', () => {
     expect(() => authenticator.authenticate(undefined)).toThrow('requires authentication');
   });
 
-  test('caches the check of a user in the metadata log, and invalidates it when the user is removed', async () => {
+  test('SASL/PLAIN caches the password check of a user stored in the metadata log, until the user is removed', async () => {
     const users = new Map<string, readonly ScramCredential[]>();
     users.set('olga', [await makeScramCredential('SCRAM-SHA-512', 'pickle')]);
     const credentialsOf = (user: string) => users.get(user) ?? [];
@@ -69,7 +69,7 @@ test('SCRAM credentials are derived as in RFC 7677, and round-trip as text', asy
   expect(parseScramCredential('SCRAM-SHA-256', text.replace('4096', '1'))).toBeUndefined();
 });
 
-test('parses users and a login from a JAAS line, and does not echo an invalid line', () => {
+test('the JAAS parser reads user lists and client credentials, and does not echo an invalid line in its error', () => {
   const logins = parseJaas(
     'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="a \\"b\\";" user_alice="x" user_bob=y;',
   );
@@ -127,7 +127,7 @@ describe('client security settings with Kafka’s keys', () => {
       'no cipher suite for the versions in ssl.enabled.protocols (TLSv1.2)',
     ],
     [{ 'ssl.protocol': 'TLS' }, 'ssl.protocol is not a client security setting'],
-  ])('rejects the settings %j', (settings, message) => {
+  ])('rejects the client security settings %j', (settings, message) => {
     expect(() => clientSecurity(settings)).toThrow(message);
   });
 });

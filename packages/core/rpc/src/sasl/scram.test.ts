@@ -40,7 +40,7 @@ test('a SCRAM client rejects a server message with a wrong nonce or iteration co
   await expect(client.final('r=abcd,s=QSXCR+Q6sek8bf92,i=99999999')).rejects.toMatchObject(AUTHENTICATION_FAILED);
 });
 
-test("a connection's exchange cannot be replayed to obtain a token", async () => {
+test('a connection’s completed SCRAM exchange cannot be replayed to obtain a token', async () => {
   const credentials = [await makeScramCredential('SCRAM-SHA-256', 'secret')];
   const scram = new ScramService({
     users: { credentialsOf: () => credentials, users: () => [] },
@@ -84,7 +84,7 @@ test('authenticates a connection with SCRAM, and parses the delegation token ext
   });
 });
 
-test('accepts a password as raw bytes, like Kafka, or normalized, like PostgreSQL', async () => {
+test('SCRAM accepts a password as raw bytes, like Kafka, or normalized, like PostgreSQL', async () => {
   const credential = await makeScramCredential('SCRAM-SHA-512', 'so…long m²');
   for (const [password, isRight] of [
     ['so…long m²', true],
@@ -194,7 +194,7 @@ describe('SCRAM authentication over gRPC', () => {
     users.set('a=b,c', [await makeScramCredential('SCRAM-SHA-512', 'pencil')]);
   });
 
-  test('authenticates once for all calls, until the password changes', async () => {
+  test('a SCRAM client authenticates once for all its calls, until the password changes', async () => {
     const { channel, client, principals, close } = await start({ username: 'a=b,c', password: 'pencil' });
     try {
       // A stream cannot wait for authentication, so it fails and must be reopened.
@@ -216,7 +216,7 @@ describe('SCRAM authentication over gRPC', () => {
     }
   });
 
-  test('accepts a credential that an earlier release derived from the normalized password', async () => {
+  test('SCRAM accepts a credential that an earlier release derived from the normalized password', async () => {
     users.set('ann', [await makeScramCredential('SCRAM-SHA-512', 'm2')]);
     const { client, principals, close } = await start({ username: 'ann', password: 'm²' });
     try {
@@ -230,7 +230,7 @@ describe('SCRAM authentication over gRPC', () => {
   test.each([
     ['a wrong password', { username: 'a=b,c', password: 'pencils' }],
     ['an unknown user', { username: 'nobody', password: 'pencil' }],
-  ])('returns the same authentication error for %s', async (_, login) => {
+  ])('SCRAM returns the same authentication error for %s', async (_, login) => {
     const { client, principals, close } = await start(login);
     try {
       await expect(client.unary(record(''))).rejects.toMatchObject(AUTHENTICATION_FAILED);

@@ -70,7 +70,7 @@ function nextData(socket: Socket): Promise<string> {
 
 const asAnn = { cert: ann.certificate, key: ann.key };
 
-test('identifies a client by its certificate over TLS 1.2 and 1.3, and as anonymous without one', async () => {
+test('a TLS listener identifies a client by its certificate over TLS 1.2 and 1.3, and as anonymous without one', async () => {
   await listen({ clientAuth: 'requested' });
   for (const version of ['TLSv1.2', 'TLSv1.3'] satisfies TlsVersion[]) {
     const socket = secure({ ...asAnn, minVersion: version, maxVersion: version });
@@ -84,7 +84,7 @@ test('identifies a client by its certificate over TLS 1.2 and 1.3, and as anonym
   expect(await nextData(secure({ cert: untrusted.certificate, key: untrusted.key }))).toBe('CN=ann false');
 });
 
-test('rejects a client without a required certificate or without TLS, and logs it once', async () => {
+test('a TLS listener rejects a client without a required certificate or without TLS, and logs it once', async () => {
   await listen({ clientAuth: 'required' });
   expect(await nextData(secure(asAnn))).toBe('CN=ann true');
   expect(await nextData(secure())).toBe('closed');
@@ -95,7 +95,7 @@ test('rejects a client without a required certificate or without TLS, and logs i
   expect(warnings).toHaveLength(1);
 });
 
-test('uses a renewed certificate for new connections, and keeps existing ones open', async () => {
+test('a TLS listener uses a renewed certificate for new connections, and keeps existing ones open', async () => {
   const listeners: (() => void)[] = [];
   let { current } = storeOf(serverKey);
   const certificates = {
@@ -122,7 +122,7 @@ test('uses a renewed certificate for new connections, and keeps existing ones op
   expect(listeners).toEqual([]);
 });
 
-test('accepts both plaintext and TLS on one port during a migration', async () => {
+test('a TLS listener accepts both plaintext and TLS on one port during a migration', async () => {
   await listen({ acceptsPlaintext: true, clientAuth: 'required' });
   const socket = connectPlaintext();
   socket.write('hello');
@@ -134,7 +134,7 @@ test('accepts both plaintext and TLS on one port during a migration', async () =
   expect(await nextData(silent)).toBe('closed');
 });
 
-test('counts connections toward the connection limit of their address', async () => {
+test('a TLS listener counts each connection toward the connection limit of the client’s address', async () => {
   let open = 0;
   const gate = { opened: () => (open === 1 ? undefined : open++), closed: () => void open-- };
   await listen(undefined, { gate });

@@ -83,7 +83,7 @@ afterEach(async () => {
   connector = server = undefined;
 });
 
-test('connects to a server with a certificate from a trusted CA, by address and by host name', async () => {
+test('a TLS client connects to a server with a certificate from a trusted CA, by address and by host name', async () => {
   await listen({ certificates: store(sourcesOf(serverKey)) });
   const certificates = store({ truststoreCertificates: authority.certificate });
   expect(text(await client({ certificates }).unary(record('by address')))).toBe('by address');
@@ -91,7 +91,7 @@ test('connects to a server with a certificate from a trusted CA, by address and 
   expect(callers[0]).toMatchObject({ principal: 'User:ANONYMOUS', address: '127.0.0.1' });
 });
 
-test('fails to connect with an untrusted CA, a wrong host name, or plaintext', async () => {
+test('a TLS client fails to connect with an untrusted CA or a wrong host name, and so does a plaintext client', async () => {
   await listen({ certificates: store(sourcesOf(serverKey)) });
   const certificates = store({ truststoreCertificates: other.certificate });
   expect((await expectRejected(client({ certificates }).unary(record('')))).errorName).toBe('NETWORK_EXCEPTION');
@@ -114,7 +114,7 @@ test('derives the principal from the client certificate’s subject and the mapp
   expect(callers).toHaveLength(1);
 });
 
-test('with optional client authentication, accepts no certificate but rejects an untrusted one', async () => {
+test('with optional client authentication, a listener accepts a client without a certificate but rejects an untrusted one', async () => {
   const identity = { name: 'SECURE', principalOf: (subject: string) => `User:${subject}` };
   await listen({ certificates: store(sourcesOf(serverKey)), clientAuth: 'requested' }, identity);
   await client({ certificates: store({ truststoreCertificates: authority.certificate }) }).unary(record(''));
@@ -124,7 +124,7 @@ test('with optional client authentication, accepts no certificate but rejects an
   expect(error.errorName).toBe('SASL_AUTHENTICATION_FAILED');
 });
 
-test('negotiates only the enabled TLS versions', async () => {
+test('a listener negotiates only the enabled TLS versions', async () => {
   await listen({ certificates: store(sourcesOf(serverKey)), versions: ['TLSv1.3'] });
   const certificates = store({ truststoreCertificates: authority.certificate });
   await expectRejected(client({ certificates, versions: ['TLSv1.2'] }).unary(record('')));
@@ -135,7 +135,7 @@ test.each<[CipherSuite, string]>([
   ['TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256', 'TLSv1.2'],
   ['TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256', 'TLSv1.2'],
   ['TLS_CHACHA20_POLY1305_SHA256', 'TLSv1.3'],
-])('negotiates only the configured cipher suite %s', async (suite, version) => {
+])('a listener negotiates only the configured cipher suite %s', async (suite, version) => {
   await listen({ certificates: store(sourcesOf(serverKey)), cipherSuites: [suite] });
   const socket = connectTls({ port: server?.port, ca: authority.certificate, ALPNProtocols: ['h2'] });
   await once(socket, 'secureConnect');
@@ -146,7 +146,7 @@ test.each<[CipherSuite, string]>([
   await expectRejected(client({ certificates, cipherSuites: ['TLS_AES_128_GCM_SHA256'] }).unary(record('')));
 });
 
-test('a listener for both TLS and plaintext identifies each caller, and stops with both connected', async () => {
+test('a listener for both TLS and plaintext identifies each caller, and can stop while both kinds are connected', async () => {
   const identity = { name: 'MOVING', principalOf: (subject: string) => `User:${subject}` };
   await listen({ certificates: store(sourcesOf(serverKey)), clientAuth: 'required', acceptsPlaintext: true }, identity);
   const plainConnector = createConnector();
@@ -179,7 +179,7 @@ describe('certificate renewal', () => {
   const write = (key: typeof serverKey) => writeFileSync(file, key.key + key.certificate);
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  test('uses a valid renewed certificate for new connections, and keeps existing streams open', async () => {
+  test('a listener uses a valid renewed certificate for new connections, and keeps existing streams open', async () => {
     write(serverKey);
     const time = new VirtualTime();
     const renewed = store({ keystoreLocation: file }, { timers: time, refreshMs: 100 });
@@ -207,14 +207,14 @@ describe('certificate renewal', () => {
     expect((await certificateShown()).subject.CN).toBe('renewed');
   });
 
-  test('reads the key and certificate from a directory laid out as a Kubernetes Secret', () => {
+  test('a listener reads the key and certificate from a directory laid out as a Kubernetes Secret', () => {
     const secret = mkdtempSync(path.join(directory, 'secret-'));
     writeFileSync(path.join(secret, 'tls.key'), serverKey.key);
     writeFileSync(path.join(secret, 'tls.crt'), serverKey.certificate);
     expect(store({ keystoreLocation: secret }).current.cert?.toString()).toBe(serverKey.certificate.trim());
   });
 
-  test('warns once about an unusable keystore, and reports the days until expiry', () => {
+  test('a listener warns once about an unusable keystore, and reports the days until expiry', () => {
     write(serverKey);
     const warnings: string[] = [];
     const days: number[] = [];
@@ -259,18 +259,18 @@ describe('ssl.principal.mapping.rules', () => {
     ['RULE:^CN=(.*?),OU=ServiceUsers.*$/$1/,RULE:^CN=(.*?),OU=(.*?),.*$/$1@$2/U,DEFAULT', 'User:KAFKA1@SME'],
     ['RULE:^cn=(.*?),ou=(.*?).*$/$1/L, DEFAULT', `User:${subject}`],
     ['RULE:^.*[Cc][Nn]=([a-zA-Z0-9.]*).*$/$1/L', 'User:kafka1'],
-  ])('maps a subject to a principal with %s', (rules, principal) => {
+  ])('maps a certificate subject to a principal with %s', (rules, principal) => {
     expect(new PrincipalMapper(rules).principalOf(subject)).toBe(principal);
   });
 
   test.each(['', 'RULE:^CN=(.*)$', 'RULE:^CN=(.*$/$1/', 'DEFAULTS', 'RULE:a/b/X'])(
-    'rejects the invalid rule %j',
+    'rejects the invalid principal mapping rule %j',
     (rules) => {
       expect(() => new PrincipalMapper(rules)).toThrow(/Invalid rule .* in ssl.principal.mapping.rules/);
     },
   );
 
-  test('rejects a subject that no rule matches', () => {
+  test('rejects a certificate subject that no principal mapping rule matches', () => {
     const ofKafka = new PrincipalMapper('RULE:^1.2.840.113549.1.9.1=#[0-9a-f]+,CN=(.*)$/$1/');
     expect(ofKafka.principalOf('emailAddress=a@b,CN=ann')).toBe('User:ann');
     expect(() => new PrincipalMapper('RULE:^CN=(a)$/$1/').principalOf(subject)).toThrow('No rule in');

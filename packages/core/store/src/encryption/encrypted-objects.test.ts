@@ -26,7 +26,7 @@ it.each([
   expect((await objects.read('a/1', from, to))?.equals(BODY.subarray(from, to))).toBe(true);
 });
 
-it('encrypts new objects, and still reads unencrypted ones', async () => {
+it('an encrypted object store encrypts new objects, and still reads unencrypted ones', async () => {
   expect(memory.objects.get('a/1')?.includes('secret')).toBe(false);
   memory.objects.set('a/2', BODY);
   expect((await objects.read('a/2', 0, ALL))?.equals(BODY)).toBe(true);
@@ -51,7 +51,7 @@ it('rejects an encrypted object that was modified or renamed', async () => {
   await expect(objects.read('a/1', 0, ALL)).rejects.toThrow('a/1 failed its integrity check');
 });
 
-it('reads an object that another node has overwritten', async () => {
+it('an encrypted object store reads an object that another node has overwritten', async () => {
   await objects.read('a/1', 0, 10);
   await new EncryptedObjects(memory, new MasterKeys([KEY])).put('a/1', BODY);
   expect(await objects.read('a/1', 0, 6)).toEqual(Buffer.from('secret'));

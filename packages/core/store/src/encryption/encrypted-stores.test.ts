@@ -46,7 +46,7 @@ async function all(factory: StoreFactory): Promise<string[]> {
   });
 }
 
-it('leaves no value on disk in clear text after writes, compaction, copying or salvage', async () => {
+it('an encrypted store leaves no value on disk in clear text after writes, compaction, copying or salvage', async () => {
   const factory = stores(FIRST);
   await using(factory, async (store) => {
     await store.write([put('a', SECRET)], { sync: true });
@@ -67,7 +67,7 @@ it('leaves no value on disk in clear text after writes, compaction, copying or s
   expect(await isOnDisk(SECRET)).toBe(true);
 });
 
-it('never returns a value that was modified or moved to another key as valid', async () => {
+it('an encrypted store never returns a value that was modified or moved to another key as valid', async () => {
   const random = new SeededRandom(4711);
   const memory = new MemoryStoreFactory();
   const store = await new EncryptedStores(memory, new MasterKeys([FIRST])).open('a');
@@ -147,7 +147,7 @@ describe('a database created before encryption was enabled', () => {
   });
 });
 
-it('loses no write that races with the encryption of an existing value', async () => {
+it('an encrypted store loses no write that races with the encryption of an existing value', async () => {
   const memory = new MemoryStoreFactory();
   const plain = await memory.open('a');
   await plain.write([put('changed', 'old'), put('deleted', 'old'), put('left', 'old')], { sync: true });

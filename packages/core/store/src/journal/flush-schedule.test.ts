@@ -2,7 +2,7 @@ import { FlushSchedule } from './flush-schedule.js';
 import { JournalPolicy } from './journal-policy.js';
 
 test.each([100, 1000, 10_000])(
-  'spreads the flushes of %d databases that were added together evenly over one flush cycle',
+  'the journal spreads the flushes of %d databases that were added together evenly over one flush cycle',
   (count) => {
     const schedule = new FlushSchedule<number>();
     for (let database = 0; database < count; database++) schedule.add(database, schedule.assignSlot());

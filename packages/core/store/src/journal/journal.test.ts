@@ -137,7 +137,7 @@ describe('a journal in memory, with simulated crashes', () => {
     },
   );
 
-  test('stores keep every synced write, and a replay never undoes a later change', async () => {
+  test('journaled stores keep every synced write across crashes, and a journal replay never undoes a later change', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { maxLength: 60, size: 'max' }),
@@ -305,7 +305,7 @@ describe('a journal in memory, with simulated crashes', () => {
       return { ...world, memory, one, flush, expected, files };
     }
 
-    test('a flush does not reopen a closed database, and its writes survive a power loss without the journal', async () => {
+    test('a journal flush does not reopen a closed database, and the flushed writes survive a power loss without the journal', async () => {
       const { memory, databases, flush, expected, files } = await evicted();
       for (const key of [0, 1, 2]) await flush(key);
       expect([databases.size, (await files()).length]).toEqual([0, 1]);
@@ -313,7 +313,7 @@ describe('a journal in memory, with simulated crashes', () => {
       expect(await contentOf(await withValueFiles(memory).open(at(1)))).toEqual(expected(0, 1, 2));
     });
 
-    test('a key that is deleted after a flush stays deleted after a power loss', async () => {
+    test('a key that is deleted after a journal flush stays deleted after a power loss', async () => {
       const { memory, one, flush, expected } = await evicted();
       for (const key of [1, 2]) await flush(key);
       await one.write([{ type: 'del', key: keyOf(2) }], { sync: true });
@@ -322,7 +322,7 @@ describe('a journal in memory, with simulated crashes', () => {
       expect(await contentOf(await stores.open(at(1)))).toEqual(expected(1));
     });
 
-    test('a write that starts a new key range is flushed to a separate file', async () => {
+    test('a journaled write that starts a new key range is flushed to a separate file', async () => {
       const { one, flush, expected, files } = await evicted();
       await flush(2);
       await flush(3, true);
@@ -330,7 +330,7 @@ describe('a journal in memory, with simulated crashes', () => {
       expect(await contentOf(one)).toEqual(expected(2, 3));
     });
 
-    test('after a failed flush, the store reports it and rejects writes, and the journal keeps the data', async () => {
+    test('after a failed journal flush, the store reports the failure and rejects writes, and the journal keeps the data', async () => {
       const { stores, memory, one, failures, flush, expected } = await evicted();
       await flush(1);
       const prototype = Object.getPrototypeOf(memory.valueFiles(at(1))) as ValueFiles;
@@ -420,7 +420,7 @@ describe('a journal in memory, with simulated crashes', () => {
     expect(await contentOf(await (await begin(memory, '/d')).stores.open(at(1)))).toEqual(['1=a', '2=b']);
   });
 
-  test('a journal without its list of stores is not replayed after another program has opened the directory', async () => {
+  test('a journal whose list of stores is missing is not replayed once another program has opened the directory', async () => {
     const memory = new MemoryStoreFactory();
     const { stores } = await begin(memory, '/d', LIMITS, { hasLedger: false });
     const one = await stores.open(at(1));
@@ -483,19 +483,22 @@ describe('a journal in memory, with simulated crashes', () => {
       ['flushed-only', [], []],
       ['busy-second', [], ['s2']],
       ['busy-last', ['s2'], []],
-    ])('an overwritten record "%s" affects only a store that still needed it', async (text, suspects, interrupted) => {
-      const { reopen, overwritten } = await crashed();
-      const { report } = await reopen(overwritten(text));
-      expect(report).toMatchObject({ suspects, interrupted, isUnattributed: false });
-      expect(report?.damage.size).toBe(1);
-    });
+    ])(
+      'corrupting the journal record "%s" affects only a store that still needed that record',
+      async (text, suspects, interrupted) => {
+        const { reopen, overwritten } = await crashed();
+        const { report } = await reopen(overwritten(text));
+        expect(report).toMatchObject({ suspects, interrupted, isUnattributed: false });
+        expect(report?.damage.size).toBe(1);
+      },
+    );
 
-    test('journal corruption marks every store as suspect if the list of journaled stores is missing', async () => {
+    test('journal corruption marks every store as possibly missing data if the list of journaled stores is missing', async () => {
       const { reopen, overwritten } = await crashed({ hasLedger: false });
       expect((await reopen(overwritten('busy-second'))).report).toMatchObject({ isUnattributed: true });
     });
 
-    test('a journal with its list of stores is replayed although another program has opened the directory', async () => {
+    test('a journal whose list of stores is intact is replayed even if another program has opened the directory', async () => {
       const { memory } = await crashed();
       await (await memory.open('/d/lock')).close();
       const { report, stores } = await begin(memory, '/d');
@@ -616,7 +619,7 @@ describe('a journal over LevelDB', () => {
     await copy.close();
   });
 
-  test('recovers all acknowledged writes when the journal ends in a torn append', async () => {
+  test('a store recovers all acknowledged writes when the journal ends in a torn append', async () => {
     const { expected } = await written();
     const [name = ''] = await readdir(join(root, 'journal'));
     await appendFile(join(root, 'journal', name), Buffer.alloc(50, 7));

@@ -110,7 +110,7 @@ it('signs S3 requests, retries transient errors, and reports permanent ones', as
   expect(bucket.unsigned).toEqual([]);
 });
 
-it('rejects an unsupported location, and server-side encryption for a directory', () => {
+it('an object store rejects an unsupported location, and server-side encryption for a directory', () => {
   expect(() => openObjectStore({ ...settings, location: 'gs://bucket' })).toThrow(
     's3://bucket/prefix URL nor a directory',
   );

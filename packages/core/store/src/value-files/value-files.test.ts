@@ -102,7 +102,7 @@ describe('value file frames', () => {
     expect((await scan(overwritten(first.length + 5))).writes).toHaveLength(2);
   });
 
-  test('drops a last write that ends in zeros, but keeps one whose values were overwritten', async () => {
+  test('scanning a value file drops a last write that ends in zeros, but keeps one whose values were overwritten', async () => {
     const content = Buffer.concat([first, write(['x'.repeat(700), 'last\0'], first.length, first.length)]);
     for (let from = first.length; from < content.length - 1; from++)
       expect(await scan(Buffer.from(content).fill(0, from), 1000)).toMatchObject({
@@ -267,7 +267,7 @@ describe('value files on disk', () => {
     expect(await contentOf(store)).toEqual(expect.arrayContaining(['1=kept', '3=kept']));
   });
 
-  test('stores a small value of a large append only in its file', async () => {
+  test('a small value that is part of a large append is stored only in the value file', async () => {
     const small = 'longer than a pointer, shorter than a batch';
     await store.write([put(1, small), put(2, large('v2'))], { sync: true, appends: true });
     await append(3, 4, true);
@@ -277,7 +277,7 @@ describe('value files on disk', () => {
     expect(copies).toEqual([expect.stringMatching(/\.values$/)]);
   });
 
-  test('compaction keeps a file whose small values are all live', async () => {
+  test('compaction keeps a value file whose small values are all live', async () => {
     await store.write([put(1, 'small'), put(2, large('v2'))], { sync: true, appends: true });
     await append(3, 4, true);
     await store.compactRange({ gte: keyOf(0) });
@@ -293,7 +293,7 @@ describe('value files on disk', () => {
     expect(await contentOf(store)).toEqual([...values(0, 2), ...values(3, 10)]);
   });
 
-  test('compaction rewrites mostly deleted files into LevelDB one at a time, and only with enough free space', async () => {
+  test('compaction rewrites mostly deleted value files into LevelDB one at a time, and only with enough free space', async () => {
     await store.close();
     let usableBytes = 0;
     const fileCounts: number[] = [];
@@ -402,7 +402,7 @@ describe('value files on disk', () => {
     await expect(store.get(keyOf(1))).rejects.toThrow(/damaged: .* is missing/);
   });
 
-  test('stores a value that looks like a value file pointer unchanged', async () => {
+  test('a value whose bytes look like a pointer into a value file is stored unchanged', async () => {
     await append(0, 1);
     // A read waits until the database has the entry.
     await store.get(keyOf(0));
@@ -415,7 +415,7 @@ describe('value files on disk', () => {
   });
 });
 
-test('reads any number of ranges of a file into one buffer, wherever the file ends', async () => {
+test('any number of byte ranges of a value file can be read into one buffer, wherever the file ends', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'barnabas-parts-'));
   const file = await new DiskValueFiles(folder).create('file');
   try {

@@ -87,7 +87,7 @@ test.each([
   });
 });
 
-test('reports a separate error for each partition', async () => {
+test('DescribeReplicas reports a separate error for each partition', async () => {
   serve('broker-2:7701', 2);
   const topics = [
     { topic: 'a', partitions: [1, 0, 9, 1] },
@@ -114,7 +114,7 @@ test('does not forward DescribeReplicas a second time after a leader change', as
   expect([results.map(short), requested]).toEqual([['b-0 NOT_LEADER_OR_FOLLOWER'], ['b-0@1']]);
 });
 
-test('reports an error for a partition that the leader omits', async () => {
+test('DescribeReplicas reports an error for a partition that is missing from the leader’s response', async () => {
   serve('broker-1:7701', 1);
   const silent = adminForwarder({
     source,

@@ -30,25 +30,28 @@ function serve(address: string, brokerId?: number) {
 test.each([
   ['a gateway', 'node:1', undefined],
   ['a broker', 'broker-1:7701', 1],
-])('%s collects the history of each broker, and reports brokers that do not respond', async (_, address, own) => {
-  if (own === undefined) serve('broker-1:7701', 1);
-  serve('broker-2:7701', 2);
-  const client = serve(address, own);
-  const describeHistory = async (brokerIds: number[]) => {
-    const request = v1.DescribeHistoryRequest.create({ brokerIds, names: ['group'] });
-    const { brokers } = await client.describeHistory(request);
-    return brokers.map(({ brokerId, series, error }) => [brokerId, series.length, error && v1.ErrorCode[error.code]]);
-  };
-  expect(await describeHistory([])).toEqual([
-    [1, 1, undefined],
-    [2, 1, undefined],
-    [3, 0, 'NETWORK_EXCEPTION'],
-  ]);
-  await expect(
-    client.describeHistory(v1.DescribeHistoryRequest.create({ names: Array(1_001).fill('a') })),
-  ).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
-  expect(await describeHistory([2, 9])).toEqual([
-    [2, 1, undefined],
-    [9, 0, 'BROKER_ID_NOT_REGISTERED'],
-  ]);
-});
+])(
+  '%s collects the metric history of each broker, and reports brokers that do not respond',
+  async (_, address, own) => {
+    if (own === undefined) serve('broker-1:7701', 1);
+    serve('broker-2:7701', 2);
+    const client = serve(address, own);
+    const describeHistory = async (brokerIds: number[]) => {
+      const request = v1.DescribeHistoryRequest.create({ brokerIds, names: ['group'] });
+      const { brokers } = await client.describeHistory(request);
+      return brokers.map(({ brokerId, series, error }) => [brokerId, series.length, error && v1.ErrorCode[error.code]]);
+    };
+    expect(await describeHistory([])).toEqual([
+      [1, 1, undefined],
+      [2, 1, undefined],
+      [3, 0, 'NETWORK_EXCEPTION'],
+    ]);
+    await expect(
+      client.describeHistory(v1.DescribeHistoryRequest.create({ names: Array(1_001).fill('a') })),
+    ).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
+    expect(await describeHistory([2, 9])).toEqual([
+      [2, 1, undefined],
+      [9, 0, 'BROKER_ID_NOT_REGISTERED'],
+    ]);
+  },
+);

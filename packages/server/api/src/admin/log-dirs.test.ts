@@ -67,7 +67,7 @@ test.each([
   },
 );
 
-test('sends each replica move to its broker, and reports failures separately', async () => {
+test('each replica move between log directories is sent to its broker, and failures are reported separately', async () => {
   serve('broker-1:7701', 1);
   serve('broker-2:7701', 2);
   const wanted = [

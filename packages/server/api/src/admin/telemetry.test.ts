@@ -44,12 +44,12 @@ function push(clientInstanceId = 'one', more: Partial<v1.PushTelemetryRequest> =
 const exposedMetrics = () =>
   [...samples()].map(({ labels, value }) => `${labels['instance']} ${labels['metric']} ${value}`);
 
-test('requests and exposes no client metrics without a subscription', async () => {
+test('without a client metrics subscription, a node neither requests nor exposes client metrics', async () => {
   await expect(push()).resolves.toEqual({ pushIntervalMs: 60_000, requestedMetrics: [] });
   expect(exposedMetrics()).toEqual([]);
 });
 
-test('merges the subscriptions that match a client', async () => {
+test('merges the client metrics subscriptions that match a client', async () => {
   subscription('lag', { metrics: 'org.apache.kafka.consumer.', 'interval.ms': '1000' });
   subscription('old', { metrics: 'producer.', 'interval.ms': '200', match: 'client_software_version=1|2' });
   subscription('other', {
@@ -107,7 +107,7 @@ test.each<[string, string, Partial<v1.PushTelemetryRequest>]>([
   });
 });
 
-test('drops new client metrics at capacity, until others expire', () => {
+test('drops new client metrics while the metric limit is reached, until others expire', () => {
   const metricsStore = new ClientMetricsStore();
   const all = new Map(Array.from({ length: MAX_VALUES / 2 }, (_, index) => [`m${index}`, index]));
   const client = (untilMs: number) => ({ principal: 'User:ada', clientId: 'c', values: all, untilMs });

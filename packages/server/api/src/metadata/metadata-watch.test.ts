@@ -58,7 +58,7 @@ function watch(...names: string[]): Watching {
 
 const topicNames = (message: Response | undefined) => message?.topics.map(({ name }) => name);
 
-test('sends the full metadata first, and then each change', () => {
+test('a metadata watch sends the full metadata first, and then each change', () => {
   const stream = watch();
   expect(stream.take()).toMatchObject([
     {
@@ -85,7 +85,7 @@ test('sends the full metadata first, and then each change', () => {
   ]);
 });
 
-test('sends only the changes of watched topics', () => {
+test('a metadata watch sends only the changes of watched topics', () => {
   const stream = watch('b', 'later');
   expect(topicNames(stream.take()[0])).toEqual(['b']);
   source.write(...topic('c', 1));
@@ -97,7 +97,7 @@ test('sends only the changes of watched topics', () => {
   expect(topicNames(stream.take()[0])).toEqual(['later']);
 });
 
-test('reports a topic that is deleted and immediately recreated as changed, not deleted', () => {
+test('a metadata watch reports a topic that is deleted and immediately recreated as changed, not deleted', () => {
   const stream = watch();
   stream.take();
   const created = topic('a', 1).map((record) =>
@@ -116,7 +116,7 @@ function never(): never {
   throw new Error('only topics and partitions here');
 }
 
-test('sends nothing to a watcher under backpressure, and the full metadata once it can read again', () => {
+test('a metadata watch sends nothing to a watcher under backpressure, and the full metadata once it can read again', () => {
   const stream = watch();
   stream.full = true;
   stream.take();
@@ -133,14 +133,14 @@ test('sends nothing to a watcher under backpressure, and the full metadata once 
   expect(stream.take()).toMatchObject([{ full: false, topics: [{ name: 'e' }] }]);
 });
 
-test('sends nothing after backpressure ends if the watcher missed no changes', () => {
+test('a metadata watch sends nothing after backpressure ends if the watcher missed no changes', () => {
   const stream = watch();
   stream.take();
   stream.drain();
   expect(stream.take()).toEqual([]);
 });
 
-test('reports a new active controller with the next metadata change', () => {
+test('a metadata watch reports a new active controller with the next metadata change', () => {
   const stream = watch('nothing');
   stream.take();
   source.controllerId = 2;

@@ -28,7 +28,7 @@ function framed(bytes: Buffer): { readonly stated: number; readonly actual: numb
   return { stated, actual: bytes.length - position };
 }
 
-test.each([1, 10, 200, 5_000])('encodes %i records as one complete message', (count) => {
+test.each([1, 10, 200, 5_000])('encodes %i fetched records as one complete message', (count) => {
   const values = Array.from({ length: count }, (_, index) => `value ${index}`);
   for (const topic of ['t', 'x'.repeat(249)]) {
     const { payload, ...chunk } = fetchedBatches(topic, values).take(NO_LIMITS);

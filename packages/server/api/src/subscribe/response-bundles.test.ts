@@ -1,7 +1,7 @@
 import { v1 } from '@barnabas/protocol';
 import { bundled, EncodedResponse } from './wire.js';
 
-test('responses combined into one message decode in order, whatever their sizes', () => {
+test('Subscribe responses that are combined into one message decode in order, whatever their sizes', () => {
   const responses = [0, 100, 20_000, 3].map((size, partition) => {
     const records = { topic: 't', partition, records: [{ value: Buffer.alloc(size, 1) }] };
     return new EncodedResponse(

@@ -14,7 +14,7 @@ function numbers(from: number, count: number): string[] {
 }
 
 describe('a silent client with an open connection', () => {
-  test('stops sending heartbeats for a client that does not respond to pings, until it responds again', async () => {
+  test('a node stops sending group heartbeats for a client that does not respond to pings, until the client responds again', async () => {
     let isSilent = false;
     const waiting: (() => void)[] = [];
     nodes.onPing = () => (isSilent ? new Promise((resolve) => waiting.push(resolve)) : Promise.resolve());
@@ -43,7 +43,7 @@ describe('a silent client with an open connection', () => {
     expect(nodes.memberCount()).toBe(0);
   });
 
-  test('does not ping a client that keeps sending messages', async () => {
+  test('a node does not ping a client that keeps sending messages', async () => {
     let pings = 0;
     nodes.onPing = () => {
       pings += 1;
@@ -61,7 +61,7 @@ describe('a silent client with an open connection', () => {
 });
 
 describe('a broken stream', () => {
-  test('resumes a broken stream on another node without a rebalance', async () => {
+  test('a member resumes its broken Subscribe stream on another node without a rebalance', async () => {
     const [one, two] = [nodes.open(), nodes.open({}, 2)];
     await nodes.until(() => one.positions.size === 2 && two.positions.size === 2);
     const before = nodes.owners();
@@ -108,7 +108,7 @@ describe('a broken stream', () => {
     await nodes.leave(resumed);
   });
 
-  test('a stream that breaks before `joined` is replaced by the next stream with the same member id', async () => {
+  test('a stream that breaks before the join is confirmed is replaced by the next stream with the same member id', async () => {
     const member = nodes.open({ memberId: 'chosen' });
     await nodes.joined(member);
     member.stream.cancel();
@@ -118,7 +118,7 @@ describe('a broken stream', () => {
     await nodes.leave(resumed);
   });
 
-  test('resuming fences the old stream that its node still considers open, and keeps all partitions', async () => {
+  test('a member that resumes on a new stream fences its old, still open stream, and keeps all its partitions', async () => {
     const member = nodes.open();
     await nodes.joined(member);
     const resumed = nodes.open({ resume: member.resumption() }, 2);
@@ -128,7 +128,7 @@ describe('a broken stream', () => {
     await nodes.leave(resumed);
   });
 
-  test('does not leave the group when a stream breaks', async () => {
+  test('a member stays in its group when its Subscribe stream breaks', async () => {
     const member = nodes.open();
     await nodes.joined(member);
     member.stream.cancel();
@@ -136,7 +136,7 @@ describe('a broken stream', () => {
     expect(nodes.memberCount()).toBe(1);
   });
 
-  test('rejects a member that resumes with an incarnation number that was already used', async () => {
+  test('rejects a member that resumes its stream with a reconnect counter (incarnation) that it has already used', async () => {
     const firstMember = nodes.open();
     await nodes.joined(firstMember);
     firstMember.stream.cancel();
@@ -149,7 +149,7 @@ describe('a broken stream', () => {
     await nodes.leave(secondMember);
   });
 
-  test('accepts the positions that it reported on resume, including partitions without a position', async () => {
+  test('a member can resume with the positions that the server reported, including partitions without a position', async () => {
     nodes.produce(0, numbers(0, 2));
     const start = { autoOffsetReset: v1.AutoOffsetReset.NONE };
     const firstMember = nodes.open(start);
@@ -182,7 +182,7 @@ describe('a broken stream', () => {
 });
 
 describe('partition revocation', () => {
-  test('a revocation waits for the client, commits its acknowledgements, and moves the partition', async () => {
+  test('a revocation waits for the client, commits its acknowledged offsets, and then reassigns the partition', async () => {
     const firstMember = nodes.open({ autoCommitIntervalMs: 60_000 });
     firstMember.releases = false;
     await nodes.joined(firstMember);
@@ -261,7 +261,7 @@ test('reports a missing subscribed topic once, also after a subscription change'
   await nodes.leave(member);
 });
 
-test('a static member leaves the group only temporarily', async () => {
+test('a static member that leaves stays in its group, and a new member with its instance id replaces it', async () => {
   const firstMember = nodes.open({ instanceId: 'i' });
   await nodes.joined(firstMember);
   await nodes.leave(firstMember);
@@ -273,7 +273,7 @@ test('a static member leaves the group only temporarily', async () => {
   await nodes.leave(secondMember);
 });
 
-test('tells a duplicate static member why it is waiting', async () => {
+test('a static member with a duplicate instance id is told why its join is waiting', async () => {
   const firstMember = nodes.open({ instanceId: 'i' });
   await nodes.joined(firstMember);
   const secondMember = nodes.open({ instanceId: 'i' });

@@ -41,7 +41,7 @@ test('a member joins, reads, acknowledges, and leaves with all records committed
   expect(nodes.memberCount()).toBe(0);
 });
 
-test('reports a leaderless partition once, keeps reading the others, and resumes it when it has a leader', async () => {
+test('Subscribe reports a leaderless partition once, keeps reading the others, and resumes it when it has a leader', async () => {
   const { cluster } = nodes.harness;
   nodes.produce(0, ['first']);
   nodes.produce(1, ['later']);
@@ -59,7 +59,7 @@ test('reports a leaderless partition once, keeps reading the others, and resumes
   await nodes.leave(member);
 });
 
-test('periodically commits the offsets of records that the client has acknowledged', async () => {
+test('Subscribe periodically commits the offsets of records that the client has acknowledged', async () => {
   const member = nodes.open({ autoCommitIntervalMs: 1_000 });
   await nodes.joined(member);
   nodes.produce(2, numbers(0, 4));
@@ -84,7 +84,7 @@ test('a group that starts at the log end skips no records if its first member fa
   await nodes.leave(secondMember);
 });
 
-test('responds to manual commits, and does not auto-commit in manual mode', async () => {
+test('Subscribe responds to manual commits, and does not auto-commit in manual mode', async () => {
   nodes.produce(0, numbers(0, 4));
   const member = nodes.open({ autoCommitIntervalMs: -1 });
   await nodes.until(() => member.values.length === 4);
@@ -116,7 +116,7 @@ test('responds to manual commits, and does not auto-commit in manual mode', asyn
   await nodes.leave(member);
 });
 
-test('with at-most-once delivery, commits records before pushing them and never redelivers them', async () => {
+test('with at-most-once delivery, Subscribe commits records before pushing them and never redelivers them', async () => {
   nodes.produce(0, numbers(0, 3));
   const member = nodes.open({ delivery: v1.DeliveryMode.AT_MOST_ONCE });
   let committedFirst = true;
@@ -153,7 +153,7 @@ describe('credit', () => {
     await nodes.leave(member);
   });
 
-  test('accepts repeated large grants of flow-control credit', async () => {
+  test('Subscribe accepts repeated large grants of flow-control credit', async () => {
     nodes.produce(0, numbers(0, 4));
     const member = nodes.open({ creditMode: v1.CreditMode.EXPLICIT });
     for (let given = 1; given <= 3; given += 1) {
@@ -165,7 +165,7 @@ describe('credit', () => {
     await nodes.leave(member);
   });
 
-  test('in explicit credit mode, acknowledgements do not add credit', async () => {
+  test('in explicit credit mode, acknowledgements do not add flow-control credit', async () => {
     nodes.produce(0, numbers(0, 10));
     const member = nodes.open({ creditMode: v1.CreditMode.EXPLICIT });
     await nodes.joined(member);
@@ -180,7 +180,7 @@ describe('credit', () => {
   });
 });
 
-test('after a seek is confirmed, pushes only records from the new position', async () => {
+test('after a seek is confirmed, Subscribe pushes only records from the new position', async () => {
   nodes.produce(0, numbers(0, 5));
   const member = nodes.open();
   await nodes.until(() => member.values.length === 5);
@@ -224,7 +224,7 @@ test('pausing a partition does not stop the other partitions', async () => {
   await nodes.leave(member);
 });
 
-test('subscribes by pattern, and changes the subscription later', async () => {
+test('a member can subscribe by pattern, and change its subscription later', async () => {
   nodes.harness.cluster.createTopic('u1', 1);
   nodes.harness.cluster.createTopic('v', 1);
   const member = nodes.open({ topics: [], pattern: 'u.*' });
@@ -265,7 +265,7 @@ describe('a client that does not read', () => {
     return member;
   }
 
-  test('pushes no more than the transport can buffer to a client that does not read', async () => {
+  test('Subscribe pushes no more than the transport can buffer to a client that does not read', async () => {
     const member = await openBlockedClient();
     const pushed = nodes.counted('pushed_bytes_total');
     // The transport's buffer, and a message.
@@ -280,7 +280,7 @@ describe('a client that does not read', () => {
     await nodes.leave(member);
   });
 
-  test('processes acknowledgements from a client that does not read', async () => {
+  test('Subscribe processes acknowledgements from a client that does not read', async () => {
     const member = await openBlockedClient({ maxPollIntervalMs: 2_000, autoCommitIntervalMs: 1_000 });
     for (let done = 1; done <= 10; done += 1) {
       member.ack(0, done);
@@ -293,7 +293,7 @@ describe('a client that does not read', () => {
     await nodes.leave(member);
   });
 
-  test('pauses requests from a client that does not read its responses, until it reads them', async () => {
+  test('Subscribe pauses requests from a client that does not read its responses, until it reads them', async () => {
     const member = await openBlockedClient({ autoCommitIntervalMs: -1 });
     const requested = 5_000;
     for (let correlationId = 1; correlationId <= requested; correlationId += 1) {
@@ -383,7 +383,7 @@ describe('log changes', () => {
     await nodes.leave(secondMember);
   });
 
-  test('keeps reading a partition after a leader change', async () => {
+  test('Subscribe keeps reading a partition after a leader change', async () => {
     nodes.produce(0, numbers(0, 2));
     const member = nodes.open();
     await nodes.until(() => member.values.length === 2);
@@ -463,7 +463,7 @@ describe('invalid input', () => {
       { $case: 'seek', seek: { correlationId: 0, positions: [] } },
       'correlation_id',
     ],
-  ])('ends the stream on %s', async (_name, request, text) => {
+  ])('Subscribe ends the stream on %s', async (_name, request, text) => {
     const member = nodes.open();
     await nodes.joined(member);
     member.send(request);
@@ -472,7 +472,7 @@ describe('invalid input', () => {
     expect(member.error?.message).toContain(text);
   });
 
-  test('rejects a position for a record that was never delivered, and keeps the stream open', async () => {
+  test('Subscribe rejects a position beyond the delivered records, and keeps the stream open', async () => {
     nodes.produce(0, numbers(0, 2));
     const member = nodes.open();
     await nodes.until(() => member.values.length === 2);

@@ -25,7 +25,7 @@ test.each([
 });
 
 test.each([17, 18, 19, 20])(
-  'encryption type %i round-trips, and rejects modified data or another key usage',
+  'Kerberos encryption type %i round-trips, and rejects modified data or another key usage',
   (type) => {
     const key = new KerberosKey(type, Buffer.alloc(type % 2 === 1 ? 16 : 32, 7));
     for (const length of [0, 1, 15, 16, 17, 32, 33, 100]) {

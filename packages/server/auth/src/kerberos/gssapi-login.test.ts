@@ -135,7 +135,7 @@ test('authenticates the owner of a Kerberos ticket, and rejects a replay', async
   await expect(at.begin().evaluate(token)).rejects.toThrow('was replayed');
 });
 
-test('proves the server’s identity first if the client requests mutual authentication', async () => {
+test('a GSSAPI server proves its identity first if the client requests mutual authentication', async () => {
   const exchange = server().begin();
   const { message } = await exchange.evaluate(ticket({ wantsReply: true }));
   const reply = readOne(message, 0x60).subarray(13);
@@ -157,7 +157,7 @@ test.each([
   ['a ticket encrypted with an unknown key', { key: Buffer.alloc(32, 9) }, 'key that is not in the keytab'],
   ['a ticket of another client', { claims: 'bob' }, 'belongs to another client'],
   ['a ticket with unchecked transited realms', { realm: 'ABROAD', transitedRealms: 'BETWEEN' }, 'transited realms'],
-])('rejects %s', async (_, facts, reason) => {
+])('GSSAPI authentication rejects %s', async (_, facts, reason) => {
   const failure = { errorName: 'SASL_AUTHENTICATION_FAILED', message: expect.stringContaining(reason) };
   await expect(server().begin().evaluate(ticket(facts))).rejects.toMatchObject(failure);
 });

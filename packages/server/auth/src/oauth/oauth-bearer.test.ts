@@ -85,7 +85,7 @@ describe('OAUTHBEARER', () => {
     ['is not signed', () => `${encode({ alg: 'none', kid: 'one' })}.${encode(claims())}.`],
     ['uses the symmetric algorithm HS256', () => token(claims(), { alg: 'HS256' })],
     ['is not a valid JWT', () => 'x.y.z'],
-  ])('rejects a token that %s', async (_, make) => {
+  ])('OAUTHBEARER rejects a token that %s', async (_, make) => {
     await expect(mechanism().authenticate(make())).rejects.toMatchObject(AUTHENTICATION_FAILED);
   });
 
@@ -100,7 +100,7 @@ describe('OAUTHBEARER', () => {
     );
   });
 
-  test('does not use a key that is restricted to another algorithm or purpose', async () => {
+  test('OAUTHBEARER does not use a key that is restricted to another algorithm or purpose', async () => {
     const key = { ...rsa.publicKey.export({ format: 'jwk' }), kid: 'one' };
     for (const overrides of [{ alg: 'PS256' }, { use: 'enc' }, { key_ops: ['encrypt'] }]) {
       writeSet({ ...key, ...overrides }, { ...ec.publicKey.export({ format: 'jwk' }), kid: 'two' });
@@ -118,7 +118,7 @@ describe('OAUTHBEARER', () => {
     ['ed448', null, 'EdDSA', true],
     ['ed448', null, 'Ed25519', false],
   ])(
-    'an %s key for %s and a token with %s: the token is accepted: %s',
+    'for an %s JWKS key with alg %s, a token with alg %s is accepted: %s',
     async (curve, keyAlgorithm, alg, isAccepted) => {
       const { publicKey, privateKey } = generateKeyPairSync(curve as 'ed448');
       writeSet({ ...publicKey.export({ format: 'jwk' }), alg: keyAlgorithm, use: null, key_ops: null });
@@ -139,7 +139,7 @@ describe('OAUTHBEARER', () => {
     },
   );
 
-  test('a short RSA key is skipped, with the reason', async () => {
+  test('an RSA key in a JWKS that is too short is skipped, and the reason is reported', async () => {
     writeKeys({ one: generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey });
     await expect(mechanism().authenticate(token(claims()))).rejects.toThrow('has 1024 bits');
   });

@@ -9,7 +9,7 @@ beforeEach(() => {
 });
 
 describe('appending as leader', () => {
-  it('assigns offsets immediately, and sets the base offset and leader epoch outside the CRC', async () => {
+  it('a leader append assigns offsets immediately, and sets the base offset and leader epoch outside the CRC', async () => {
     const log = await world.open();
     const first = world.append(log, ['a', 'b'], { leaderEpoch: 7 });
     const second = log.appendAsLeader(Buffer.concat([batchOf(['c']), batchOf(['d', 'e'])]), {
@@ -27,7 +27,7 @@ describe('appending as leader', () => {
     expect(readBatchHeader(batches[2] ?? Buffer.alloc(0))).toMatchObject({ baseOffset: 3, partitionLeaderEpoch: 7 });
   });
 
-  it('copies the batch, so that the caller can reuse its buffer', async () => {
+  it('a leader append copies the batch, so that the caller can reuse its buffer', async () => {
     const log = await world.open();
     const batch = batchOf(['precious']);
     await log.appendAsLeader(batch, { leaderEpoch: 0, now: world.time.now() }).stable;
@@ -35,7 +35,7 @@ describe('appending as leader', () => {
     expect(await readAll(log)).toEqual(['precious']);
   });
 
-  it('stores the caller’s buffer without copying it when ownsBuffer is set', async () => {
+  it('a leader append stores the caller’s buffer without copying it when ownsBuffer is set', async () => {
     const log = await world.open();
     const follower = await world.open({}, { topic: 'copy', topicId: 'B'.repeat(22), partition: 0 });
     const read = { offset: 0, maxBytes: 1e6, maxOffset: 1, minOneBatch: true };
@@ -48,7 +48,7 @@ describe('appending as leader', () => {
     expect(await readAll(follower)).toEqual(['precious']);
   });
 
-  it('leaves the buffer unmodified when it rejects an append with ownsBuffer', async () => {
+  it('a leader append leaves the buffer unmodified when it rejects an append with ownsBuffer', async () => {
     const log = await world.open({ maxMessageBytes: 1000 });
     const batches = Buffer.concat([batchOf(['a']), batchOf(['x'.repeat(2000)])]);
     const before = Buffer.from(batches);
@@ -59,7 +59,7 @@ describe('appending as leader', () => {
     expect(batches.equals(before)).toBe(true);
   });
 
-  it('sets the log append time and recomputes the CRC in a LogAppendTime topic', async () => {
+  it('a leader append sets the log append time and recomputes the CRC in a LogAppendTime topic', async () => {
     world = worldWithoutMemory();
     const log = await world.open({ messageTimestampType: 'LogAppendTime' });
     const result = world.append(log, ['a', 'b'], { timestamps: [5, 6] });
@@ -96,7 +96,7 @@ describe('appending as leader', () => {
       () => Buffer.concat([batchOf(['a']), flip(batchOf(['b']), 63)]),
       'CORRUPT_MESSAGE',
     ],
-  ])('rejects %s and leaves the log unchanged', async (_what, make, errorName) => {
+  ])('a leader append rejects %s and leaves the log unchanged', async (_what, make, errorName) => {
     const log = await world.open({ maxMessageBytes: 1000, messageTimestampBeforeMaxMs: 1e10 });
     expect(() => log.appendAsLeader(make(), { leaderEpoch: 0, now: world.time.now() })).toThrow(
       expect.objectContaining({ errorName }),
@@ -106,14 +106,14 @@ describe('appending as leader', () => {
     expect(await readAll(log)).toEqual(['fine']);
   });
 
-  it('accepts records without timestamps, and control batches from a coordinator', async () => {
+  it('a leader append accepts records without timestamps, and control batches from a coordinator', async () => {
     const log = await world.open({ messageTimestampBeforeMaxMs: 1000 });
     world.append(log, ['a'], { timestamps: [-1] });
     log.appendAsLeader(markerOf(), { leaderEpoch: 0, now: world.time.now(), origin: 'coordinator' });
     expect(log.logEndOffset).toBe(2);
   });
 
-  it('recompresses a batch only if compression.type requires another codec', async () => {
+  it('a leader append recompresses a batch only if compression.type requires another codec', async () => {
     world = worldWithoutMemory();
     const log = await world.open({ compressionType: 'gzip' });
     const values = ['one', 'two', 'three'];
@@ -141,7 +141,7 @@ describe('idempotent producers', () => {
   const produce = (log: PartitionLog, baseSequence: number, values = ['x', 'y'], producerEpoch = 0) =>
     world.append(log, values, { producerId: 42, producerEpoch, baseSequence });
 
-  it('stores a duplicate batch once and returns its original offsets', async () => {
+  it('the log stores a duplicate batch once and returns its original offsets', async () => {
     const log = await world.open();
     produce(log, 0);
     world.append(log, ['other']);
@@ -153,7 +153,7 @@ describe('idempotent producers', () => {
     expect(log.stableEndOffset).toBe(5);
   });
 
-  it('does not report a duplicate batch as durable before the original is', async () => {
+  it('the log does not report a duplicate batch as durable before the original is', async () => {
     const log = await world.open();
     await produce(log, 0).stable;
     const release = world.store().stallWrites();
@@ -169,7 +169,7 @@ describe('idempotent producers', () => {
     expect(log.stableEndOffset).toBe(4);
   });
 
-  it('rejects a sequence gap, an old producer epoch, and a new epoch that does not start at sequence 0', async () => {
+  it('the log rejects a sequence gap, an old producer epoch, and a new epoch that does not start at sequence 0', async () => {
     const log = await world.open();
     produce(log, 0);
     expect(() => produce(log, 3)).toThrow(expect.objectContaining({ errorName: 'OUT_OF_ORDER_SEQUENCE_NUMBER' }));
@@ -181,7 +181,7 @@ describe('idempotent producers', () => {
     expect(log.logEndOffset).toBe(3);
   });
 
-  it.each(['a clean stop', 'a crash'])('restores producer state after %s', async (how) => {
+  it.each(['a clean stop', 'a crash'])('the log restores producer state after %s', async (how) => {
     let log = await world.open();
     for (let sequence = 0; sequence < 12; sequence += 2) await produce(log, sequence).stable;
     if (how === 'a crash') world.crash();
@@ -193,7 +193,7 @@ describe('idempotent producers', () => {
     expect(produce(log, 12)).toMatchObject({ baseOffset: 12, duplicate: false });
   });
 
-  it('no longer treats a batch as a duplicate after it was truncated', async () => {
+  it('a batch that was truncated from the log no longer counts as a duplicate when it is resent', async () => {
     const log = await world.open();
     produce(log, 0);
     produce(log, 2);
@@ -204,7 +204,7 @@ describe('idempotent producers', () => {
     expect(await readAll(log)).toEqual(['x', 'y', 'x', 'y']);
   });
 
-  it('expires a producer that was idle for producer.id.expiration.ms', async () => {
+  it('the log expires a producer that was idle for producer.id.expiration.ms', async () => {
     world = new World({ limits: { producerIdExpirationMs: 1000 } });
     const log = await world.open();
     produce(log, 0);
@@ -217,7 +217,7 @@ describe('idempotent producers', () => {
     expect(produce(log, 0, ['x'], 1)).toMatchObject({ duplicate: false });
   });
 
-  it('rejects a new producer’s batches until sequence 0 arrives, so that its first batch can be retried', async () => {
+  it('the log rejects a new producer’s batches until sequence 0 arrives, so that its first batch can be retried', async () => {
     const log = await world.open();
     expect(() => produce(log, 2)).toThrow(expect.objectContaining({ errorName: 'UNKNOWN_PRODUCER_ID' }));
     produce(log, 0);
@@ -225,7 +225,7 @@ describe('idempotent producers', () => {
     expect(await readAll(log)).toEqual(['x', 'y', 'x', 'y']);
   });
 
-  it('handles sequence numbers that wrap around at 2^31', async () => {
+  it('the log handles sequence numbers that wrap around at 2^31', async () => {
     const log = await world.open();
     const baseSequence = 2 ** 31 - 3;
     log.appendAsFollower(
@@ -236,7 +236,7 @@ describe('idempotent producers', () => {
     expect(produce(log, 2 ** 31 - 1)).toMatchObject({ baseOffset: 2, duplicate: true });
   });
 
-  it('rejects an append in which only some batches are duplicates', async () => {
+  it('the log rejects an append in which only some batches are duplicates', async () => {
     const log = await world.open();
     produce(log, 0);
     const batches = Buffer.concat(
@@ -249,7 +249,7 @@ describe('idempotent producers', () => {
 });
 
 describe('appending as follower', () => {
-  it('stores the leader’s batches unmodified', async () => {
+  it('a follower append stores the leader’s batches unmodified', async () => {
     const leader = await world.open();
     world.append(leader, ['a', 'b'], { leaderEpoch: 1, producerId: 4, producerEpoch: 0, baseSequence: 0 });
     world.append(leader, ['c'], { leaderEpoch: 2 });
@@ -260,7 +260,7 @@ describe('appending as follower', () => {
     expect(follower.endOffsetForEpoch(1)).toEqual({ leaderEpoch: 1, endOffset: 2 });
   });
 
-  it('rejects offset gaps, overlaps, a decreasing leader epoch and corrupt batches', async () => {
+  it('a follower append rejects offset gaps, overlaps, a decreasing leader epoch and corrupt batches', async () => {
     const log = await world.open();
     const at = (baseOffset: number, partitionLeaderEpoch = 1) => batchOf(['v'], { baseOffset, partitionLeaderEpoch });
     log.appendAsFollower(at(0));

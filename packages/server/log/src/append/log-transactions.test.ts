@@ -64,7 +64,7 @@ test('a read_committed read skips an aborted transaction, whichever segment hold
   expect(log.offline).toBeUndefined();
 });
 
-test('rebuilds the corrupt list of aborted transactions of any segment', async () => {
+test('a segment’s list of aborted transactions is rebuilt if it is corrupt', async () => {
   const kept = ['a', 'b', 'c'].map((value) => value.repeat(100));
   for (let damaged = 0; damaged < 3; damaged++) {
     world = worldWithoutMemory();
@@ -88,7 +88,7 @@ test('rebuilds the corrupt list of aborted transactions of any segment', async (
   }
 });
 
-test('fails a read_committed read whose records, and their abort information, are deleted meanwhile', async () => {
+test('a read_committed read fails if its records and their aborted transaction list are deleted during the read', async () => {
   let log = await world.open(SMALL);
   write(log, 'aborted', 0);
   world.append(log, ['a'.repeat(200)]);
@@ -148,7 +148,7 @@ describe('a commit marker written by the producer itself', () => {
   };
   const error = (errorName: string) => expect.objectContaining({ errorName });
 
-  test('a producer’s own commit marker takes the next sequence number, and keeps the producer epoch', async () => {
+  test('a commit marker sent by the producer takes the next sequence number, and keeps the producer epoch', async () => {
     let log = await world.open();
     write(log, 'a', 0);
     expect(log.openTransactions()).toEqual([{ ...producer, firstOffset: 0 }]);
@@ -173,7 +173,7 @@ describe('a commit marker written by the producer itself', () => {
     expect(await committed(log)).toEqual(['a']);
   });
 
-  test('rejects a producer’s commit marker after a gap or an abort, with no transaction, or without permission', async () => {
+  test('rejects a producer’s commit marker after a sequence gap or an abort, outside a transaction, or without permission', async () => {
     const log = await world.open();
     expect(() => commit(log, 0)).toThrow(error('INVALID_TXN_STATE'));
     write(log, 'a', 0);

@@ -17,7 +17,7 @@ beforeEach(() => {
 });
 
 describe('the flush policy', () => {
-  it('coalesces appends that arrive during a write into one synced write', async () => {
+  it('the log writer coalesces appends that arrive during a write into one synced write', async () => {
     const log = await world.open();
     await world.append(log, ['first']).stable;
     const release = world.store().stallWrites();
@@ -31,7 +31,7 @@ describe('the flush policy', () => {
     expect(log.recoveryPoint).toBe(10);
   });
 
-  it('limits a coalesced write to maxWriteBytes', async () => {
+  it('the log writer limits a coalesced write to maxWriteBytes', async () => {
     world = new World({ limits: { maxWriteBytes: 200 } });
     const log = await world.open();
     await world.append(log, ['first']).stable;
@@ -42,14 +42,14 @@ describe('the flush policy', () => {
     expect(writes().reduce((sum, { operations }) => sum + operations, 0)).toBe(8);
   });
 
-  it('does not report an append as durable if its sync fails', async () => {
+  it('the log writer does not report an append as durable if its sync fails', async () => {
     const log = await world.open();
     await world.append(log, ['a']).stable;
     world.store().failNextWrite({ applied: true });
     await expect(world.append(log, ['b']).stable).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
   });
 
-  it('syncs only after every flush.messages records', async () => {
+  it('the log writer syncs only after every flush.messages records', async () => {
     const log = await world.open({ flushMessages: 3 });
     for (const [value, expected] of [
       ['a', 0],
@@ -64,7 +64,7 @@ describe('the flush policy', () => {
     expect(await readAll(await world.open())).toEqual(['a', 'b', 'c']);
   });
 
-  it('syncs at most flush.ms after a write, even under continuous appends', async () => {
+  it('the log writer syncs at most flush.ms after a write, even under continuous appends', async () => {
     const log = await world.open({ flushMessages: UNLIMITED, flushMs: 100 });
     await world.append(log, ['a']).stable;
     world.time.advance(99);
@@ -77,7 +77,7 @@ describe('the flush policy', () => {
     expect(log.recoveryPoint).toBeGreaterThanOrEqual(1);
   });
 
-  it('syncs when flush() is called', async () => {
+  it('the log writer syncs when flush() is called', async () => {
     const log = await world.open({ flushMessages: UNLIMITED });
     world.append(log, ['a']);
     await log.flush();
@@ -86,7 +86,7 @@ describe('the flush policy', () => {
     expect(await readAll(await world.open())).toEqual(['a']);
   });
 
-  it('signals back-pressure until the disk has caught up', async () => {
+  it('the log writer signals back-pressure until the disk has caught up', async () => {
     world = new World({ limits: { maxUnstableBytes: 500 } });
     const log = await world.open();
     await world.append(log, ['a']).stable;
@@ -164,7 +164,7 @@ describe('large appends', () => {
   });
 });
 
-test('stopping the log writer fails its second in-flight write, and it is idle only once that ends', async () => {
+test('stopping the log writer fails the second of two in-flight writes, and the writer is idle only once that write ends', async () => {
   const writes: Deferred<void>[] = [];
   const write = () => {
     const started = deferred<void>();

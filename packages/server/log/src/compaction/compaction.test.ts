@@ -97,7 +97,7 @@ afterEach(async () => {
   for (const { world } of openLogs.splice(0)) await world.stop();
 });
 
-test('keeps the last record of each key at its original offset', async () => {
+test('compaction keeps the last record of each key at its original offset', async () => {
   const fixture = await openLog();
   fixture.put([
     ['a', '1'],
@@ -118,7 +118,7 @@ test('keeps the last record of each key at its original offset', async () => {
   expect(await fixture.log.verify()).toMatchObject({ corruption: undefined, records: 4 });
 });
 
-test('keeps untouched batches byte for byte, and merges emptied batches into one', async () => {
+test('compaction keeps untouched batches byte for byte, and merges emptied batches into one', async () => {
   const fixture = await openLog();
   fixture.put([['keep', '1']]);
   for (let round = 0; round < 20; round++) fixture.put([['x', String(round)]]);
@@ -135,7 +135,7 @@ test('keeps untouched batches byte for byte, and merges emptied batches into one
   expect((await fixture.log.read({ offset: 10, maxOffset: 30, maxBytes: 1, minOneBatch: true })).nextOffset).toBe(20);
 });
 
-test('does not merge emptied batches across leader epochs, so that epoch end offsets are preserved', async () => {
+test('compaction does not merge emptied batches across leader epochs, so that epoch end offsets are preserved', async () => {
   const fixture = await openLog();
   for (const leaderEpoch of [0, 0, 3, 3]) fixture.put([['x', '1']], { leaderEpoch });
   fixture.put([['x', '2']], { leaderEpoch: 4 });
@@ -159,7 +159,7 @@ test('ignores records at or above the high watermark when compacting', async () 
   expect(await fixture.records()).toEqual(['1:a=2']);
 });
 
-test('removes a tombstone delete.retention.ms after the pass that first saw it', async () => {
+test('compaction removes a tombstone delete.retention.ms after the pass that first saw it', async () => {
   const fixture = await openLog({ deleteRetentionMs: HOUR_MS });
   fixture.put([
     ['a', '1'],
@@ -181,7 +181,7 @@ test('removes a tombstone delete.retention.ms after the pass that first saw it',
   expect(await fixture.records()).toEqual(['1:b=1', '3:c=1', '4:d=1']);
 });
 
-test('keeps a tombstone during the pass that removes its key’s records, even with delete.retention.ms=0', async () => {
+test('compaction keeps a tombstone during the pass that removes its key’s records, even with delete.retention.ms=0', async () => {
   const fixture = await openLog({ deleteRetentionMs: 0 });
   fixture.put([['a', '1']]);
   fixture.put([['a', null]]);
@@ -190,7 +190,7 @@ test('keeps a tombstone during the pass that removes its key’s records, even w
   expect(await fixture.records()).toEqual(['1:a=null']);
 });
 
-test('keeps a producer’s last batch as an empty batch, to preserve its sequence number', async () => {
+test('compaction keeps a producer’s last batch as an empty batch, to preserve its sequence number', async () => {
   const fixture = await openLog();
   for (let sequence = 0; sequence < 3; sequence++) fixture.put([['x', '1']], { producerId: 9, baseSequence: sequence });
   fixture.put([['x', '2']]);
@@ -225,7 +225,7 @@ test('keeps a producer’s last batch as an empty batch, to preserve its sequenc
   expect((await fixture.batches()).map((batch) => readBatchHeader(batch).lastOffset)).toEqual([2, 3, 4]);
 });
 
-test('compacts committed transactional records like any others, and removes aborted ones', async () => {
+test('compaction compacts committed transactional records like any others, and removes aborted ones', async () => {
   const fixture = await openLog();
   const write = (pairs: readonly Pair[], producerEpoch: number, baseSequence = 0): void => {
     const batch = batchOf(pairs, { producerId: 5, producerEpoch, baseSequence, isTransactional: true });
@@ -276,7 +276,7 @@ test('compacts committed transactional records like any others, and removes abor
   expect(await plain()).toEqual(['1:b=kept', '5:c=within', '8:a=undecided']);
 });
 
-test('rejects a record without a key, and removes one written before the topic was compacted', async () => {
+test('a compacted log rejects a record without a key, and removes one written before the topic was compacted', async () => {
   const fixture = await openLog({ cleanupPolicy: ['delete'] });
   fixture.put([
     [null, 'old'],
@@ -294,7 +294,7 @@ test('rejects a record without a key, and removes one written before the topic w
   expect(await fixture.records()).toEqual(['1:a=1']);
 });
 
-test('compacts in several passes if the key map cannot hold all keys', async () => {
+test('compaction runs in several passes if the key map cannot hold all keys', async () => {
   const fixture = await openLog();
   const pairs = Array.from({ length: 100 }, (_, index): Pair => [`k${index % 40}`, String(index)]);
   for (let index = 0; index < 100; index += 7) fixture.put(pairs.slice(index, index + 7));
@@ -305,7 +305,7 @@ test('compacts in several passes if the key map cannot hold all keys', async () 
   expect(await fixture.records()).toEqual(pairs.map(([key, value], index) => `${index}:${key}=${value}`).slice(60));
 });
 
-test('waits for min.compaction.lag.ms, and compacts after max.compaction.lag.ms at any dirty ratio', async () => {
+test('compaction waits for min.compaction.lag.ms, and compacts after max.compaction.lag.ms at any dirty ratio', async () => {
   const fixture = await openLog();
   const now = fixture.world.time.now();
   const lags = { minCompactionLagMs: HOUR_MS, maxCompactionLagMs: 3 * HOUR_MS, minCleanableDirtyRatio: 1 };
@@ -324,7 +324,7 @@ test('waits for min.compaction.lag.ms, and compacts after max.compaction.lag.ms 
   expect(fixture.plan()).toMatchObject({ isDue: true });
 });
 
-test('rolls the active segment after max.compaction.lag.ms', async () => {
+test('a compacted log rolls the active segment after max.compaction.lag.ms', async () => {
   const fixture = await openLog({ maxCompactionLagMs: HOUR_MS });
   fixture.put([['a', '1']], { timestamp: fixture.world.time.now() });
   fixture.world.time.advance(HOUR_MS + 1);
@@ -379,7 +379,7 @@ test('updates the log size and the max timestamp after compaction, also across a
   expect(await fixture.log.offsetForTimestamp(6_000, { maxOffset: 3 })).toMatchObject({ offset: 2 });
 });
 
-test('persists the clean offset, and lowers it when the log is truncated', async () => {
+test('the log cleaner persists its first dirty offset, and lowers it when the log is truncated', async () => {
   const fixture = await openLog();
   fixture.put([
     ['a', '1'],
@@ -498,7 +498,7 @@ test.each([
   expect(decodeCleanerCheckpoint(bytes)).toEqual(NEVER_CLEANED);
 });
 
-test('the key map distinguishes keys and reports when it is full', () => {
+test('the compaction key map distinguishes keys and reports when it is full', () => {
   const map = new KeyMap(24 * 64);
   let count = 0;
   for (; !map.isFull; count++) map.put(Buffer.from(`k${count}`), count);

@@ -48,7 +48,7 @@ async function write(logs: LogManager, partition: number, value: string) {
 const directoriesOf = async (logs: LogManager) =>
   Object.fromEntries((await logs.storedLogs()).map(({ partition, directory }) => [partition, directory.split('/')[1]]));
 
-test('spreads concurrently created logs evenly over the directories, and finds them after a restart', async () => {
+test('the log manager spreads concurrently created logs evenly over the directories, and finds them after a restart', async () => {
   const logs = await open('/a', '/b', '/c');
   await Promise.all([0, 1, 2, 3, 4, 5].map((partition) => write(logs, partition, `${partition}`)));
   const places = await directoriesOf(logs);
@@ -66,7 +66,7 @@ test('spreads concurrently created logs evenly over the directories, and finds t
   await again.close();
 });
 
-test('does not count deleted or reopened logs when choosing a directory for a new log', async () => {
+test('the log manager does not count deleted or reopened logs when choosing a directory for a new log', async () => {
   const logs = await open('/a', '/b');
   for (const partition of [0, 1, 2, 3, 1, 1]) await write(logs, partition, 'x');
   await logs.deleteLog(TOPIC_ID, 1);
@@ -133,7 +133,7 @@ test('changes the directory ID if journal corruption may have lost writes of any
   await again.close();
 });
 
-test('restores a log that was deleted with a grace period in its original directory', async () => {
+test('a log that was deleted with a grace period is restored in its original directory', async () => {
   const logs = await open('/a', '/b');
   await write(logs, 0, 'kept');
   await write(logs, 1, 'other');
@@ -146,7 +146,7 @@ test('restores a log that was deleted with a grace period in its original direct
   await again.close();
 });
 
-test('registers a log that is reopened while it is being deleted', async () => {
+test('a log that is reopened while it is being deleted stays registered with the log manager', async () => {
   const logs = await open('/a', '/b');
   await write(logs, 0, 'gone');
   const deleting = logs.deleteLog(TOPIC_ID, 0);
@@ -158,7 +158,7 @@ test('registers a log that is reopened while it is being deleted', async () => {
   await logs.close();
 });
 
-test('fails to start if a log exists in two directories, names both, and releases their locks', async () => {
+test('the log manager fails to start if a log exists in two directories, names both, and releases their locks', async () => {
   for (const directory of ['/a', '/b']) {
     const logs = await open(directory);
     await write(logs, 0, directory);
@@ -181,7 +181,7 @@ test.each(['/a', '/b'])('an empty duplicate of a log in %s is moved aside', asyn
   expect(await memory.list(empty)).toContainEqual(expect.stringContaining('.damaged-'));
 });
 
-test('places a new log in another directory if the chosen disk has failed', async () => {
+test('the log manager places a new log in another directory if the chosen disk has failed', async () => {
   const logs = await open('/a', '/b');
   const openStore = memory.open.bind(memory);
   memory.open = (location, options) =>
@@ -193,7 +193,7 @@ test('places a new log in another directory if the chosen disk has failed', asyn
   expect(await directoriesOf(logs)).toEqual({ 0: 'a', 1: 'a', 2: 'a', 3: 'a' });
 });
 
-test('reports a lost log instead of recreating it on a disk with fewer logs', async () => {
+test('a lost log is reported as lost, and is not recreated on a disk that has fewer logs', async () => {
   const logs = await open('/a', '/b');
   cordoned = ['/a'];
   for (const partition of [0, 1]) (await write(logs, partition, 'a')).noteHighWatermark(1);

@@ -67,7 +67,7 @@ describe('opening a log', () => {
 });
 
 describe('a clean shutdown', () => {
-  it('a clean shutdown is reported to the next start only', async () => {
+  it('a clean shutdown is reported only to the first startup after it', async () => {
     await world.append(await world.open(), ['a']).stable;
     expect((await world.manager()).cleanShutdownEpoch).toBe(-1);
     await world.stop(7);
@@ -160,7 +160,7 @@ describe('deleting a log', () => {
     expect([again.logEndOffset, again.highWatermark]).toEqual([0, 0]);
   });
 
-  it('completes a pending file deletion at the next start', async () => {
+  it('the log manager completes a pending deletion of log files at the next startup', async () => {
     const log = await world.open({ fileDeleteDelayMs: 1e9 });
     await world.append(log, ['a']).stable;
     await (await world.manager()).deleteLog(TOPIC_ID, 3);
@@ -176,7 +176,7 @@ describe('deleting a log', () => {
 });
 
 describe('checkpoints', () => {
-  it('checkpoints are written periodically and on close, and never restore a high watermark past the log end', async () => {
+  it('log checkpoints are written periodically and on close, and never restore a high watermark past the log end', async () => {
     world = new World({ limits: { checkpointIntervalMs: 5000 } });
     let log = await world.open();
     await world.append(log, ['a']).stable;
@@ -198,7 +198,7 @@ describe('checkpoints', () => {
     expect(log.highWatermark).toBe(1);
   });
 
-  it('checkpoints are not rewritten if nothing has changed', async () => {
+  it('log checkpoints are not rewritten if nothing has changed', async () => {
     const log = await world.open();
     await world.append(log, ['a']).stable;
     log.noteHighWatermark(1);
@@ -218,7 +218,7 @@ describe('open databases', () => {
   };
   const openNow = () => world.memory.locations().filter((location) => world.memory.store(location)).length - 1;
 
-  it('keeps at most maxOpenDatabases open while all logs remain readable and writable', async () => {
+  it('the log manager keeps at most maxOpenDatabases open while all logs remain readable and writable', async () => {
     world = new World({ limits: { maxOpenDatabases: 3, tailCacheBytes: 0 } });
     const logs = await open(10);
     const manager = await world.manager();
@@ -234,7 +234,7 @@ describe('open databases', () => {
     expect(manager.stats()).toMatchObject({ logs: 10, offlineLogs: 0 });
   });
 
-  it('never closes a database that is in use, so an append that needs another one waits', async () => {
+  it('the log manager never closes a database that is in use, so an append that needs another one waits', async () => {
     world = new World({ limits: { maxOpenDatabases: 1 } });
     const [first, second] = await open(2);
     if (first === undefined || second === undefined) throw new Error('two logs');
@@ -250,7 +250,7 @@ describe('open databases', () => {
     expect(world.memory.store(`${DIRECTORY}/orders-0.${TOPIC_ID}`)).toBeUndefined();
   });
 
-  it('closes idle databases, and reopens them when needed', async () => {
+  it('the log manager closes idle databases, and reopens them when needed', async () => {
     world = new World({ limits: { idleCloseMs: 60_000 } });
     const [first, second] = await open(2);
     if (first === undefined || second === undefined) throw new Error('two logs');
@@ -267,7 +267,7 @@ describe('open databases', () => {
     expect(await readAll(second)).toEqual(['b']);
   });
 
-  it('loses no records when a database is closed between unsynced writes', async () => {
+  it('the log manager loses no records when a database is closed between unsynced writes', async () => {
     world = new World({ limits: { maxOpenDatabases: 1 } });
     const logs = [
       await world.open({ flushMessages: 1000 }, numbered(0)),
@@ -328,7 +328,7 @@ describe('logs stored in LevelDB', () => {
     await world.stop();
   });
 
-  it('dumps a log offline, batch by batch', async () => {
+  it('the offline log dump lists a log batch by batch', async () => {
     world = level();
     const log = await world.open({ segmentBytes: 150 });
     for (const value of ['a', 'b', 'c']) await world.append(log, [value]).stable;

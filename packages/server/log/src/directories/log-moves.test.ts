@@ -65,7 +65,7 @@ async function directoryOf(logs: LogManager): Promise<string[]> {
 const isIn = (logs: LogManager, directory: string) => async () =>
   JSON.stringify(await directoryOf(logs)) === JSON.stringify([directory]);
 
-test('moves a log and its checkpoint during appends, and finds it in the new directory after a restart', async () => {
+test('a log and its checkpoint move to another directory during appends, and are found there after a restart', async () => {
   const logs = await open(memory);
   const log = await written(logs, 'a', 'b', 'c');
   log.noteHighWatermark(3);
@@ -105,7 +105,7 @@ test('moves a closed log, and creates a future log directly in its target direct
   await logs.close();
 });
 
-test('leaves the log usable in its old directory if the copy fails', async () => {
+test('a log stays usable in its old directory if copying it to another directory fails', async () => {
   let copyFailed = false;
   const copy = async () => {
     copyFailed = true;
@@ -122,7 +122,7 @@ test('leaves the log usable in its old directory if the copy fails', async () =>
   await logs.close();
 });
 
-test('keeps the log in its old directory after a crash during the copy', async () => {
+test('a log stays in its old directory after a crash while it was being copied to another', async () => {
   const copied = deferred<void>();
   const copy = async (from: string, to: string) => {
     await memory.copy(from, to);
@@ -141,7 +141,7 @@ test('keeps the log in its old directory after a crash during the copy', async (
   await again.close();
 });
 
-test('uses the new directory after a crash before the old copy is deleted', async () => {
+test('a moved log opens in its new directory after a crash before the old copy was deleted', async () => {
   const removing = deferred<void>();
   const destroy = () => {
     removing.resolve();
@@ -159,7 +159,7 @@ test('uses the new directory after a crash before the old copy is deleted', asyn
   await again.close();
 });
 
-test('takes the log offline until a restart if the target disk fails while the move is committed', async () => {
+test('a log goes offline until a restart if the target disk fails while its move is being committed', async () => {
   let copies = 0;
   const copy = async (from: string, to: string) => {
     // The second copy is the last step before the target directory records that it owns the log.
@@ -180,7 +180,7 @@ test('takes the log offline until a restart if the target disk fails while the m
   await again.close();
 });
 
-test('moves a LevelDB log with a key index back and forth during appends', async () => {
+test('a LevelDB log with a key index can move back and forth between directories during appends', async () => {
   const root = mkdtempSync(join(tmpdir(), 'barnabas-moves-'));
   const [a, b] = [join(root, 'a'), join(root, 'b')];
   const time = new VirtualTime();

@@ -67,7 +67,7 @@ class Setup {
 }
 
 describe('the indexed offset (mark) of a key index', () => {
-  it('lowers the key index’s end offset before the log is truncated, even if indexing has failed', async () => {
+  it('the key index is rolled back before the log is truncated, even if indexing has failed', async () => {
     const setup = new Setup();
     const index = await setup.openIndexed();
     await setup.failIndexing(index);
@@ -75,7 +75,7 @@ describe('the indexed offset (mark) of a key index', () => {
     expect(await setup.mark()).toBe(2);
   });
 
-  it('deletes the whole key index if its end offset cannot be lowered', async () => {
+  it('the whole key index is deleted if it cannot be rolled back for a log truncation', async () => {
     const setup = new Setup();
     const index = await setup.openIndexed();
     (await setup.open()).failNextWrite();

@@ -83,7 +83,7 @@ describe('a log with a key index', () => {
     expect(append(log, [['a', '2']], { endOffset: 1, keys: [] }).baseOffset).toBe(1);
   });
 
-  it('checks the expected last offset of each key, including keys written unconditionally', async () => {
+  it('a conditional append checks the expected last offset of each key, including keys written unconditionally', async () => {
     const log = await world.open(INDEXED);
     append(log, [
       ['a', '1'],
@@ -110,7 +110,7 @@ describe('a log with a key index', () => {
     await lookUpAndAppend(log, [['a', '2']], expectKey('a', 0), { ...state, producerId: 8 });
   });
 
-  it('requires key.index.enable and a prior key lookup for a condition on keys', async () => {
+  it('an append with a condition on keys requires key.index.enable and a prior key lookup', async () => {
     const plain = await world.open();
     await expect(plain.learnKeys([bytes('a')])).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
     expect(() => append(plain, [['a', '1']], expectKey('a', -1))).toThrow(/key\.index\.enable/);
@@ -118,7 +118,7 @@ describe('a log with a key index', () => {
     expect(() => append(plain, [['a', '1']], expectKey('a', -1))).toThrow(/key lookup/);
   });
 
-  it('indexes existing records when the index is enabled, and deletes the index when it is disabled', async () => {
+  it('the key index covers existing records once it is enabled, and is deleted when it is disabled', async () => {
     const log = await world.open();
     for (let index = 0; index < 40; index++) append(log, [[`key-${index % 3}`, `v${index}`]]);
     log.configure({ ...log.config, ...INDEXED });
@@ -129,7 +129,7 @@ describe('a log with a key index', () => {
     await expect(history(off, 'key-1')).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   });
 
-  it('counts records of open transactions in a key condition, but not those of aborted ones', async () => {
+  it('a conditional append on a key counts records of open transactions, but not those of aborted ones', async () => {
     const log = await world.open(INDEXED);
     append(log, [['a', '1']]);
     const state = { producerId: 5, producerEpoch: 0, baseSequence: 0 };
@@ -143,7 +143,7 @@ describe('a log with a key index', () => {
     expect(await history(log, 'a')).toEqual(['1@0', '2@3']);
   });
 
-  it('treats a key as absent after compaction removes its tombstone', async () => {
+  it('the key index treats a key as absent after compaction removes its tombstone', async () => {
     const log = await world.open({ ...INDEXED, cleanupPolicy: ['compact'], deleteRetentionMs: 0, segmentMs: 1 });
     const compactAll = async (): Promise<void> => {
       // Rolls the segment.
@@ -191,7 +191,7 @@ describe('a log with a key index', () => {
 
   // Any step may follow any other. A scan of the log is the oracle.
   it.each([1, 2, 3, 4])(
-    'matches a scan of the log after random appends, truncations and crashes (seed %i)',
+    'the key index matches a scan of the log after random appends, truncations and crashes (seed %i)',
     async (seed) => {
       let state = seed * 7919;
       const below = (count: number): number => {

@@ -31,7 +31,7 @@ describe('reading a log', () => {
       return open();
     };
 
-    it('starts with the batch that contains the requested offset', async () => {
+    it('a log read starts with the batch that contains the requested offset', async () => {
       const opened = await log();
       expect(await read(opened, { offset: 1 })).toEqual(['abcdefg', 7]);
       expect(await read(opened, { offset: 3 })).toEqual(['defg', 7]);
@@ -39,7 +39,7 @@ describe('reading a log', () => {
       expect(await read(opened, { offset: 7 })).toEqual(['', 7]);
     });
 
-    it('stops before the batch that contains maxOffset', async () => {
+    it('a log read stops before the batch that contains maxOffset', async () => {
       const opened = await log();
       expect(await read(opened, { maxOffset: 5 })).toEqual(['abcd', 4]);
       expect(await read(opened, { offset: 4, maxOffset: 5 })).toEqual(['', 4]);
@@ -47,7 +47,7 @@ describe('reading a log', () => {
       expect(await read(opened, { maxOffset: 1e9 })).toEqual(['abcdefg', 7]);
     });
 
-    it('respects maxBytes, except for the first batch if minOneBatch is set', async () => {
+    it('a log read respects maxBytes, except for the first batch if minOneBatch is set', async () => {
       const opened = await log();
       const size = batchOf(['a', 'b', 'c']).length;
       expect(await read(opened, { maxBytes: size })).toEqual(['abc', 3]);
@@ -57,7 +57,7 @@ describe('reading a log', () => {
       expect(await read(opened, { offset: 1, maxBytes: size + batchOf(['d']).length })).toEqual(['abcd', 4]);
     });
 
-    it('rejects an offset outside the log with OFFSET_OUT_OF_RANGE', async () => {
+    it('a log read rejects an offset outside the log with OFFSET_OUT_OF_RANGE', async () => {
       const opened = await log();
       for (const offset of [-1, 8]) {
         await expect(read(opened, { offset })).rejects.toMatchObject({
@@ -68,7 +68,7 @@ describe('reading a log', () => {
     });
   });
 
-  it('returns records that are not yet written to disk', async () => {
+  it('a log read returns records that are not yet written to disk', async () => {
     const log = await open();
     const release = world.store().stallWrites();
     world.append(log, ['new']);
@@ -76,7 +76,7 @@ describe('reading a log', () => {
     release();
   });
 
-  it('serves recent batches from the tail cache, which stays within its size limit', async () => {
+  it('a log read serves recent batches from the tail cache, which stays within its size limit', async () => {
     world = new World({ limits: { tailCacheBytes: 1000 } });
     const log = await world.open();
     for (let index = 0; index < 100; index++) await world.append(log, [`value ${index}`]).stable;
@@ -161,7 +161,7 @@ describe('offset lookups', () => {
     });
   });
 
-  it('returns the end offset of each leader epoch, also after a restart', async () => {
+  it('a log returns the end offset of each leader epoch, also after a restart', async () => {
     let log = await world.open();
     expect(log.endOffsetForEpoch(0)).toBeUndefined();
     for (const [leaderEpoch, value] of [

@@ -34,7 +34,7 @@ describe('a log stored in LevelDB', () => {
     await writeFile(join(directory, name), bytes);
   }
 
-  it('reports the offsets lost to a flipped bit on every attempt to open it', async () => {
+  it('a log with a flipped bit reports the lost offsets on every attempt to open it', async () => {
     await flip('b-end');
     for (let time = 0; time < 2; time++) {
       await expect(world.open()).rejects.toMatchObject({
@@ -45,7 +45,7 @@ describe('a log stored in LevelDB', () => {
     }
   });
 
-  it('keeps all other records and resumes appends once an operator accepts the data loss', async () => {
+  it('a corrupt log keeps its intact records and resumes appends once an operator accepts the data loss', async () => {
     await flip('b-end');
     let log = await openAcceptingLoss(world);
     expect(await readAll(log)).toEqual(['a-end', 'c-end', 'd-end']);
@@ -56,7 +56,7 @@ describe('a log stored in LevelDB', () => {
     expect(await log.verify()).toMatchObject({ corruption: undefined });
   });
 
-  it('does not reuse offsets after losing its last records or all of them', async () => {
+  it('a log does not reuse offsets after losing its last records or all of them', async () => {
     await flip('d-end');
     expect(world.append(await openAcceptingLoss(world), ['e']).baseOffset).toBe(4);
     await world.stop();
@@ -167,7 +167,7 @@ describe('a log with batches in value files', () => {
     await rm(root, { recursive: true, force: true });
   });
 
-  it('detects a flipped bit on read, and continues without that record once the loss is accepted', async () => {
+  it('a log detects a flipped bit on read, and continues without that record once the loss is accepted', async () => {
     const [file = ''] = await filesOf();
     const bytes = await readFile(file);
     bytes.writeUInt8(bytes.readUInt8(bytes.indexOf('b-end')) ^ 1, bytes.indexOf('b-end'));
@@ -180,7 +180,7 @@ describe('a log with batches in value files', () => {
   });
 
   it.each([0, 150])(
-    'does not open with its last file truncated to %d bytes, until the loss is accepted',
+    'a log does not open with its last value file truncated to %d bytes, until the loss is accepted',
     async (size) => {
       const [file = ''] = await filesOf();
       await truncate(file, size);
@@ -193,7 +193,7 @@ describe('a log with batches in value files', () => {
     },
   );
 
-  it('reports a missing value file, and keeps its offsets once the loss is accepted', async () => {
+  it('a log reports a missing value file, and keeps its offsets once the loss is accepted', async () => {
     const [file = ''] = await filesOf();
     await rm(file);
     await expect(world.open().then(readAll)).rejects.toThrow(/orders-3 is damaged: .*value file 1 is missing/);

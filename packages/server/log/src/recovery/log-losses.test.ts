@@ -28,7 +28,7 @@ describe('after the journal is lost', () => {
     for (const name of await files.list()) await files.remove(name);
   });
 
-  test('after the journal is lost, only logs that used it are offline, also after a clean restart', async () => {
+  test('after the write journal is lost, only the logs that used it are offline, also after a clean restart', async () => {
     for (const epoch of [2, 3]) {
       await expect(world.open()).rejects.toMatchObject({ facts: { corrupt: true, lostFrom: 1 } });
       expect(await readAll(await world.open({}, ARCHIVE))).toEqual(['flushed']);
@@ -36,7 +36,7 @@ describe('after the journal is lost', () => {
     }
   });
 
-  test('accepting the data loss skips the offsets that the lost records may have had', async () => {
+  test('after a journal loss is accepted, the log skips the offsets that the lost records may have had', async () => {
     await world.append(await accept(world), ['new']).stable;
     const log = await world.reopen();
     expect([await readAll(log), log.logEndOffset]).toEqual([['flushed', 'new'], SKIPPED_OFFSETS + 2]);
@@ -66,12 +66,12 @@ describe('a log that ends below its high watermark', () => {
     return world;
   }
 
-  test('a log that lost records resumes at its high watermark, or far beyond it after a crash', async () => {
+  test('once a data loss is accepted, a log resumes at its high watermark, or far beyond it if the broker had crashed', async () => {
     expect((await accept(await shortened((world) => world.stop(1)))).logEndOffset).toBe(2);
     expect((await accept(await shortened((world) => world.crash()))).logEndOffset).toBe(2 + SKIPPED_OFFSETS);
   });
 
-  test('a log that lost records is moved aside when a follower replaces it, and removed with its partition', async () => {
+  test('a log that lost records is moved aside when the follower replicates it anew, and deleted with its partition', async () => {
     const world = await shortened((each) => each.crash());
     const copies = () => world.memory.locations().filter((location) => location.includes('.damaged-'));
     await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
@@ -98,19 +98,22 @@ test.each([
   [1, 1 << 20],
   [3, 1 << 20],
   [2, 1],
-])('repairs a flipped bit in the leader epoch of batch %d (now %d) without losing records', async (index, epoch) => {
-  const world = new World();
-  const log = await world.open();
-  for (const value of ['a', 'b', 'c', 'd']) await world.append(log, [value]).stable;
-  world.crash();
-  const disk = world.memory.disk(ORDERS_LOCATION);
-  const key = disk?.written.range({ chunkBytes: 1e6 })[index]?.key ?? Buffer.alloc(0);
-  disk?.corrupt(key, (value) => (value.writeInt32BE(epoch, 12), value));
-  const opening = (await world.manager()).openLog(ORDERS, DEFAULT_LOG_CONFIG, { leaderEpoch: 9 });
-  await expect(opening).rejects.toMatchObject({ facts: { corrupt: true } });
-  const repaired = await accept(world);
-  expect([await readAll(repaired), repaired.latestEpoch]).toEqual([['a', 'b', 'c', 'd'], 0]);
-});
+])(
+  'recovery repairs a flipped bit in the leader epoch of batch %d (corrupted to %d) without losing records',
+  async (index, epoch) => {
+    const world = new World();
+    const log = await world.open();
+    for (const value of ['a', 'b', 'c', 'd']) await world.append(log, [value]).stable;
+    world.crash();
+    const disk = world.memory.disk(ORDERS_LOCATION);
+    const key = disk?.written.range({ chunkBytes: 1e6 })[index]?.key ?? Buffer.alloc(0);
+    disk?.corrupt(key, (value) => (value.writeInt32BE(epoch, 12), value));
+    const opening = (await world.manager()).openLog(ORDERS, DEFAULT_LOG_CONFIG, { leaderEpoch: 9 });
+    await expect(opening).rejects.toMatchObject({ facts: { corrupt: true } });
+    const repaired = await accept(world);
+    expect([await readAll(repaired), repaired.latestEpoch]).toEqual([['a', 'b', 'c', 'd'], 0]);
+  },
+);
 
 describe('a damaged checkpoint database', () => {
   const flip = (bytes: Buffer): Buffer =>

@@ -61,7 +61,7 @@ async function expectOfflineAt(promise: Promise<unknown>, offset: number): Promi
 const KEEP_ALL_WRITES: Random = { below: (bound) => bound - 1, float: () => 0 };
 
 describe('recovery after a crash', () => {
-  it('scans only the batches after the last closed segment', async () => {
+  it('recovery scans only the batches after the last closed segment', async () => {
     let log = await world.open({ segmentBytes: 400 });
     await fill(log, 40);
     const lastEnd = keys().findLast((key) => key.kind === 'segmentEnd');
@@ -74,7 +74,7 @@ describe('recovery after a crash', () => {
     await expectOfflineAt(readAll(log), 0);
   });
 
-  it('reports a corrupt stored batch with the cause and the remedy', async () => {
+  it('recovery reports a corrupt stored batch with the cause and the remedy', async () => {
     const log = await world.open();
     await fill(log, 2);
     world.crash();
@@ -88,7 +88,7 @@ describe('recovery after a crash', () => {
     });
   });
 
-  it('writes nothing when the log is opened after a clean shutdown', async () => {
+  it('opening a log after a clean shutdown writes nothing', async () => {
     const log = await world.open();
     await fill(log, 5);
     await world.stop();
@@ -97,14 +97,14 @@ describe('recovery after a crash', () => {
     expect(world.store().bytesWritten).toBe(0);
   });
 
-  it('a log goes offline for a corrupt last batch if every write is synced, because it was acknowledged', async () => {
+  it('a log goes offline for a corrupt last batch if every write is synced, because that batch was acknowledged', async () => {
     await fill(await world.open(), 5);
     world.crash();
     disk().corrupt(batchKey(4), flip);
     await expectOfflineAt(world.open(), 4);
   });
 
-  it('truncates a torn last batch under a relaxed flush policy, warns, and resumes appends there', async () => {
+  it('recovery truncates a torn last batch under a relaxed flush policy, warns, and resumes appends there', async () => {
     let log = await world.open();
     await fill(log, 5);
     world.crash();
@@ -118,7 +118,7 @@ describe('recovery after a crash', () => {
     expect(await readAll(await world.open())).toEqual([...values(4), 'again']);
   });
 
-  it('truncates a partially written last batch', async () => {
+  it('recovery truncates a partially written last batch', async () => {
     const log = await world.open();
     await fill(log, 3);
     world.crash();
@@ -126,7 +126,7 @@ describe('recovery after a crash', () => {
     expect((await world.open(RELAXED)).logEndOffset).toBe(2);
   });
 
-  it('does not truncate a corrupt last batch that is known to be synced', async () => {
+  it('recovery does not truncate a corrupt last batch that is known to be synced', async () => {
     const log = await world.open();
     await fill(log, 3);
     await world.stop();
@@ -159,7 +159,7 @@ describe('recovery after a crash', () => {
     await expectOfflineAt(world.open(), 3);
   });
 
-  it('truncates at the first gap among unsynced writes', async () => {
+  it('recovery truncates at the first gap among unsynced writes', async () => {
     const log = await world.open({ flushMessages: UNLIMITED });
     await fill(log, 6);
     world.crash({ random: new SeededRandom(1), holes: true });
@@ -172,7 +172,7 @@ describe('recovery after a crash', () => {
     expect(keys()).toHaveLength(hole);
   });
 
-  it('never recovers a closed segment with a gap, because a segment is synced before it is closed', async () => {
+  it('recovery never recovers a closed segment with a gap, because a segment is synced before it is closed', async () => {
     const config = { flushMessages: UNLIMITED, segmentBytes: 300 };
     const random = new SeededRandom(99);
     for (let run = 0; run < 30; run++) {
@@ -222,7 +222,7 @@ describe('recovery after a crash', () => {
     await expectOfflineAt(world.open(), 1);
   });
 
-  it('reports missing records below the high watermark', async () => {
+  it('recovery reports missing records below the high watermark', async () => {
     const log = await world.open();
     await fill(log, 3);
     log.noteHighWatermark(3);
@@ -319,7 +319,7 @@ describe('corruption in an open log', () => {
     await expectOfflineAt(log.read({ offset: 1, maxBytes: 1, maxOffset: 4, minOneBatch: true }), 0);
   });
 
-  it('detects a missing batch, whether the read starts at it or before it', async () => {
+  it('a log detects a missing batch, whether the read starts at it or before it', async () => {
     for (const offset of [2, 3]) {
       world = new World({ limits: { tailCacheBytes: 0 } });
       const log = await world.open();

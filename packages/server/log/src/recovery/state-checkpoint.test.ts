@@ -54,7 +54,7 @@ async function readCommitted(log: PartitionLog) {
   return batches;
 }
 
-test('creates, flushes and recovers a log without opening its database', async () => {
+test('a log is created, flushed and recovered without opening its LevelDB database', async () => {
   const world = new World({ limits });
   await logWith(world, 'a', 'b');
   await flush(world);
@@ -68,7 +68,7 @@ test('creates, flushes and recovers a log without opening its database', async (
   expect(await opens(world)).toBe(1);
 });
 
-test('resumes a log whose database was open at the crash', async () => {
+test('a log recovers after a crash during which its database was open', async () => {
   const world = new World({ limits: { ...limits, tailCacheBytes: 0 } });
   const log = await logWith(world, 'a');
   await flush(world);
@@ -81,7 +81,7 @@ test('resumes a log whose database was open at the crash', async () => {
   expect(await readAll(await world.reopen())).toEqual(['a', 'b']);
 });
 
-test('flushes journaled records of an unopened log without opening its database', async () => {
+test('records that are only in the journal are flushed to an unopened log without opening its database', async () => {
   const world = new World({ limits });
   await logWith(world, 'a', 'b');
   world.crash();
@@ -92,7 +92,7 @@ test('flushes journaled records of an unopened log without opening its database'
   expect([(await world.open()).logEndOffset, await opens(world)]).toEqual([2, 0]);
 });
 
-test('recovers from the database if the files have changed since the checkpoint', async () => {
+test('a log recovers from its database if its files have changed since the state checkpoint', async () => {
   const world = new World({ limits });
   const log = await logWith(world, 'a');
   await flush(world);
@@ -101,7 +101,7 @@ test('recovers from the database if the files have changed since the checkpoint'
   expect((await world.open()).logEndOffset).toBe(2);
 });
 
-test('reports a lost value file although no high watermark covers it, and skips its offsets once accepted', async () => {
+test('a log reports a lost value file even above the high watermark, and skips its offsets once the loss is accepted', async () => {
   const world = new World({ limits });
   await logWith(world, 'a', 'b');
   await flush(world);
@@ -112,7 +112,7 @@ test('reports a lost value file although no high watermark covers it, and skips 
   expect(log.logEndOffset).toBe(2);
 });
 
-test('does not mistake a truncation before a crash for lost files', async () => {
+test('recovery does not mistake a truncation before a crash for lost files', async () => {
   const world = new World({ limits });
   const log = await logWith(world, 'a', 'b', 'c');
   await flush(world);
@@ -129,7 +129,7 @@ test('a recreated log does not use the checkpoint of the deleted one', async () 
   expect((await world.reopen()).logEndOffset).toBe(0);
 });
 
-test('writes no checkpoint and creates a database for every log below storage.version 3', async () => {
+test('below storage.version 3, every log gets a database and no state checkpoint is written', async () => {
   const world = new World({ limits, mayUseStateCheckpoints: () => false });
   await logWith(world, 'a');
   expect(await opens(world)).toBe(1);
@@ -196,7 +196,7 @@ test('a log restored from its checkpoint has the same state as one recovered fro
   );
 });
 
-test('rejects a checkpoint with any flipped bit or missing end', () => {
+test('rejects a log state checkpoint that has any flipped bit or is truncated', () => {
   const seal = { fingerprint: 'f', gte: Buffer.alloc(9), firstPendingKey: undefined };
   const bytes = encodeStateCheckpoint(seal, LogState.at(7, undefined, []), true);
   expect(decodeStateCheckpoint(bytes)?.state.active.endOffset).toBe(7);
@@ -245,7 +245,7 @@ describe('on a real disk', () => {
     expect(await entriesForTools()).toBe(3);
   });
 
-  test('a value file that was modified in place is verified at the next start', async () => {
+  test('corruption in a value file that was modified while the broker was stopped is detected after the restart', async () => {
     await world.stop(1);
     const path = join(location, ...(await readdir(location)));
     const bytes = await readFile(path);
@@ -255,7 +255,7 @@ describe('on a real disk', () => {
     await expect(world.open().then(readAll)).rejects.toMatchObject({ facts: { corrupt: true } });
   });
 
-  test('a database that has lost all files but its first value file is damaged, not new', async () => {
+  test('a database that has lost all files but its first value file fails to open, instead of starting empty', async () => {
     await readAll(await world.reopen());
     await world.stop(1);
     for (const name of await readdir(location)) if (!name.endsWith('.values')) await rm(join(location, name));

@@ -114,7 +114,7 @@ describe.each<[string, (now: number) => number]>([
   const put = (replica: Replica, value: string) =>
     replica.put('k', value, { timestamp: timestampAt(replica.world.time.now()) });
 
-  it('retention is measured from the append time, also across a restart', async () => {
+  it('with missing or far-future timestamps, retention is measured from the append time, also across a restart', async () => {
     const replica = await new Replica().open({ retentionMs: DAY });
     await put(replica, '1');
     await replica.cleanAfter(DAY - 1);
@@ -149,7 +149,7 @@ describe.each<[string, (now: number) => number]>([
 });
 
 describe('retention', () => {
-  it('deletes a segment that holds only transaction markers, even if it was replicated late', async () => {
+  it('retention deletes a segment that holds only transaction markers, even if it was replicated late', async () => {
     const replica = await new Replica().open({ retentionMs: DAY });
     await replica.append(markerOf());
     await replica.open();
@@ -158,7 +158,7 @@ describe('retention', () => {
     expect(replica.log.logStartOffset).toBe(2);
   });
 
-  it('deletes a segment without timestamps that an older release closed', async () => {
+  it('retention deletes a segment without timestamps that an older release closed', async () => {
     const replica = await new Replica().open({ retentionMs: DAY });
     await replica.append(markerOf());
     await replica.open();
@@ -179,7 +179,7 @@ describe('retention', () => {
     expect(replica.log.logStartOffset).toBe(2);
   });
 
-  it('keeps records without timestamps after compaction has removed those that had one', async () => {
+  it('retention keeps records without timestamps after compaction has removed those that had one', async () => {
     const replica = await new Replica().open({ ...COMPACT, cleanupPolicy: ['compact', 'delete'], segmentBytes: 150 });
     await replica.put('a', '1');
     await replica.put('b', '1', { timestamp: -1 });
@@ -189,7 +189,7 @@ describe('retention', () => {
     expect(await replica.records()).toEqual(['b=1', 'a=2']);
   });
 
-  it('removes expired records around a delayed record on a follower, without moving the log start offset', async () => {
+  it('retention removes expired records around a delayed record on a follower, without moving the log start offset', async () => {
     const replica = await new Replica().open({ retentionMs: HOUR, segmentBytes: 1 });
     await replica.put('a', '1');
     await replica.put('b', '1', { delayMs: DAY });
@@ -208,7 +208,7 @@ describe('compaction', () => {
     expect(await replica.records()).toEqual(['k=3...']);
   });
 
-  it('keeps a batch that cannot be decoded, reports it once, and compacts the rest', async () => {
+  it('compaction keeps a batch that cannot be decoded, reports it once, and compacts the rest', async () => {
     const replica = await new Replica().open({});
     const malformed = replica.batch('x', 'y');
     malformed[61] = 0x7e;
@@ -241,7 +241,7 @@ describe('compaction', () => {
     expect(await replica.records()).toEqual(['k=3']);
   });
 
-  it('removes expired tombstones from an idle log, and persists that across a crash', async () => {
+  it('compaction removes expired tombstones from an idle log, and persists that across a crash', async () => {
     const replica = await new Replica().open(COMPACT);
     await replica.put('k', '1');
     await replica.put('k', null);
@@ -255,7 +255,7 @@ describe('compaction', () => {
     expect(replica.log.compactionPlan({ now: replica.world.time.now() + DAY, highWatermark: 2 })).toBeUndefined();
   });
 
-  it('removes tombstones on time when passes are far more frequent than delete.retention.ms', async () => {
+  it('compaction removes tombstones on time when passes are far more frequent than delete.retention.ms', async () => {
     const replica = await new Replica().open({ ...COMPACT, deleteRetentionMs: 200 * MINUTE });
     for (let round = 0; round < 200; round++) {
       await replica.put(`k${round}`, null);
@@ -266,7 +266,7 @@ describe('compaction', () => {
     expect(length).toBeLessThan(115);
   });
 
-  it('keeps a tombstone that a fetching follower does not have yet', async () => {
+  it('compaction keeps a tombstone that a fetching follower does not have yet', async () => {
     const replica = await new Replica().open(COMPACT);
     for (const key of ['a', 'b']) await replica.put(key, null);
     await replica.cleanAfter(HOUR);
@@ -274,7 +274,7 @@ describe('compaction', () => {
     expect([await replica.records(), replica.log.tombstonesExpiredTo]).toEqual([['b=null'], 1]);
   });
 
-  it('resumes after tiered storage is switched off, and keeps tombstones while tiered records remain', async () => {
+  it('compaction resumes after tiered storage is disabled, and keeps tombstones while tiered records remain', async () => {
     const replica = await new Replica(new MemoryObjects()).open(TIERED);
     await replica.put('k', 'old');
     await replica.cleanAfter(DAY);
@@ -371,7 +371,7 @@ describe('a new replica of a tiered log', () => {
     expect((await follower.open()).log.logStartOffset).toBe(50);
   });
 
-  it("replicates the whole log if its remote store lacks the leader's objects", async () => {
+  it('a new replica replicates the whole log if its remote store lacks the leader’s tiered objects', async () => {
     const leader = await tieredLeader(new MemoryObjects());
     const follower = await follow(leader, new MemoryObjects());
     expect([follower.tier.isUsed, follower.tier.canAdoptRemotePart]).toEqual([false, false]);

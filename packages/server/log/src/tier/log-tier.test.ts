@@ -27,7 +27,7 @@ async function fill(log: PartitionLog, count: number, leaderEpoch = 0): Promise<
   return values;
 }
 
-it('reads tiered records from any offset, also after a restart or a crash', async () => {
+it('a tiered log reads tiered records from any offset, also after a restart or a crash', async () => {
   let log = await world.open(CONFIG);
   const values = await fill(log, 40);
   expect(await copy(log)).toBeGreaterThan(0);
@@ -46,7 +46,7 @@ it('reads tiered records from any offset, also after a restart or a crash', asyn
   expect((await log.verify()).corruption).toBeUndefined();
 });
 
-it('keeps segments on local disk until they are copied to the remote store', async () => {
+it('a tiered log keeps segments on local disk until they are copied to the remote store', async () => {
   const log = await world.open(CONFIG);
   await fill(log, 40);
   await copy(log, 20);
@@ -69,7 +69,7 @@ it('finds tiered records by timestamp and by offset', async () => {
   expect(await log.recordAtOrAfter(9, { maxOffset: log.logEndOffset })).toMatchObject({ offset: 9 });
 });
 
-it('counts tiered segments toward retention.bytes, and deletes objects below the log start offset', async () => {
+it('a tiered log counts tiered segments toward retention.bytes, and deletes objects below the log start offset', async () => {
   const log = await world.open({ ...CONFIG, retentionBytes: 1000 });
   const values = await fill(log, 60);
   await copy(log);
@@ -85,7 +85,7 @@ it('counts tiered segments toward retention.bytes, and deletes objects below the
   expect(await readAll(await world.open(CONFIG))).toEqual(values.slice(logStartOffset));
 });
 
-it('truncates into the tiered range at a segment boundary, and resumes appends from there', async () => {
+it('a tiered log truncates into the tiered range at a segment boundary, and resumes appends from there', async () => {
   const log = await world.open(CONFIG);
   const values = await fill(log, 40);
   await copy(log);
@@ -102,7 +102,7 @@ it('truncates into the tiered range at a segment boundary, and resumes appends f
   expect(await readAll(log)).toEqual([...values.slice(0, end), ...later]);
 });
 
-it('shares tiered objects with a replica whose segment boundaries differ', async () => {
+it('a tiered log shares tiered objects with a replica whose segment boundaries differ', async () => {
   const leader = await world.open(CONFIG);
   const values = await fill(leader, 50);
   const other = new World({ objects, limits: { tailCacheBytes: 0 } });
@@ -124,7 +124,7 @@ it('shares tiered objects with a replica whose segment boundaries differ', async
   expect(ranges.slice(1).map(([base]) => base)).toEqual(ranges.slice(0, -1).map(([, end]) => end));
 });
 
-it('names the missing setting when tiered records are read without a remote store', async () => {
+it('reading tiered records without a remote store fails with an error that names the missing setting', async () => {
   const log = await world.open(CONFIG);
   await fill(log, 40);
   await copy(log);
@@ -145,7 +145,7 @@ it('fails a read of a corrupt remote object without taking the log offline', asy
   expect(log.offline).toBeUndefined();
 });
 
-it('keeps every record through random appends, uploads, crashes, network failures and truncations', async () => {
+it('a tiered log keeps every record through random appends, uploads, crashes, network failures and truncations', async () => {
   for (let seed = 1; seed <= 12; seed++) {
     const random = new SeededRandom(seed);
     objects = new MemoryObjects();

@@ -55,7 +55,7 @@ test.each([
   },
 );
 
-test('a lookup of one batch does not read ahead, and damaged bytes are not cached', async () => {
+test('a remote read of a single batch does not read ahead, and corrupt bytes are not cached', async () => {
   const { store, segments, link } = storeOf(1);
   const [segment] = segments as [RemoteSegment];
   link.isDamaging = true;

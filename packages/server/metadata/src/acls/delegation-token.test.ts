@@ -14,7 +14,7 @@ test('a delegation token round-trips, even with special characters in its princi
   }
 });
 
-test('a user without a complete token entry is not a delegation token', () => {
+test('stored user credentials are not treated as a delegation token unless they have a complete token entry', () => {
   expect(delegationTokenOf(new Map([['SCRAM-SHA-256', 'salt=a']]))).toBeUndefined();
   expect(delegationTokenOf(new Map([[DELEGATION_TOKEN, 'owner=User:a']]))).toBeUndefined();
 });

@@ -74,7 +74,7 @@ const allocate = (timeoutMs?: number) =>
     client.allocateProducerIds({ brokerId: 1, brokerEpoch: 1 }, timeoutMs === undefined ? {} : { timeoutMs }),
   );
 
-test('discovers the active controller with at most one lookup, and keeps using it', async () => {
+test('the controller client discovers the active controller with at most one lookup, and keeps using it', async () => {
   expect((await create()).metadataOffset).toBe(2);
   const lookups = calls.filter((call) => call.startsWith('who'));
   expect(lookups.length).toBeLessThanOrEqual(1);
@@ -84,7 +84,7 @@ test('discovers the active controller with at most one lookup, and keeps using i
   expect(calls).toEqual(['create@2', 'allocate@2']);
 });
 
-test('finds the new active controller after a leader change', async () => {
+test('the controller client finds the new active controller after a leader change', async () => {
   await create();
   leaderId = 3;
   expect((await create()).metadataOffset).toBe(3);
@@ -92,7 +92,7 @@ test('finds the new active controller after a leader change', async () => {
   expect((await allocate()).firstProducerId).toBe(1);
 });
 
-test('retries until the deadline while there is no active controller', async () => {
+test('the controller client retries until the deadline while there is no active controller', async () => {
   leaderId = -1;
   const waiting = client.createTopics(v1.CreateTopicsRequest.create({}), { timeoutMs: 5_000 });
   await network.settle();
@@ -104,7 +104,7 @@ test('retries until the deadline while there is no active controller', async () 
   await expect(create(2_000)).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
 });
 
-test('tries the other controllers when the active one is unreachable', async () => {
+test('the controller client tries the other controllers when the active one is unreachable', async () => {
   await create();
   down.add(2);
   leaderId = 3;
@@ -116,7 +116,7 @@ test('tries the other controllers when the active one is unreachable', async () 
   expect((await allocate()).firstProducerId).toBe(1);
 });
 
-test('retries a call with an unknown outcome only if that is safe', async () => {
+test('the controller client retries a call with an unknown outcome only if that is safe', async () => {
   await create();
   const timeoutError = () => new BarnabasError('REQUEST_TIMED_OUT', 'who knows');
   failures.set(2, [timeoutError()]);
@@ -135,7 +135,7 @@ test('a controller call fails at once on INVALID_REQUEST, and is retried after T
   expect((await create()).metadataOffset).toBe(2);
 });
 
-test('stops retrying when the caller aborts', async () => {
+test('the controller client stops retrying when the caller aborts', async () => {
   leaderId = -1;
   const abort = new AbortController();
   const call = client.createTopics(v1.CreateTopicsRequest.create({}), { signal: abort.signal });
@@ -144,7 +144,7 @@ test('stops retrying when the caller aborts', async () => {
   await expect(call).rejects.toBeInstanceOf(BarnabasError);
 });
 
-test('finds an active controller that is not configured, and works when all configured ones are down', async () => {
+test('the controller client finds an active controller that is not configured, and works when all configured ones are down', async () => {
   controllerAt(4);
   leaderId = 4;
   named = [3, 4].map((id) => ({ id, host: 'controller', port: id, logEndOffset: -1, lastContactMs: -1 }));

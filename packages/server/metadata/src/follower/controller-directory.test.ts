@@ -2,7 +2,7 @@ import { ControllerDirectory } from './controller-directory.js';
 
 const voter = (id: number, host = `c${id}`) => ({ id, host, port: 7800 });
 
-test('rotates through the configured controllers, and looks up voters by id', () => {
+test('the controller directory rotates through the configured controllers, and looks up voters by id', () => {
   const directory = ControllerDirectory.of({
     'controller.quorum.voters': [voter(1), voter(2)],
     'controller.quorum.bootstrap.servers': [
@@ -17,7 +17,7 @@ test('rotates through the configured controllers, and looks up voters by id', ()
   expect(directory.voters).toEqual([voter(1), voter(2)]);
 });
 
-test('lists the voters that the quorum reports first, and keeps the configured addresses', () => {
+test('the controller directory lists the voters that the quorum reports first, and keeps the configured addresses', () => {
   const directory = new ControllerDirectory([voter(1), voter(2)]);
   // 2 has moved, 1 is gone, 3 is new.
   directory.updateVoters([voter(3), voter(2, 'moved')]);
@@ -28,13 +28,13 @@ test('lists the voters that the quorum reports first, and keeps the configured a
   expect(directory.addresses.map(({ host }) => host)).toEqual(['c1', 'c2']);
 });
 
-test('ignores an empty voter list, and voters without an address', () => {
+test('the controller directory ignores an empty voter list, and voters without an address', () => {
   const directory = new ControllerDirectory([voter(1)]);
   directory.updateVoters([]);
   directory.updateVoters([{ id: 9, host: '', port: 0 }]);
   expect(directory.voters).toEqual([voter(1)]);
 });
 
-test('throws if no controller is configured', () => {
+test('the controller directory throws if no controller is configured', () => {
   expect(() => new ControllerDirectory([])).toThrow(/at least one controller/);
 });

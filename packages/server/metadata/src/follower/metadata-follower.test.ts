@@ -89,7 +89,7 @@ function snapshot(
 
 const topicNames = () => [...follower.image.topics.idsByName.keys()].sort().join();
 
-test('follows the metadata log from offset 0, and notifies publishers of each batch in order', async () => {
+test('the metadata follower follows the metadata log from offset 0, and notifies publishers of each batch in order', async () => {
   expect(followed[0]?.request).toEqual({ nodeId: 5, fromOffset: 0, clusterId: '' });
   await send(undefined);
   expect([follower.controllerId, published.length]).toEqual([1, 0]);
@@ -112,7 +112,7 @@ test('the metadata follower skips a duplicate batch, and fails on a gap', async 
   expect([topicNames(), published.length]).toEqual(['a', 1]);
 });
 
-test('resumes from its current offset after the stream breaks', async () => {
+test('the metadata follower resumes from its current offset after the stream breaks', async () => {
   await send(records(0, clusterRecord, topicRecord('a')));
   const [first] = followed;
   first?.stream.end(new BarnabasError('NETWORK_EXCEPTION', 'cut'));
@@ -143,7 +143,7 @@ test('the metadata follower skips a controller that is down', async () => {
   await follower.ready;
 });
 
-test('replaces the image only when the last snapshot chunk arrives, and publishes the changes', async () => {
+test('the metadata follower replaces the image only when the last snapshot chunk arrives, and publishes the changes', async () => {
   await send(records(0, clusterRecord, topicRecord('a'), topicRecord('b')));
   await send(snapshot(9, false, clusterRecord, topicRecord('b')));
   expect([topicNames(), published.length]).toEqual(['a,b', 1]);
@@ -156,7 +156,7 @@ test('replaces the image only when the last snapshot chunk arrives, and publishe
   expect(topicNames()).toBe('b,c,d');
 });
 
-test('discards a partial snapshot when its stream ends', async () => {
+test('the metadata follower discards a partial snapshot when its stream ends', async () => {
   await send(snapshot(9, false, clusterRecord, topicRecord('b')));
   followed[0]?.stream.end();
   await network.settle();
@@ -166,19 +166,19 @@ test('discards a partial snapshot when its stream ends', async () => {
   expect([topicNames(), follower.image.offset]).toEqual(['x', 7]);
 });
 
-test('ignores a snapshot that is older than the image', async () => {
+test('the metadata follower ignores a snapshot that is older than the image', async () => {
   await send(records(0, clusterRecord, topicRecord('a'), topicRecord('b')));
   await send(snapshot(2, true, clusterRecord, topicRecord('a')));
   expect([topicNames(), follower.image.offset]).toEqual(['a,b', 3]);
 });
 
-test('fails if a controller belongs to another cluster', async () => {
+test('the metadata follower fails if a controller belongs to another cluster', async () => {
   await send(records(0, clusterRecord));
   await send(undefined, 'other');
   await expect(follower.failed).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
 });
 
-test('sends its known cluster id, and treats INCONSISTENT_CLUSTER_ID as fatal', async () => {
+test('the metadata follower sends its known cluster id, and treats INCONSISTENT_CLUSTER_ID as fatal', async () => {
   const other = newFollower('mine');
   other.start();
   await network.settle();
@@ -228,7 +228,7 @@ test('a stopped follower publishes nothing and does not reconnect', async () => 
   expect([published.length, followed.length, network.time.nextDeadline()]).toEqual([0, 1, undefined]);
 });
 
-test('learns the voters from the stream, and uses them when the configured controllers are down', async () => {
+test('the metadata follower learns the voters from the stream, and uses them when the configured controllers are down', async () => {
   controllerAt(3);
   await send(records(0, clusterRecord));
   const voter = { id: 3, host: 'controller', port: 3, logEndOffset: -1, lastContactMs: -1 };
@@ -241,7 +241,7 @@ test('learns the voters from the stream, and uses them when the configured contr
   expect(followed.at(-1)).toMatchObject({ id: 3, request: { fromOffset: 1, clusterId: 'cluster' } });
 });
 
-test('switches controllers only if the current one has known no leader for 3 seconds', async () => {
+test('the metadata follower switches controllers only if the current controller has known no leader for 3 seconds', async () => {
   const [first] = followed;
   await send(records(0, clusterRecord), 'cluster', -1);
   network.time.advance(2_999);

@@ -58,7 +58,7 @@ test.each<[string, Partial<AccessRule>, boolean]>([
   ['another address', { host: '10.0.0.2' }, false],
   ['all operations', { operation: 'ALL' }, true],
   ['another operation', { operation: 'WRITE' }, false],
-])('matches or ignores an ACL for %s', (_, rule, allowed) => {
+])('an ACL for %s applies only if it matches the request, whether it allows or denies', (_, rule, allowed) => {
   expect(isAllowed(rules(rule))).toBe(allowed);
   // A matching DENY takes precedence over any ALLOW.
   expect(

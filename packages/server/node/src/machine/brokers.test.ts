@@ -88,7 +88,7 @@ test('a node is ready when all of its brokers are, and exports the metrics of al
   await brokers.stop(0);
 });
 
-test('startup fails with the error of a broker that cannot start', async () => {
+test('a node with several broker processes fails to start with the error of the broker that cannot start', async () => {
   const { start, last, brokers } = await setUp({ serving: false });
   last(1).serve();
   last(1001).end('the port is taken');
@@ -96,7 +96,7 @@ test('startup fails with the error of a broker that cannot start', async () => {
   await brokers.stop(0);
 });
 
-test('kills and restarts a broker that hangs for a minute', async () => {
+test('a node kills and restarts a broker that hangs for a minute', async () => {
   const { time, started, brokers, last } = await setUp();
   const pass = async (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
@@ -116,7 +116,7 @@ test('kills and restarts a broker that hangs for a minute', async () => {
   await brokers.stop(0);
 });
 
-test('restarts a broker that exits, with increasing backoff', async () => {
+test('a node restarts a broker that exits, with increasing backoff', async () => {
   const { time, started, brokers, last } = await setUp();
   const pauses: number[] = [];
   for (let round = 0; round < 4; round++) {

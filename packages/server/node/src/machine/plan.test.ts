@@ -8,7 +8,7 @@ const NO_KAFKA = { 'kafka.listener': null, 'kafka.advertised.listener': null };
 const plan = (values: Readonly<Record<string, string>>, count: number) =>
   planBrokers(configOf(values), count, NO_KAFKA);
 
-test('the first broker keeps its id, ports and logs, and the others get derived ones', () => {
+test('the first broker on a machine keeps the node’s id, ports and logs, and the other brokers get derived ones', () => {
   const values = {
     listeners: 'CLIENT://0.0.0.0:7700,INTERNAL://0.0.0.0:7701,EXTERNAL://0.0.0.0:9092',
     'advertised.listeners': 'CLIENT://b:7700,INTERNAL://b:7701,EXTERNAL://example.com:443',
@@ -85,7 +85,7 @@ test.each([
   expect(() => plan(values, count)).toThrow(message);
 });
 
-test('detects the logs of brokers that are no longer started', () => {
+test('detects log directories of brokers that the machine is no longer configured to start', () => {
   const names = ['checkpoints', 'broker-2', 'broker-4', 'broker-3', 't-0.AAAAAAAAAAAAAAAAAAAAAA', 'broker-4'];
   expect(orphanedBrokerIds(configOf({}), 2, names)).toEqual([2002, 3002]);
   expect([highestBrokerNumber(names), highestBrokerNumber([])]).toEqual([4, 1]);

@@ -47,7 +47,7 @@ test.each(ORDER)('the quota for %j takes precedence over all less specific ones'
   expect(findQuota(set, 'producer_byte_rate', 'ann', 'web')).toEqual({ path: quotaPath(entity), rate: 1, account });
 });
 
-test('resolves each quota key independently, and finds none for an unmatched caller', () => {
+test('each quota key is resolved independently, and no quota is found for a caller that matches no entity', () => {
   const set = quotas(
     [{ user: 'ann' }, { consumer_byte_rate: '5' }],
     [{ clientId: 'web' }, { producer_byte_rate: '7', request_percentage: '12.5' }],
@@ -71,7 +71,7 @@ test('a quota’s token bucket allows a burst of one window, can be overdrawn, a
   expect(account.isFullyRefilled(15_000)).toBe(true);
 });
 
-test('clients of one user share its quota, each user gets its own default, and changes apply at once', () => {
+test('clients of one user share its quota, each user gets a separate default quota, and changes apply at once', () => {
   const accounts = new QuotaAccounts('producer_byte_rate', 1);
   const [web, app, bob] = [caller('ann', 'web'), caller('ann', 'app'), caller('bob', 'app')];
   const byUser = { quotas: quotas([{ user: null }, { producer_byte_rate: '10' }]), tenants: NO_TENANTS };

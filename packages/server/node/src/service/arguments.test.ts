@@ -14,7 +14,7 @@ test.each([
   });
 });
 
-test('accepts the arguments that the chart passes', () => {
+test('a service accepts the command line arguments that the Helm chart passes', () => {
   const args = ['--config=a.yaml', '--data-dir=/d', '--log-level=warn', '--grace-ms=25000', '--drain-ms=5000'];
   expect(parseServiceArguments('gateway', [...args, '--set', 'a=1', '--set=b=2'])).toEqual({
     flags: { config: 'a.yaml', dataDir: '/d', set: ['a=1', 'b=2'] },
@@ -30,7 +30,7 @@ test.each([
   ['--log-level=loud', '--log-level must be one of'],
   ['--role=gateway', "'--role'"],
   ['start', "'start'"],
-])('rejects %s', (argument, message) => {
+])('the service command line rejects %s', (argument, message) => {
   const parse = () => parseServiceArguments('broker', [argument]);
   expect(parse).toThrow(UsageError);
   expect(parse).toThrow(message);

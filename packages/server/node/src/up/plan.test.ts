@@ -46,6 +46,6 @@ test.each([
   [{ brokers: 1, controllers: 1, gateways: 21 }, 7600, 'More than 20 gateways require --base-port 0'],
   [{ brokers: 101, controllers: 1, gateways: 1 }, 7600, 'More than 100 brokers require --base-port 0'],
   [{ brokers: 1, controllers: 2, gateways: 1 }, 65_400, '--base-port must be at most 65334'],
-])('rejects a cluster layout that does not fit: %j', (shape, basePort, message) => {
+])('barnabas up rejects the invalid local cluster layout %j', (shape, basePort, message) => {
   expect(() => planCluster(shape, '/data', { basePort })).toThrow(message);
 });

@@ -73,7 +73,7 @@ async function startCluster(overrides: Partial<SupervisorOptions> = {}) {
   return { ...cluster, run };
 }
 
-test('reports each node when it is up, and the cluster when it is ready', async () => {
+test('the supervisor of a local cluster reports each node when it is up, and the cluster when it is ready', async () => {
   const { supervisor, lines, find, clusterReady, nodes, stop } = setUp();
   const run = supervisor.run();
   await settle();
@@ -90,7 +90,7 @@ test('reports each node when it is up, and the cluster when it is ready', async 
   await run;
 });
 
-test('stops gateways, then brokers, then controllers, without reporting their exits', async () => {
+test('the supervisor of a local cluster stops gateways, then brokers, then controllers, without reporting their exits', async () => {
   const { run, lines, journal, stop } = await startCluster();
   const before = lines.length;
   stop.abort();
@@ -99,7 +99,7 @@ test('stops gateways, then brokers, then controllers, without reporting their ex
   expect(lines).toHaveLength(before);
 });
 
-test('reports a node that dies, and does not restart it by default', async () => {
+test('the supervisor of a local cluster reports a node that dies, and does not restart it by default', async () => {
   const { run, lines, nodes, find, stop } = await startCluster();
   find('broker-1').end.resolve({ code: null, signal: 'SIGKILL' });
   await settle();
@@ -109,7 +109,7 @@ test('reports a node that dies, and does not restart it by default', async () =>
   await run;
 });
 
-test('with restart enabled, restarts a dead node and reports when it is up', async () => {
+test('with restart enabled, the supervisor restarts a dead node and reports when it is up', async () => {
   const { run, lines, nodes, find, stop } = await startCluster({ restart: true });
   find('broker-1').end.resolve({ code: 1, signal: null });
   while (nodes.length < 5) await settle();
@@ -123,7 +123,7 @@ test('with restart enabled, restarts a dead node and reports when it is up', asy
   await run;
 });
 
-test('stops the whole cluster if a node exits before it is ready', async () => {
+test('the supervisor of a local cluster stops the whole cluster if a node exits before it is ready', async () => {
   const { supervisor, journal, find } = setUp();
   const run = supervisor.run();
   await settle();
@@ -142,7 +142,7 @@ test('a stop during startup stops the nodes that have already started', async ()
   expect(journal).toHaveLength(4);
 });
 
-test('the command fails when the last node has died', async () => {
+test('barnabas up fails when the last node has died', async () => {
   const { run, nodes } = await startCluster();
   for (const node of nodes) node.end.resolve({ code: null, signal: 'SIGKILL' });
   await expect(run).rejects.toThrow('All nodes have exited');

@@ -19,13 +19,13 @@ describe('Voters', () => {
     expect(votersOf(...ids).majority).toBe(majority);
   });
 
-  it('returns the highest log index that a majority of voters has reached', () => {
+  it('a Raft node returns the highest log index that a majority of voters has reached', () => {
     const values: Record<number, number> = { 1: 9, 2: 3, 3: 5, 4: 1, 5: 7 };
     expect(votersOf(1, 2, 3, 4, 5).reachedByMajority((id) => values[id] ?? 0)).toBe(5);
     expect(votersOf(1, 2, 3, 4).reachedByMajority((id) => values[id] ?? 0)).toBe(3);
   });
 
-  it('decides an election once a majority has granted its vote or can no longer do so', () => {
+  it('a Raft node decides an election once a majority has granted its vote or can no longer do so', () => {
     const voters = votersOf(1, 2, 3, 4);
     const outcome = (votes: Record<number, boolean>) =>
       voters.outcome(new Map(Object.entries(votes).map(([id, vote]) => [Number(id), vote])));
@@ -36,7 +36,7 @@ describe('Voters', () => {
     expect(outcome({ 8: true, 9: true, 10: true })).toBe('open');
   });
 
-  it('identifies a voter by both node ID and directory ID', () => {
+  it('a Raft node identifies a voter by both node ID and directory ID', () => {
     expect(votersOf(1, 2).has(memberNamed(2))).toBe(true);
     expect(votersOf(1, 2).has(memberNamed(2, 2))).toBe(false);
     expect(votersOf(1, 2).others(memberNamed(2, 2))).toHaveLength(2);
@@ -55,7 +55,7 @@ describe('Progress', () => {
     return progress;
   };
 
-  it('probes a follower with one append at a time, until one is accepted', () => {
+  it('a Raft leader probes a follower with one append at a time, until one is accepted', () => {
     const progress = new Progress(memberNamed(2), 10);
     expect(progress.isPaused(WINDOW)).toBe(false);
     progress.sent(12, 50);
@@ -68,7 +68,7 @@ describe('Progress', () => {
     expect([progress.matchIndex, progress.nextIndex, progress.state.kind]).toEqual([4, 5, 'replicate']);
   });
 
-  it('ignores stale append rejections', () => {
+  it('a Raft leader ignores stale append rejections', () => {
     const probing = new Progress(memberNamed(2), 10);
     expect(probing.onRejected(5, 0)).toBe(false);
     const progress = replicatingProgress(9);
@@ -76,14 +76,14 @@ describe('Progress', () => {
     expect([progress.nextIndex, progress.state.kind]).toEqual([10, 'replicate']);
   });
 
-  it('returns to probing a follower from its match index after a rejection', () => {
+  it('a Raft leader returns to probing a follower from its match index after a rejection', () => {
     const progress = replicatingProgress(9);
     progress.sent(19, 10);
     expect(progress.onRejected(15, 9)).toBe(true);
     expect([progress.nextIndex, progress.state.kind]).toEqual([10, 'probe']);
   });
 
-  it('frees the in-flight window as appends are acknowledged, and ignores stale responses', () => {
+  it('a Raft leader frees the in-flight window as appends are acknowledged, and ignores stale responses', () => {
     const progress = replicatingProgress(9);
     for (const lastIndex of [12, 15, 18]) progress.sent(lastIndex, 10);
     expect([progress.nextIndex, progress.isPaused(WINDOW)]).toEqual([19, true]);
@@ -94,7 +94,7 @@ describe('Progress', () => {
     expect([progress.matchIndex, progress.nextIndex]).toEqual([15, 19]);
   });
 
-  it('limits in-flight appends by bytes as well as count, but allows a single oversized one', () => {
+  it('a Raft leader limits in-flight appends by bytes as well as count, but allows a single oversized one', () => {
     const progress = replicatingProgress(9);
     progress.sent(10, 60);
     expect(progress.isPaused(WINDOW)).toBe(false);
@@ -111,7 +111,7 @@ describe('Progress', () => {
     expect(progress.isPaused(WINDOW)).toBe(false);
   });
 
-  it('pauses replication until a snapshot is installed or abandoned', () => {
+  it('a Raft leader pauses replication to a follower until a snapshot is installed or abandoned', () => {
     const progress = replicatingProgress(3);
     progress.awaitSnapshot({ index: 20, term: 2 });
     accept(progress, 3, log(25, 21));
@@ -126,14 +126,14 @@ describe('Progress', () => {
     expect(progress.state.kind).toBe('replicate');
   });
 
-  it('resumes log replication if the follower catches up without the snapshot', () => {
+  it('a Raft leader resumes log replication if the follower catches up without the snapshot', () => {
     const progress = replicatingProgress(3);
     progress.awaitSnapshot({ index: 20, term: 2 });
     accept(progress, 14, log(25, 15));
     expect([progress.state.kind, progress.nextIndex]).toEqual(['replicate', 15]);
   });
 
-  it('counts a learner as caught up once a replication round ends within an election timeout (dissertation 4.2.1)', () => {
+  it('a Raft leader counts a learner as caught up once a replication round ends within an election timeout (dissertation 4.2.1)', () => {
     const progress = new Progress(memberNamed(4), 101);
     const round = (ticks: number, matchIndex: number, lastIndex: number): boolean => {
       for (let tick = 0; tick < ticks; tick++) progress.tick();
@@ -193,7 +193,7 @@ describe('configurations', () => {
     ['a promotion of an unknown node', { kind: 'promote', id: 9 } as const, threeVoters, 'unknown'],
     ['the removal of an unknown node', { kind: 'remove', id: 9 } as const, threeVoters, 'unknown'],
     ['the removal of the last voter', { kind: 'remove', id: 1 } as const, votersNamed(1), 'lastVoter'],
-  ])('applies or rejects a membership change: %s', (_, change, from, to) => {
+  ])('a Raft membership change is applied or rejected as expected: %s', (_, change, from, to) => {
     expect(changed(from, change)).toEqual(to);
   });
 
@@ -203,7 +203,7 @@ describe('configurations', () => {
     expect(changed(withLearner, { kind: 'update', member: memberNamed(4, 2) })).toBe('unknown');
   });
 
-  it('round-trips a configuration, and rejects truncated or extended bytes', () => {
+  it('round-trips a quorum membership configuration, and rejects truncated or extended bytes', () => {
     const member = fc.record({
       id: fc.nat({ max: 2 ** 31 - 1 }),
       directoryId: fc.stringMatching(/^[A-Za-z0-9_-]{0,22}$/),

@@ -63,7 +63,7 @@ function makeLeader(core: RaftCore): void {
 }
 
 describe('a follower with a live leader', () => {
-  it('ignores vote requests from higher terms until the leader has been silent for an election timeout', () => {
+  it('a follower ignores vote requests from higher terms until the leader has been silent for an election timeout', () => {
     const core = makeCore();
     core.step(heartbeat(1));
     settle(core);
@@ -78,7 +78,7 @@ describe('a follower with a live leader', () => {
     );
   });
 
-  it('throws if a second leader appears in the same term', () => {
+  it('a follower throws if a second leader appears in the same term', () => {
     const core = makeCore();
     core.step(heartbeat(1, 2));
     expect(() => core.step(heartbeat(1, 3))).toThrow('at most one leader');
@@ -87,23 +87,26 @@ describe('a follower with a live leader', () => {
   it.each([
     ['is shorter', 1, entries(1)],
     ['has entries of an earlier term there', 2, entries(1, 1, 1)],
-  ])('a follower commits nothing and asks to be probed if its restored log %s', (_, term, restored) => {
-    const core = makeCore({}, { hardState: { term, votedFor: 2 }, entries: restored });
-    core.step(heartbeat(term, 2, 2));
-    expect(settle(core)).toEqual([expect.objectContaining({ type: 'heartbeatResponse', lacksEntries: true })]);
-    expect(core.status.commitIndex).toBe(0);
-  });
+  ])(
+    'a follower commits nothing and asks the leader to probe its log again if its restored log %s',
+    (_, term, restored) => {
+      const core = makeCore({}, { hardState: { term, votedFor: 2 }, entries: restored });
+      core.step(heartbeat(term, 2, 2));
+      expect(settle(core)).toEqual([expect.objectContaining({ type: 'heartbeatResponse', lacksEntries: true })]);
+      expect(core.status.commitIndex).toBe(0);
+    },
+  );
 });
 
 describe('a leader', () => {
-  it('ignores vote requests while a majority follows it', () => {
+  it('a leader ignores vote requests while a majority follows it', () => {
     const core = makeCore();
     makeLeader(core);
     core.step(vote(9));
     expect(core.status).toMatchObject({ role: 'leader', term: 1 });
   });
 
-  it('steps down when a response has a higher term', () => {
+  it('a leader steps down when a response has a higher term', () => {
     const core = makeCore();
     makeLeader(core);
     core.step(withDirectories({ type: 'heartbeatResponse', from: 3, to: 1, term: 7, round: 0 }));
@@ -112,13 +115,13 @@ describe('a leader', () => {
     expect(core.read(1)).toBe(false);
   });
 
-  it('throws if another node claims to lead its term', () => {
+  it('a leader throws if another node claims to lead its term', () => {
     const core = makeCore();
     makeLeader(core);
     expect(() => core.step(heartbeat(1))).toThrow('at most one leader');
   });
 
-  it('ignores append responses from an earlier term', () => {
+  it('a leader ignores append responses from an earlier term', () => {
     const core = makeCore({}, { hardState: { term: 4, votedFor: undefined }, entries: entries(1, 4) });
     makeLeader(core);
     core.step(
@@ -131,7 +134,7 @@ describe('a leader', () => {
     expect(core.status.commitIndex).toBe(3);
   });
 
-  it('never sends a follower a commit index beyond that follower’s match index', () => {
+  it('a leader never sends a follower a commit index beyond that follower’s match index', () => {
     const core = makeCore();
     makeLeader(core);
     core.step(
@@ -147,7 +150,7 @@ describe('a leader', () => {
     ]);
   });
 
-  it('remains leader while any majority responds, even a different one in each period', () => {
+  it('a leader stays in office while any majority responds, even a different majority in each period', () => {
     const core = makeCore();
     makeLeader(core);
     for (let period = 0; period < 10; period++) {
@@ -160,14 +163,14 @@ describe('a leader', () => {
 });
 
 describe('any node', () => {
-  it('ignores messages addressed to another node or directory ID', () => {
+  it('a Raft node ignores messages addressed to another node or directory ID', () => {
     const core = makeCore();
     core.step({ ...heartbeat(1), to: 2 });
     core.step({ ...heartbeat(1), toDirectory: memberNamed(1, 2).directoryId });
     expect(core.status).toMatchObject({ term: 0, leaderId: undefined });
   });
 
-  it('does not count a vote that comes from a different directory ID than the voter’s', () => {
+  it('a Raft node does not count a vote that comes from a different directory ID than the voter’s', () => {
     const core = makeCore();
     while (core.status.role === 'follower') core.tick();
     const granted = withDirectories({ type: 'preVoteResponse', from: 2, to: 1, term: 1, granted: true });
@@ -190,18 +193,18 @@ describe('any node', () => {
     expect(core.ready().persist?.messages).toMatchObject([{ type: 'heartbeatResponse' }]);
   });
 
-  it('drops an unsent vote response when it moves to a higher term', () => {
+  it('a Raft node drops an unsent vote response when it moves to a higher term', () => {
     const core = makeCore();
     core.step(vote(3));
     core.step(vote(4, 2));
     expect(core.ready().persist?.messages).toMatchObject([{ type: 'voteResponse', to: 2, term: 4, granted: true }]);
   });
 
-  it('fails to start if its log has a higher term than its stored term', () => {
+  it('a Raft node fails to start if its log has a higher term than its stored term', () => {
     expect(() => makeCore({}, { entries: entries(3) })).toThrow('later term than the stored term');
   });
 
-  it('never starts an election as a non-voter, however long there is no leader', () => {
+  it('a non-voter never starts an election, however long there is no leader', () => {
     const core = makeCore({ id: 9 });
     for (let tick = 0; tick < 100; tick++) core.tick();
     expect([core.status.role, settle(core)]).toEqual(['follower', []]);
@@ -232,7 +235,7 @@ describe('a snapshot from the leader', () => {
     expect(core.status).toMatchObject({ firstIndex: 4, lastIndex: 3, commitIndex: 3 });
   });
 
-  it('ignores a snapshot that is older than the commit index', () => {
+  it('a follower ignores a snapshot that is older than the commit index', () => {
     const core = makeCore({}, recovered);
     core.step(install(2, 1));
     settle(core);

@@ -15,14 +15,14 @@ const entries = (...terms: number[]): Entry[] => terms.map((term, index) => entr
 const indexes = (list: readonly Entry[]): number[] => list.map(({ index }) => index);
 
 describe('RaftLog', () => {
-  it('treats recovered entries as persisted, and the snapshot as committed and applied', () => {
+  it('the Raft log treats recovered entries as persisted, and the snapshot as committed and applied', () => {
     const log = new RaftLog({ index: 5, term: 2 }, [entry(6, 2), entry(7, 3)]);
     expect([log.firstIndex, log.lastIndex, log.lastTerm]).toEqual([6, 7, 3]);
     expect([log.stableIndex, log.commitIndex, log.takenIndex]).toEqual([7, 5, 5]);
     expect([4, 5, 6, 7, 8].map((index) => log.termAt(index))).toEqual([undefined, 2, 2, 3, undefined]);
   });
 
-  it('rejects an index gap and a decreasing term', () => {
+  it('the Raft log rejects an index gap and a decreasing term', () => {
     const log = new RaftLog(START, entries(1, 2));
     expect(() => log.append(entry(4, 2))).toThrow('RL3');
     expect(() => log.append(entry(3, 1))).toThrow('RL3');
@@ -38,7 +38,7 @@ describe('RaftLog', () => {
     expect(new RaftLog(START, entries(1, 1, 2)).isUpToDate(lastIndex, lastTerm)).toBe(upToDate);
   });
 
-  it('finds the last index at which two logs can match', () => {
+  it('the Raft log finds the last index at which two logs can match', () => {
     const log = new RaftLog(START, entries(1, 1, 4, 4, 5, 5));
     expect(log.lastIndexWithTermUpTo(6, 4)).toEqual({ index: 4, term: 4 });
     expect(log.lastIndexWithTermUpTo(5, 3)).toEqual({ index: 2, term: 1 });
@@ -46,7 +46,7 @@ describe('RaftLog', () => {
     expect(log.lastIndexWithTermUpTo(2, 0)).toEqual({ index: 0, term: 0 });
   });
 
-  it('keeps matching entries, and replaces the log from the first conflict', () => {
+  it('the Raft log keeps matching entries, and replaces the log from the first conflict', () => {
     const log = new RaftLog(START, entries(1, 1, 2, 2));
     expect(log.accept(1, [entry(2, 1), entry(3, 2)])).toBe(3);
     expect([log.lastIndex, log.stableIndex]).toEqual([4, 4]);
@@ -55,13 +55,13 @@ describe('RaftLog', () => {
     expect(indexes(log.takeUnstable())).toEqual([3]);
   });
 
-  it('never replaces a committed entry', () => {
+  it('the Raft log never replaces a committed entry', () => {
     const log = new RaftLog(START, entries(1, 1));
     log.commitTo(2);
     expect(() => log.accept(0, [entry(1, 2)])).toThrow('committed entry must not be replaced');
   });
 
-  it('does not mark entries as persisted that were replaced while they were being written', () => {
+  it('the Raft log does not mark entries as persisted that were replaced while they were being written', () => {
     const log = new RaftLog(START, []);
     log.accept(0, entries(1, 1, 1));
     expect(indexes(log.takeUnstable())).toEqual([1, 2, 3]);
@@ -86,11 +86,11 @@ describe('RaftLog', () => {
     expect(log.commitIndex).toBe(2);
   });
 
-  it('throws if the commit index is beyond the end of the log', () => {
+  it('the Raft log throws if the commit index is beyond the end of the log', () => {
     expect(() => new RaftLog(START, entries(1)).commitTo(2)).toThrow('has lost entries');
   });
 
-  it('limits a slice by bytes, but returns at least one entry', () => {
+  it('the Raft log limits a slice by bytes, but returns at least one entry', () => {
     const log = new RaftLog(START, [entry(1, 1, 10), entry(2, 1, 500), entry(3, 1, 10), entry(4, 1, 10)]);
     expect(indexes(log.slice(1, 100))).toEqual([1]);
     expect(indexes(log.slice(2, 100))).toEqual([2]);
@@ -98,7 +98,7 @@ describe('RaftLog', () => {
     expect(indexes(log.slice(5, 200))).toEqual([]);
   });
 
-  it('compacts up to a snapshot, and retains some entries for lagging followers', () => {
+  it('the Raft log compacts up to a snapshot, and retains some entries for lagging followers', () => {
     const log = new RaftLog(START, entries(1, 1, 1, 2, 2, 2));
     log.commitTo(6);
     log.takeCommitted();
@@ -112,7 +112,7 @@ describe('RaftLog', () => {
     log.checkInvariants();
   });
 
-  it('rejects a snapshot of unapplied entries, and a restore at or below the commit index', () => {
+  it('the Raft log rejects a snapshot of unapplied entries, and a restore at or below the commit index', () => {
     const log = new RaftLog(START, entries(1, 1, 1));
     log.commitTo(3);
     expect(() => log.compact({ index: 3, term: 1 }, 0)).toThrow('only applied entries');
@@ -137,7 +137,7 @@ describe('RaftLog', () => {
     });
     const state = (log: RaftLog) => [log.configurationIndex, log.configuration.voters.map(({ id }) => id)];
 
-    it('uses a configuration as soon as it is appended, and reverts it when its entry is truncated', () => {
+    it('a quorum membership takes effect as soon as its entry is appended, and is reverted when that entry is truncated', () => {
       const log = new RaftLog(START, [entry(1, 1), change(2, 1, 1, 2)], votersNamed(1));
       expect(state(log)).toEqual([2, [1, 2]]);
       log.append(change(3, 1, 1, 2, 3));
@@ -148,7 +148,7 @@ describe('RaftLog', () => {
       expect(state(log)).toEqual([0, [1]]);
     });
 
-    it('returns the configuration at any index from the snapshot on, after compaction', () => {
+    it('after compaction, the Raft log returns the quorum membership at any index from the snapshot on', () => {
       const log = new RaftLog(
         START,
         [entry(1, 1), change(2, 1, 1, 2), change(3, 1, 1, 2, 3), entry(4, 1)],
@@ -163,7 +163,7 @@ describe('RaftLog', () => {
       log.checkInvariants();
     });
 
-    it('takes the configuration from a restored snapshot', () => {
+    it('the Raft log takes the quorum membership from a restored snapshot', () => {
       const log = new RaftLog(START, [entry(1, 1), change(2, 1, 1, 2)], votersNamed(1));
       log.restore({ index: 9, term: 4 }, votersNamed(7));
       expect(state(log)).toEqual([9, [7]]);

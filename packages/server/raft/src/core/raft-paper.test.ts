@@ -460,7 +460,7 @@ describe('dissertation 3.10, leadership transfer', () => {
 });
 
 describe('dissertation 4.1, safety of single-server changes', () => {
-  it('a configuration takes effect when it is appended, not when it is committed', () => {
+  it('a membership configuration takes effect when it is appended, not when it is committed', () => {
     const scenario = new Scenario('4 of 3').electFirstLeader();
     scenario.do('observe 1 4', 'settle', 'cut 2 3', 'remove 1 3');
     expect(scenario.core(1).status).toMatchObject({ configuration: votersNamed(1, 2), commitIndex: 1 });

@@ -95,7 +95,7 @@ describe('an injected bug in a Raft rule', () => {
     ],
     ['a read is served without a majority', 13, new ReadsWithoutProof(), 'linearizable'],
   ])(
-    'the checker detects that %s',
+    'the Raft safety checker detects the injected bug that %s',
     (_, seed, rules, expectedMessage) => {
       const result = findViolation(rules, seed);
       if (process.env.RAFT_BUG_SEEDS !== undefined) console.log(result);
@@ -104,7 +104,7 @@ describe('an injected bug in a Raft rule', () => {
     600_000,
   );
 
-  it('a pre-vote for a stale term is granted only if the term check is removed', () => {
+  it('a Raft node grants a pre-vote for a stale term only when an injected bug removes the term check', () => {
     class Lenient extends Rules {
       override grantsPreVote(node: Elector, request: PreVote): boolean {
         return node.log.isUpToDate(request.lastIndex, request.lastTerm);

@@ -23,7 +23,7 @@ const untilObserved = (id: number): Promise<unknown> =>
   quorum.until(`node ${id} is observed`, () => quorum.leader !== undefined && observersOf(quorum.leader).includes(id));
 
 describe('a node that joins', () => {
-  it('finds the leader through any controller, and replicates as an observer', async () => {
+  it('a joining node finds the leader through any controller, and replicates as an observer', async () => {
     quorum = await TestQuorum.started(3);
     await propose('a');
     const leader = await quorum.untilLeader();
@@ -43,7 +43,7 @@ describe('a node that joins', () => {
     await quorum.until('it is forgotten', () => observersOf(leader).length === 0);
   });
 
-  it('discovers the new leader after a failover', async () => {
+  it('a joining node discovers the new leader after a failover', async () => {
     quorum = await TestQuorum.started(3);
     const first = await quorum.untilLeader();
     const joiner = await quorum.join(9, [first.id]);
@@ -80,7 +80,7 @@ describe('adding a voter', () => {
     }
   });
 
-  it('adding a voter fails if it is a voter or unknown, on a follower, or during another membership change', async () => {
+  it('adding a voter fails if the node is already a voter or unknown, on a follower, or during another membership change', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const other = quorum.get(leader.id === 1 ? 2 : 1);
@@ -106,7 +106,7 @@ describe('adding a voter', () => {
     expect(votersOf(leader)).toEqual([1, 2, 3, 9]);
   });
 
-  it('times out if the new voter does not catch up, and can be retried', async () => {
+  it('adding a voter times out if the new voter does not catch up, and can be retried', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     await propose(...numberedTexts(10));
@@ -123,7 +123,7 @@ describe('adding a voter', () => {
     expect(votersOf(leader)).toEqual([1, 2, 3, 9]);
   });
 
-  it('updates the endpoint of an existing voter', async () => {
+  it('adding an existing voter with a new endpoint updates its endpoint', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     await quorum.settled(leader.node.addVoter({ id: 2, endpoint: 'elsewhere:1' }, TIMEOUT));
@@ -151,7 +151,7 @@ describe('removing a voter', () => {
     expect(votersOf(leader)).toContain(removedId);
   });
 
-  it('informs a voter that was down of its removal when it restarts', async () => {
+  it('a voter that was removed while it was down learns of its removal when it restarts', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const removedId = leader.id === 3 ? 2 : 3;
@@ -219,7 +219,7 @@ describe('a node whose disk is lost', () => {
 });
 
 describe('leadership transfer', () => {
-  it('moves leadership to the named voter, and holds new proposals meanwhile', async () => {
+  it('a leadership transfer moves leadership to the named voter, and holds new proposals meanwhile', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const target = leader.id === 3 ? 1 : leader.id + 1;
@@ -241,7 +241,7 @@ describe('leadership transfer', () => {
     for (const { stateMachine } of quorum.nodes.values()) expect(stateMachine.commands).toEqual(['before', 'after']);
   });
 
-  it('chooses the most up-to-date voter if none is named', async () => {
+  it('a leadership transfer chooses the most up-to-date voter if none is named', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const laggingId = leader.id === 3 ? 2 : 3;
@@ -251,7 +251,7 @@ describe('leadership transfer', () => {
     expect([leader.id, laggingId]).not.toContain(next);
   });
 
-  it('times out if the target is down, and then appends the held proposals', async () => {
+  it('a leadership transfer times out if the target is down, and then appends the held proposals', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const target = leader.id === 3 ? 2 : 3;
@@ -265,7 +265,7 @@ describe('leadership transfer', () => {
     expect(leader.stateMachine.leadership).toHaveLength(1);
   });
 
-  it('rejects an unknown target, and a transfer in a quorum of one', async () => {
+  it('a leadership transfer is rejected for an unknown target, and in a quorum of one', async () => {
     quorum = await TestQuorum.started(1);
     const leader = await quorum.untilLeader();
     const toAnyOther = quorum.settled(leader.node.transferLeadership(undefined, TIMEOUT));

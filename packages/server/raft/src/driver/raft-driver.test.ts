@@ -37,7 +37,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('does not call the state machine until the event loop turn after startRaft resolves', async () => {
+  it('the Raft driver does not call the state machine until the event loop turn after startRaft resolves', async () => {
     const quorum = new TestQuorum(1);
     const { stateMachine } = await quorum.start(1);
     await turn();
@@ -45,7 +45,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('batches the proposals that arrive during a write into one next write', async () => {
+  it('the Raft driver batches the proposals that arrive during a write into one next write', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, store, stateMachine } = await quorum.untilLeader();
     let writes = 0;
@@ -72,7 +72,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('immediately rejects a proposal that is empty, too large, for another term or over the backlog limit', async () => {
+  it('the Raft driver immediately rejects a proposal that is empty, too large, for another term or over the backlog limit', async () => {
     const quorum = await TestQuorum.started(1, { maxCommandBytes: 10, maxUncommittedBytes: 20 });
     const earlyProposal = quorum.get(1).node.propose(bytes('x'));
     await expect(earlyProposal).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
@@ -91,7 +91,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('stops with a fatal error when the disk fails, and acknowledges nothing', async () => {
+  it('the Raft driver stops with a fatal error when the disk fails, and acknowledges nothing', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, store, stateMachine } = await quorum.untilLeader();
     store.failNextWrite({ applied: true });
@@ -105,7 +105,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('stops with a fatal error when the state machine throws', async () => {
+  it('the Raft driver stops with a fatal error when the state machine throws', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, stateMachine } = await quorum.untilLeader();
     stateMachine.poison = 'bad';
@@ -115,7 +115,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('rejects pending proposals and resigns when stopped, and can be restarted', async () => {
+  it('the Raft driver rejects pending proposals and resigns when stopped, and can be restarted', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, stateMachine, store } = await quorum.untilLeader();
     const release = store.stallWrites();
@@ -177,7 +177,7 @@ describe('local snapshots', () => {
 });
 
 describe('a quorum of three', () => {
-  it('commits on a majority, and followers redirect proposals to the leader', async () => {
+  it('a quorum of three commits on a majority, and followers redirect proposals to the leader', async () => {
     const quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const done = leader.node.propose(bytes('a', 'b'));
@@ -221,7 +221,7 @@ describe('a quorum of three', () => {
     await quorum.stop();
   });
 
-  it('sends a snapshot in chunks to a node that has fallen too far behind', async () => {
+  it('the Raft leader sends a snapshot in chunks to a node that has fallen too far behind', async () => {
     const config = { snapshotAfterBytes: 3_000, keepBehindSnapshotBytes: 500, snapshotChunkBytes: 100 };
     const quorum = await TestQuorum.started(3, config);
     const leader = await quorum.untilLeader();
@@ -261,7 +261,7 @@ describe('a quorum of three', () => {
 });
 
 describe('restoring the state machine', () => {
-  it('delays applying entries that are committed while a snapshot is being restored', async () => {
+  it('the Raft driver delays applying entries that are committed while a snapshot is being restored', async () => {
     const config = { snapshotAfterBytes: 2_000, keepBehindSnapshotBytes: 0, snapshotChunkBytes: 200 };
     const quorum = await TestQuorum.started(3, config);
     const leader = await quorum.untilLeader();

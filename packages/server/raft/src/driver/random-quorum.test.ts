@@ -125,7 +125,7 @@ async function expectNoFault(failed: Promise<never>): Promise<void> {
 }
 
 describe('a quorum of complete nodes under random faults', () => {
-  it(`never loses or reorders an acknowledged entry (${SEEDS} seeds)`, async () => {
+  it(`a Raft quorum under random faults never loses or reorders an acknowledged entry (${SEEDS} seeds)`, async () => {
     const tally: Tally = { acknowledged: 0, restores: 0, crashes: 0, changes: 0, transfers: 0 };
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       try {

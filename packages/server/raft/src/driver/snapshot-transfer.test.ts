@@ -105,7 +105,7 @@ class Transfer {
 const sequences = (chunks: readonly SnapshotChunk[]): number[] => chunks.map(({ sequence }) => sequence);
 
 describe('a snapshot transfer', () => {
-  it('sends a window of snapshot chunks, and one more for each response', async () => {
+  it('a snapshot transfer sends a window of snapshot chunks, and one more for each response', async () => {
     const transfer = await Transfer.begin();
     expect(sequences(transfer.chunks)).toEqual([0, 1, 2, 3]);
     transfer.receiver.onChunk(present(transfer.chunks.shift(), 'chunk'));
@@ -125,7 +125,7 @@ describe('a snapshot transfer', () => {
     await transfer.finish();
   });
 
-  it('resends a lost chunk immediately when a response reports it as missing', async () => {
+  it('a snapshot transfer resends a lost chunk immediately when a response reports it as missing', async () => {
     const transfer = await Transfer.begin();
     await transfer.exchange(({ sequence }) => sequence !== 1);
     expect(sequences(transfer.chunks)).toEqual([4]);
@@ -136,7 +136,7 @@ describe('a snapshot transfer', () => {
     expect(transfer.time.monotonic()).toBe(0);
   });
 
-  it('resends the oldest chunk after a timeout without responses', async () => {
+  it('a snapshot transfer resends the oldest chunk after a timeout without responses', async () => {
     const transfer = await Transfer.begin();
     await transfer.exchange(() => false);
     expect(transfer.chunks).toEqual([]);

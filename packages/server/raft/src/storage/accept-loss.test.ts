@@ -40,7 +40,7 @@ describe('accepting a loss on the only voter', () => {
     expect(await indexesAfterStart()).toEqual([1, 2]);
   });
 
-  it('recovers a lost term from the last log entry', async () => {
+  it('accept-loss recovers a lost term from the last log entry', async () => {
     await setUp();
     await store.write([{ type: 'del', key: layout.HARD_STATE_KEY }], { sync: true });
     await acceptLoss(store);
@@ -49,7 +49,7 @@ describe('accepting a loss on the only voter', () => {
   });
 });
 
-it('accept-loss is rejected on one of several voters, and changes nothing', async () => {
+it('accept-loss is rejected if the quorum has several voters, and changes nothing', async () => {
   await setUp({ id: 8, directoryId: 'eighth-disk', endpoint: 'host-8:7800' });
   await store.write([{ type: 'del', key: layout.entryKey(3) }], { sync: true });
   await expect(acceptLoss(store)).rejects.toMatchObject({

@@ -65,7 +65,7 @@ describe('RaftStorage', () => {
     return writer.finish();
   }
 
-  it('recovers the identity and initial voters of a newly formatted disk', async () => {
+  it('Raft storage recovers the identity and initial voters of a newly formatted disk', async () => {
     const { recovered, storage } = await open();
     const emptyState = { hardState: { term: 0, votedFor: undefined }, snapshot: { index: 0, term: 0 }, entries: [] };
     expect(recovered).toEqual({ ...emptyState, configuration: FIRST });
@@ -73,7 +73,7 @@ describe('RaftStorage', () => {
     expect((await crashAndOpen()).recovered).toEqual(recovered);
   });
 
-  it('rejects a disk of another cluster or node, and a disk without an identity', async () => {
+  it('Raft storage rejects a disk of another cluster or node, and a disk without an identity', async () => {
     const other = RaftStorage.open(store, { clusterId: 'village', nodeId: 7 }, logger);
     await expect(other).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
     const another = RaftStorage.open(store, { clusterId: 'castle', nodeId: 8 }, logger);
@@ -82,7 +82,7 @@ describe('RaftStorage', () => {
     await expect(RaftStorage.open(foreign, IDENTITY, logger)).rejects.toThrow('node identity is missing');
   });
 
-  it('rejects a disk in an older format, and names the format', async () => {
+  it('Raft storage rejects a disk in an older format, and names the format', async () => {
     const json = Buffer.from(JSON.stringify({ formatVersion: 1, clusterId: 'castle', nodeId: 7 }));
     const value = Buffer.concat([Buffer.alloc(4), json]);
     value.writeUInt32BE(crc32c(json), 0);
@@ -98,13 +98,13 @@ describe('RaftStorage', () => {
       return { fresh, identity: await formatStore(fresh, { ...FORMAT, ...parts }) };
     };
 
-    it('writes the same initial configuration regardless of the order of the voters', async () => {
+    it('formatting Raft storage writes the same initial configuration regardless of the order of the voters', async () => {
       const { fresh } = await format({ nodeId: 8, initialVoters: [...VOTERS].reverse() });
       const { recovered } = await RaftStorage.open(fresh, { clusterId: 'castle', nodeId: 8 }, logger);
       expect(recovered.configuration).toEqual(FIRST);
     });
 
-    it('derives the directory IDs of initial voters, and generates a random one for a joining node', async () => {
+    it('formatting Raft storage derives the directory IDs of initial voters, and generates a random one for a joining node', async () => {
       const initialVoters = VOTERS.map(({ id, endpoint }) => ({ id, endpoint }));
       const { identity } = await format({ initialVoters });
       expect(identity.directoryId).toBe(directoryIdOf('castle', 7));
@@ -119,7 +119,7 @@ describe('RaftStorage', () => {
       expect(recovered.configuration).toEqual({ voters: [], learners: [] });
     });
 
-    it('rejects a non-empty store, and an invalid cluster ID or voter list', async () => {
+    it('formatting Raft storage rejects a non-empty store, and an invalid cluster ID or voter list', async () => {
       await expect(formatStore(store, FORMAT)).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
       const invalidOptions: Partial<Parameters<typeof formatStore>[1]>[] = [
         { clusterId: '' },
@@ -134,7 +134,7 @@ describe('RaftStorage', () => {
     });
   });
 
-  it('persists entries and hard state in one synced write', async () => {
+  it('Raft storage persists entries and hard state in one synced write', async () => {
     const { storage } = await open();
     const write = jest.spyOn(store, 'write');
     const entries = [entry(1, 1), entry(2, 1)];
@@ -150,7 +150,7 @@ describe('RaftStorage', () => {
     });
   });
 
-  it('syncs the state it recovers, in case the previous process had not synced it', async () => {
+  it('Raft storage syncs the state it recovers, in case the previous process had not synced it', async () => {
     const { storage } = await open();
     jest.spyOn(store, 'write').mockImplementationOnce(async (operations) => {
       await store.write(operations, { sync: false });
@@ -168,7 +168,7 @@ describe('RaftStorage', () => {
     expect((await crashAndOpen()).recovered).toEqual(recovered);
   });
 
-  it('deletes the entries that a snapshot replaces only once the snapshot is durable', async () => {
+  it('Raft storage deletes the entries that a snapshot replaces only once the snapshot is durable', async () => {
     const { storage } = await open();
     const entries = [1, 2, 3].map((index) => entry(index, 1));
     await storage.persist(group({ entries, hardState: { term: 1, votedFor: 3 } }), undefined);
@@ -195,7 +195,7 @@ describe('RaftStorage', () => {
     expect(recovered.entries).toEqual([entry(3, 1)]);
   });
 
-  it('replaces the tail of the log with a shorter one', async () => {
+  it('Raft storage replaces the tail of the log with a shorter one', async () => {
     const { storage } = await open();
     const first = [1, 2, 3, 4, 5].map((index) => entry(index, 1));
     await storage.persist(group({ entries: first, hardState: { term: 2, votedFor: undefined } }), undefined);
@@ -213,7 +213,7 @@ describe('RaftStorage', () => {
       await storage.persist(group({ entries, hardState: { term: 1, votedFor: 7 } }), undefined);
     });
 
-    it('truncates a torn last entry, with a warning', async () => {
+    it('Raft storage truncates a torn last entry, with a warning', async () => {
       for (const length of [1, 28, 30]) {
         store.disk.corrupt(layout.entryKey(4), (value) => value.subarray(0, length));
         const { recovered } = await open();
@@ -227,7 +227,7 @@ describe('RaftStorage', () => {
       }
     });
 
-    it('truncates a torn last membership change like any other entry', async () => {
+    it('Raft storage truncates a torn last membership change like any other entry', async () => {
       const command = Buffer.from(encodeConfiguration(FIRST));
       const { storage } = await open();
       await storage.persist(group({ entries: [{ index: 5, term: 1, kind: 'remove', command }] }), undefined);
@@ -257,13 +257,13 @@ describe('RaftStorage', () => {
         () => store.disk.corrupt(layout.entryKey(4), () => layout.encodeEntry(entry(4, 9))),
       ],
       ['a decreasing term', () => store.disk.corrupt(layout.entryKey(3), () => layout.encodeEntry(entry(3, 0)))],
-    ])('fails to open with %s', async (_, damage) => {
+    ])('Raft storage fails to open with %s', async (_, damage) => {
       damage();
       await expect(open()).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
       expect(warnings).toEqual([]);
     });
 
-    it('fails to open if an entry or the term is missing', async () => {
+    it('Raft storage fails to open if an entry or the term is missing', async () => {
       await store.write([{ type: 'del', key: layout.entryKey(3) }], { sync: true });
       await expect(open()).rejects.toThrow('entry 3 of the log is missing');
       await store.write([{ type: 'put', key: layout.entryKey(3), value: layout.encodeEntry(entry(3, 1)) }], {
@@ -284,7 +284,7 @@ describe('RaftStorage', () => {
       await storage.persist(group({ entries, hardState: { term: 1, votedFor: 7 } }), undefined);
     });
 
-    it('a local snapshot survives a crash once it is adopted, and replaces the entries it covers', async () => {
+    it('a local snapshot survives a crash once it is made the current snapshot, and replaces the entries it covers', async () => {
       const pointer = await stage(storage, mark, ['alpha', 'beta', 'gamma']);
       expect(pointer.chunks).toBe(2);
       expect(await storage.adopt(pointer)).toBe(true);
@@ -294,7 +294,7 @@ describe('RaftStorage', () => {
       expect(await collect(again.readSnapshot().records)).toEqual(['alpha', 'beta', 'gamma']);
     });
 
-    it('a staged snapshot is discarded after a crash if it was not adopted', async () => {
+    it('a staged snapshot is discarded after a crash if it had not become the current snapshot', async () => {
       await stage(storage, mark, ['alpha', 'beta', 'gamma']);
       const { recovered } = await crashAndOpen(new SeededRandom(1));
       expect(recovered.snapshot.index).toBe(0);
@@ -303,7 +303,7 @@ describe('RaftStorage', () => {
       expect(left.entries).toEqual([]);
     });
 
-    it('a snapshot older than the current one is not adopted', async () => {
+    it('a snapshot older than the current one does not replace it', async () => {
       const newer = await stage(storage, { index: 4, term: 1 }, ['new']);
       const older = await stage(storage, mark, ['old']);
       expect(await storage.adopt(newer)).toBe(true);
@@ -311,7 +311,7 @@ describe('RaftStorage', () => {
       expect(await collect(storage.readSnapshot().records)).toEqual(['new']);
     });
 
-    it('a snapshot stays readable for existing readers after the next one is adopted', async () => {
+    it('a snapshot stays readable for existing readers after a newer one replaces it', async () => {
       await storage.adopt(await stage(storage, mark, ['alpha', 'beta', 'gamma']));
       const pendingRead = storage.readSnapshot();
       await storage.adopt(await stage(storage, { index: 4, term: 1 }, ['delta']));
@@ -337,7 +337,7 @@ describe('RaftStorage', () => {
       expect((await crashAndOpen()).recovered.entries).toEqual([]);
     });
 
-    it('a snapshot is kept until its reader finishes, however many are adopted meanwhile', async () => {
+    it('a snapshot is kept until its reader finishes, however many newer snapshots replace it meanwhile', async () => {
       await storage.adopt(await stage(storage, mark, ['alpha', 'beta', 'gamma']));
       const pieces = storage.readSnapshot().records[Symbol.asyncIterator]();
       expect((await pieces.next()).value?.map(String)).toEqual(['alpha', 'beta']);
@@ -351,7 +351,7 @@ describe('RaftStorage', () => {
       expect(entries).toHaveLength(2);
     });
 
-    it('a snapshot stores the configuration as of its last entry', async () => {
+    it('a snapshot stores the quorum membership as of its last entry', async () => {
       const configuration = { voters: [present(VOTERS[1], 'voter')], learners: [present(VOTERS[0], 'voter')] };
       const writer = storage.stage(mark, configuration, 100);
       await storage.adopt(await writer.finish());
@@ -368,7 +368,7 @@ describe('RaftStorage', () => {
     });
   });
 
-  it('round-trips any log entry', () => {
+  it('any Raft log entry round-trips through its stored form', () => {
     const anyEntry = fc.record({
       index: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
       term: fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
@@ -382,7 +382,7 @@ describe('RaftStorage', () => {
     fc.assert(fc.property(anyEntry, (one) => expect(layout.decodeEntry(layout.encodeEntry(one))).toEqual(one)));
   });
 
-  it('detects a change to any single byte of an entry', () => {
+  it('detects a change to any single byte of a stored Raft log entry', () => {
     const value = layout.encodeEntry(entry(5, 3, 'some command'));
     for (let index = 0; index < value.length; index++) {
       expect(layout.decodeEntry(flip(index)(Buffer.from(value)))).toBe('corrupt');

@@ -98,7 +98,7 @@ describe('a quorum over gRPC', () => {
   let quorum: GrpcQuorum;
   afterEach(() => quorum.stop());
 
-  it('elects a leader, commits, fails over, and catches up the restarted old leader', async () => {
+  it('a quorum over gRPC elects a leader, commits, fails over, and catches up the restarted old leader', async () => {
     quorum = await GrpcQuorum.started(3);
     const first = await quorum.leader();
     await first.node.propose([Buffer.from('a'), Buffer.from('b')]);
@@ -117,7 +117,7 @@ describe('a quorum over gRPC', () => {
     expect(voters.every(({ lastContactMs }) => lastContactMs >= 0 && lastContactMs < 10_000)).toBe(true);
   });
 
-  it('adds a voter that knows only one bootstrap address, and removes the leader', async () => {
+  it('a quorum over gRPC adds a voter that knows only one bootstrap address, and removes the leader', async () => {
     quorum = await GrpcQuorum.started(3);
     const leader = await quorum.leader();
     await leader.node.propose([Buffer.from('a')]);
@@ -148,7 +148,7 @@ describe('a quorum over gRPC', () => {
     expect(next.node.status.voters.map(({ id }) => id)).not.toContain(leader.id);
   });
 
-  it('exchanges nothing with a node of another cluster at a voter’s address', async () => {
+  it('the Raft transport exchanges nothing with a node of another cluster at a voter’s address', async () => {
     quorum = await GrpcQuorum.started(3);
     const leader = await quorum.leader();
     const unknownNode = leader.id === 3 ? 2 : 3;
@@ -163,7 +163,7 @@ describe('a quorum over gRPC', () => {
     expect((await quorum.leader()).id).toBe(leader.id);
   });
 
-  it('rejects a stream meant for another cluster or node, with the reason', async () => {
+  it('the Raft transport rejects a stream meant for another cluster or node, with the reason', async () => {
     quorum = await GrpcQuorum.started(3);
     await quorum.leader();
     const connector = createConnector();
@@ -184,7 +184,7 @@ describe('a quorum over gRPC', () => {
     connector.close();
   });
 
-  it('ignores messages on a stream that has not begun with a handshake', async () => {
+  it('the Raft transport ignores messages on a stream that has not begun with a handshake', async () => {
     quorum = await GrpcQuorum.started(3);
     const leader = await quorum.leader();
     const { term } = leader.node.status;

@@ -56,7 +56,7 @@ describe('Link', () => {
     expect([old.written.length, received.length, link.isEmpty]).toEqual([2, 2, true]);
   });
 
-  it('cancels the oldest streams when a peer opens too many', () => {
+  it('a Raft peer link cancels the oldest streams when a peer opens too many', () => {
     const { link } = setUp();
     const streams = Array.from({ length: 6 }, () => new FakeStream());
     for (const stream of streams) link.attach(stream);
@@ -65,7 +65,7 @@ describe('Link', () => {
     expect(streams.every(({ cancelled }) => cancelled)).toBe(true);
   });
 
-  it('drops messages while the peer is not reading, so that memory stays bounded', () => {
+  it('a Raft peer link drops messages while the peer is not reading, so that memory stays bounded', () => {
     const { link } = setUp();
     const stream = new FakeStream();
     link.attach(stream);
@@ -77,7 +77,7 @@ describe('Link', () => {
     expect(stream.written).toHaveLength(1);
   });
 
-  it('cancels a stream that stops receiving responses', () => {
+  it('a Raft peer link cancels a stream that stops receiving responses', () => {
     const { link, time } = setUp();
     const stream = new FakeStream();
     link.attach(stream);

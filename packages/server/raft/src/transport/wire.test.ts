@@ -113,7 +113,7 @@ describe('messages between voters', () => {
     expect(fromProto({ term: 1, body: { $case: 'append', append } }, REMOTE, LOCAL)).toBeUndefined();
   });
 
-  it('an announcement carries the sender’s endpoint', () => {
+  it('a Raft announce message keeps the sender’s endpoint when it is encoded and decoded', () => {
     const sent = { type: 'announce', ...sender, term: 4, toEndpoint: 'b:1', endpoint: 'a:1' } as const;
     expect(fromProto(toProto(sent), REMOTE, LOCAL)).toEqual({ ...sent, toEndpoint: '' });
   });

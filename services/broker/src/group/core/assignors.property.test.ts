@@ -74,7 +74,7 @@ describe.each<[string, Assignor]>([
   ['uniform', uniformAssignor],
   ['range', rangeAssignor],
 ])('the %s assignor', (_name, assignor) => {
-  test('assigns every partition to one of its subscribers, for any previous assignment', () => {
+  test('the assignor assigns every partition to one of its subscribers, for any previous assignment', () => {
     fc.assert(
       fc.property(shapes, shapes, (first, second) => {
         const before = assignor.assign(inputOf(first));
@@ -86,7 +86,7 @@ describe.each<[string, Assignor]>([
     );
   });
 
-  test('computes the same assignment for any order of members and topics', () => {
+  test('the assignor computes the same assignment for any order of members and topics', () => {
     fc.assert(
       fc.property(shapes, shapes, (first, second) => {
         const input = inputOf(second, assignor.assign(inputOf(first)));
@@ -108,7 +108,7 @@ describe.each<[string, Assignor]>([
 });
 
 describe('the uniform assignor', () => {
-  test('balances to within one partition if all subscriptions are equal, even from an uneven assignment', () => {
+  test('the uniform assignor balances to within one partition if all subscriptions are equal, even from an uneven assignment', () => {
     fc.assert(
       fc.property(equalSubscriptions, equalSubscriptions, (first, second) => {
         const before = rangeAssignor.assign(inputOf(first));
@@ -118,7 +118,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('leaves no two members that differ by two partitions if moving partitions could reduce that', () => {
+  test('the uniform assignor leaves no two members that differ by two partitions if a move could reduce the difference', () => {
     fc.assert(
       fc.property(shapes, shapes, (first, second) => {
         const input = inputOf(second, uniformAssignor.assign(inputOf(first)));
@@ -134,7 +134,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('moves only as many partitions as balance requires when a member joins', () => {
+  test('the uniform assignor moves only as many partitions as balance requires when a member joins', () => {
     fc.assert(
       fc.property(equalSubscriptions, (shape) => {
         const before = uniformAssignor.assign(inputOf({ ...shape, members: shape.members.slice(1) }));
@@ -148,7 +148,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('moves no partition of the remaining members when a member leaves', () => {
+  test('the uniform assignor moves no partition of the remaining members when a member leaves', () => {
     fc.assert(
       fc.property(equalSubscriptions, (shape) => {
         fc.pre(shape.members.length > 1);
@@ -160,7 +160,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('assigns every partition to a member in a replica’s rack if that is balanced', () => {
+  test('the uniform assignor assigns every partition to a member in a replica’s rack if that is balanced', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 4 }),
@@ -175,7 +175,7 @@ describe('the uniform assignor', () => {
     );
   });
 
-  test('considers racks for new partitions, but does not move assigned partitions for rack locality', () => {
+  test('the uniform assignor considers racks for new partitions, but does not move assigned partitions for rack locality', () => {
     const members = [
       { topics: 1, rack: 1 },
       { topics: 1, rack: 2 },
@@ -191,7 +191,7 @@ describe('the uniform assignor', () => {
 });
 
 describe('the range assignor', () => {
-  test('assigns the same contiguous ranges for topics with the same partition count', () => {
+  test('the range assignor assigns the same contiguous ranges for topics with the same partition count', () => {
     const members = Array.from({ length: 3 }, () => ({ topics: 3, rack: 0 }));
     const assignment = rangeAssignor.assign(inputOf({ partitions: [7, 7], members, replicas: 0 }));
     const numbers = (id: string, topic: string) =>

@@ -188,7 +188,7 @@ test.each([false, true])(
   },
 );
 
-test('does not persist a generation whose record is too large, so a new coordinator does not know its members', () => {
+test('a generation whose record is too large is not persisted, so a new coordinator does not know its members', () => {
   const coordinator = createCoordinator();
   const a = new Member(coordinator, 'a');
   a.join();

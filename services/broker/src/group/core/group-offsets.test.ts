@@ -50,7 +50,7 @@ describe('committed offsets', () => {
     expect(committedOffset(coordinator, 1)).toBe(-1);
   });
 
-  test('only the partition’s owner can commit, at its assignment epoch or later', () => {
+  test('only the partition’s owner can commit its offset, at its assignment epoch or later', () => {
     const coordinator = createCoordinator(2);
     const [one, two] = [new TestMember(coordinator, 'one'), new TestMember(coordinator, 'two')];
     one.heartbeat();
@@ -71,7 +71,7 @@ describe('committed offsets', () => {
     expect(commit(coordinator, two, moved, 8, { memberEpoch: 1 })).toBe('STALE_MEMBER_EPOCH');
   });
 
-  test('rejects a commit or fetch with the wrong member id, incarnation or epoch', () => {
+  test('rejects an offset commit or fetch with the wrong member id, incarnation or epoch', () => {
     const coordinator = createCoordinator();
     const firstMember = new TestMember(coordinator, 'one', { incarnation: 1 });
     firstMember.heartbeat();
@@ -87,7 +87,7 @@ describe('committed offsets', () => {
     expect(errorNameOf(fetch({}))).toBeUndefined();
   });
 
-  test('ignores a late commit of a lower offset, but applies an explicit rewind', () => {
+  test('ignores a late offset commit of a lower offset, but applies an explicit rewind', () => {
     const coordinator = createCoordinator();
     const firstMember = new TestMember(coordinator, 'one');
     firstMember.heartbeat();
@@ -99,7 +99,7 @@ describe('committed offsets', () => {
     expect(committedOffset(coordinator, 0)).toBe(4);
   });
 
-  test('ignores late commits from before the latest rewind, even after a coordinator failover', () => {
+  test('ignores late offset commits from before the latest rewind, even after a coordinator failover', () => {
     const coordinator = createCoordinator();
     const firstMember = new TestMember(coordinator, 'one');
     firstMember.heartbeat();
@@ -165,7 +165,7 @@ describe('committed offsets', () => {
     expect(state(coordinator)).toBe('Empty');
   });
 
-  test('validates each partition of a commit independently', () => {
+  test('validates each partition of an offset commit independently', () => {
     const coordinator = createCoordinator(2);
     const firstMember = new TestMember(coordinator, 'one');
     firstMember.heartbeat();
@@ -210,7 +210,7 @@ describe('committed offsets', () => {
     );
   });
 
-  test('deletes offsets with their topic, but not because the broker’s metadata lags', () => {
+  test('committed offsets are deleted with their topic, but not when the topic is only missing from lagging metadata', () => {
     const coordinator = createCoordinator();
     commit(coordinator, new TestMember(coordinator, 'one'), 0, 9, nonMember);
     const behind = new TestMetadata();
@@ -221,7 +221,7 @@ describe('committed offsets', () => {
     expect(coordinator.shard.group('g')?.offsets.get(partitionKey(topicId, 0))).toBeUndefined();
   });
 
-  test('discards the offsets of a recreated topic, and reports the recreation until they would expire', () => {
+  test('the coordinator discards the offsets of a recreated topic, and reports the recreation until they would have expired', () => {
     const coordinator = createCoordinator(2, { settings: { offsetsRetentionMs: 3_600_000 } });
     for (const partition of [0, 1]) commit(coordinator, new TestMember(coordinator, 'one'), partition, 9, nonMember);
     const found = () => {
@@ -249,7 +249,7 @@ describe('committed offsets', () => {
     expect(coordinator.shard.group('g')).toBeUndefined();
   });
 
-  test('expires offsets and then the group, but not while a member subscribes to the topic', () => {
+  test('committed offsets and then their group expire, but not while a member subscribes to the topic', () => {
     const coordinator = createCoordinator(1, { settings: { offsetsRetentionMs: 3_600_000 } });
     const firstMember = new TestMember(coordinator, 'one');
     firstMember.heartbeat();

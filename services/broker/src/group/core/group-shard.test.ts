@@ -11,7 +11,7 @@ const orders = (coordinator: TestCoordinator, ...partitions: number[]) =>
   partitions.map((partition) => partitionKey(coordinator.metadata.topicId('orders'), partition));
 
 describe('joining and leaving', () => {
-  test('the first member gets all partitions at once', () => {
+  test('the first member of a group gets all partitions at once', () => {
     const coordinator = createCoordinator();
     const firstMember = new TestMember(coordinator, 'one');
     expect(firstMember.heartbeat()).toMatchObject({ memberEpoch: 1, heartbeatIntervalMs: 5_000 });
@@ -105,7 +105,7 @@ describe('joining and leaving', () => {
     ['INVALID_TOPIC_EXCEPTION', { topicNames: ['no/topic'] }],
     ['INVALID_REGULAR_EXPRESSION', { topicPattern: '(' }],
     ['UNSUPPORTED_ASSIGNOR', { serverAssignor: 'best' }],
-  ])('returns %s for a heartbeat with %j', (error, change) => {
+  ])('the coordinator returns %s for a heartbeat with %j', (error, change) => {
     const coordinator = createCoordinator();
     expect(errorNameOf(() => new TestMember(coordinator, 'one').heartbeat(change))).toBe(error);
     expect(coordinator.log).toEqual([]);
@@ -113,7 +113,7 @@ describe('joining and leaving', () => {
 });
 
 describe('member epochs', () => {
-  test('accepts the previous member epoch if the member owns only its assigned partitions', () => {
+  test('the coordinator accepts a member’s previous epoch if the member owns only its assigned partitions', () => {
     const coordinator = createCoordinator();
     const [one, two] = [new TestMember(coordinator, 'one'), new TestMember(coordinator, 'two')];
     converge(one, two);
@@ -124,7 +124,7 @@ describe('member epochs', () => {
     expect(errorNameOf(() => one.heartbeat({ memberEpoch: 3 }))).toBe('FENCED_MEMBER_EPOCH');
   });
 
-  test('sends the assignment again if the response was lost', () => {
+  test('the coordinator sends the assignment again if the response was lost', () => {
     const coordinator = createCoordinator();
     const firstMember = new TestMember(coordinator, 'one');
     coordinator.heartbeat(firstMember.request());
@@ -133,7 +133,7 @@ describe('member epochs', () => {
     expect(firstMember.heartbeat().assignment).toBeUndefined();
   });
 
-  test('fences a member’s old stream, and continues on the new one without a rebalance', () => {
+  test('the coordinator fences a member’s old stream, and continues on the new one without a rebalance', () => {
     const coordinator = createCoordinator();
     const firstMember = new TestMember(coordinator, 'one');
     firstMember.heartbeat();
@@ -153,7 +153,7 @@ describe('member epochs', () => {
 describe('a member that uses the Kafka protocol, without assignment versions', () => {
   const kafkaProtocol = { isUnversioned: true } as const;
 
-  test('a Kafka protocol member gets a lost assignment again, and confirms revocations by what it owns', () => {
+  test('a Kafka protocol member is resent a lost assignment, and confirms revocations through its list of owned partitions', () => {
     const coordinator = createCoordinator();
     const [one, two] = [
       new TestMember(coordinator, 'one', kafkaProtocol),
@@ -325,7 +325,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     }
   };
 
-  test('a client that rejoins after a broken stream gets its partitions once its old member misses a heartbeat', () => {
+  test('a client that rejoins after a broken stream gets its partitions once its previous membership misses a heartbeat', () => {
     const coordinator = createCoordinator();
     relayedMember(coordinator, 'old').heartbeat();
     const rejoined = relayedMember(coordinator, 'again');
@@ -347,7 +347,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     expect([rejoined.partitions, coordinator.shard.group('g')?.epoch]).toEqual([old.partitions, epoch]);
   });
 
-  test('a rejoining client displaces no member that sends heartbeats, is another client, or connects directly', () => {
+  test('a rejoining client does not evict a member that sends heartbeats, belongs to another client, or connects directly', () => {
     const coordinator = createCoordinator();
     const [alive, different, direct] = [
       relayedMember(coordinator, 'a'),
@@ -361,7 +361,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     expect(coordinator.shard.group('g')?.members.size).toBe(4);
   });
 
-  test('a rejoining client displaces no member whose heartbeats are late because the coordinator stalled', () => {
+  test('a rejoining client does not evict a member whose heartbeats are late because the coordinator stalled', () => {
     const coordinator = createCoordinator();
     for (const id of ['one', 'two']) relayedMember(coordinator, id).heartbeat();
     coordinator.advance(15_000);
@@ -408,7 +408,7 @@ describe('static members', () => {
     expect(() => coordinator.shard.deleteGroup('g')).toThrow(/static members \(1\) count/);
   });
 
-  test('rejects a join with the instance id of an active member', () => {
+  test('the coordinator rejects a join with the instance id of an active member', () => {
     const coordinator = createCoordinator();
     member(coordinator, 'one').heartbeat();
     expect(errorNameOf(() => member(coordinator, 'two').heartbeat())).toBe('UNRELEASED_INSTANCE_ID');
@@ -449,7 +449,7 @@ describe('static members', () => {
 });
 
 describe('topic changes', () => {
-  test('rebalances when a subscribed topic is expanded, created or deleted', () => {
+  test('a group rebalances when a subscribed topic is expanded, created or deleted', () => {
     const coordinator = createCoordinator(2);
     const firstMember = new TestMember(coordinator, 'one', { topicNames: ['orders', 'later'] });
     firstMember.heartbeat();
@@ -505,7 +505,7 @@ describe('topic changes', () => {
     expect(members.map((member) => member.partitions.length)).toEqual([2, 2, 2]);
   });
 
-  test('uses the assignor that most members prefer', () => {
+  test('a group uses the assignor that most members prefer', () => {
     const coordinator = createCoordinator(4);
     const members = ['one', 'two'].map((id) => new TestMember(coordinator, id, { serverAssignor: 'range' }));
     converge(...members);
@@ -530,7 +530,7 @@ describe('a partially written decision', () => {
 });
 
 describe('administration', () => {
-  test('lists, describes and deletes groups', () => {
+  test('the coordinator lists, describes and deletes groups', () => {
     const coordinator = createCoordinator(1);
     const firstMember = new TestMember(coordinator, 'one');
     firstMember.heartbeat();

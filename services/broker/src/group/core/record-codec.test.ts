@@ -23,7 +23,7 @@ test('decodes a group record from an earlier release, and encodes it to the same
   expect(hex(encodeGroupRecord(record).value)).toBe('080710051803');
 });
 
-test('encodes a tombstone with a null value', () => {
+test('a group record tombstone is encoded with a null value', () => {
   const encoded = encodeGroupRecord({ type: 'group', key: { groupId: 'g' }, value: undefined });
   expect([hex(encoded.key), encoded.value]).toEqual(['00030a0167', null]);
   expect(decodeGroupRecord(encoded).value).toBeUndefined();
@@ -33,10 +33,10 @@ test.each([
   ['has an unknown type', '00630a0167', 'type 99'],
   ['has no type', '00', 'type -1'],
   ['is truncated', '00030a05', 'Cannot decode'],
-])('rejects a key that %s', (_name, key, reason) => {
+])('rejects a group record key that %s', (_name, key, reason) => {
   expect(() => decodeGroupRecord({ key: bytes(key), value: null })).toThrow(reason);
 });
 
-test('rejects a value that cannot be decoded', () => {
+test('rejects a group record value that cannot be decoded', () => {
   expect(() => decodeGroupRecord({ key: bytes('00030a0167'), value: bytes('08') })).toThrow('Cannot decode');
 });

@@ -11,7 +11,7 @@ const keys = (coordinator: Coordinator, topic: string, ...partitions: number[]) 
 const member = (coordinator: Coordinator, id: string, ...ready: number[]) =>
   new TestMember(coordinator, id, { serverAssignor: 'range', ready: partitionsOf(coordinator, 'orders', ...ready) });
 
-test('a partition stays with its owner until the new owner is ready, even across a coordinator failover', () => {
+test('a partition stays with its owner until the new owner has restored its state, even across a coordinator failover', () => {
   const coordinator = createCoordinator(4);
   const [a, b] = [member(coordinator, 'a', 0, 1, 2, 3), member(coordinator, 'b', 3)];
   converge(a);
@@ -32,7 +32,7 @@ test('a partition stays with its owner until the new owner is ready, even across
   expect(b.partitions).toEqual(keys(coordinator, 'orders', 2, 3));
 });
 
-test('the partitions of a member that leaves are reassigned at once, and no others move', () => {
+test('the partitions of a member that leaves are reassigned at once, and no other partitions move', () => {
   const coordinator = createCoordinator(6);
   const [a, b, c] = [
     member(coordinator, 'a', 0, 1, 2),
@@ -73,7 +73,7 @@ test('partitions whose state no member has restored are reassigned at once', () 
   expect(b.partitions).toEqual(keys(coordinator, 'orders', 2, 3));
 });
 
-test('a member that does not report readiness gets its partitions at once', () => {
+test('a member that does not report state restoration progress gets its partitions at once', () => {
   const coordinator = createCoordinator(4);
   const a = member(coordinator, 'a', 0, 1, 2, 3);
   const plain = new TestMember(coordinator, 'b', { serverAssignor: 'range' });

@@ -115,7 +115,7 @@ test('a consumer gets consecutive records from one partition, and a backlog star
   expect(new Set(served).size).toBe(20);
 });
 
-test('a dead letter is written once, even if it is the last record of its partition', () => {
+test('each record is due for the dead-letter topic only until it is written there, even the last record of a partition', () => {
   const { sharePartition } = partition('t', 2);
   member('m', ['t'], 10);
   dispatch();
@@ -128,7 +128,7 @@ test('a dead letter is written once, even if it is the last record of its partit
   expect([...core.deadLetters()]).toEqual([]);
 });
 
-test('distributes records within each consumer’s limit, from the higher-priority topic first', () => {
+test('a share group distributes records within each consumer’s limit, from the higher-priority topic first', () => {
   partition('urgent', 3);
   partition('other', 5);
   member('one', ['urgent', 'other'], 10);
@@ -177,7 +177,7 @@ test('a partition delivers no more records at once than its record lock limit', 
   expect(dispatch()).toEqual({});
 });
 
-test('holds 100,000 delayed records in little memory, and releases them in order of due time', () => {
+test('a share group holds 100,000 delayed records in little memory, and releases them in order of due time', () => {
   const count = 100_000;
   const waiting = partition('t', 0);
   const before = process.memoryUsage().arrayBuffers;
@@ -233,7 +233,7 @@ describe('share group limits', () => {
     core = new ShareShard({ ...DEFAULT_SHARE_SETTINGS, ...change }, allGroups);
   };
 
-  test('rejects a setting outside the limits, and clamps a stored one', () => {
+  test('rejects a share group setting outside the limits, and clamps a stored one', () => {
     limited({
       deliveryCountLimits: { min: 2, max: 10 },
       recordLockDurationLimits: { min: 15_000, max: 60_000 },
@@ -254,7 +254,7 @@ describe('share group limits', () => {
     expect(core.group('old')?.settings).toMatchObject({ deliveryCountLimit: 10, recordLockDurationMs: 15_000 });
   });
 
-  test('creates no share group beyond the maximum number, through any request', () => {
+  test('no request can create a share group beyond the maximum number of groups', () => {
     let others = 1;
     limited({ maxGroups: 2 }, () => others + core.size);
     write(core.alterConfig('g', settings({}), image));
@@ -268,7 +268,7 @@ describe('share group limits', () => {
   });
 });
 
-test('a record whose redelivery would come after its retention is appended again, and keeps its delivery count', () => {
+test('a record that retention would delete before its redelivery is appended again, and keeps its delivery count', () => {
   const retention = { retentionMs: 5_000, isUncertain: false };
   core = new ShareShard(DEFAULT_SHARE_SETTINGS, undefined, () => retention);
   const settings = v1.ShareGroupSettings.create({ recordLockDurationMs: 1_000, retryBackoffMs: 3_000 });
@@ -288,7 +288,7 @@ test('a record whose redelivery would come after its retention is appended again
   expect(write(core.dispatch('g', NOW))[0]?.entries).toMatchObject([{ offset: 2, deliveries: 2 }]);
 });
 
-test('a record’s lock starts when the record is sent, not when it is dispatched', () => {
+test('a record’s lock starts when the record is sent to the consumer, not when it is assigned to it', () => {
   const orders = partition('t', 1);
   member('m', ['t'], 1);
   dispatch();
@@ -375,7 +375,7 @@ describe('prefetched records', () => {
   });
 
   test.each(['in order', 'all at once'])(
-    'drops only the poison record that crashes a consumer that processes records %s',
+    'a share group drops only the poison record that crashes a consumer, when records are processed %s',
     (mode) => {
       const POISON = 4;
       const accepted: number[] = [];
@@ -399,7 +399,7 @@ describe('prefetched records', () => {
     },
   );
 
-  test('counts a delivery of prefetched records once the consumer has acknowledged a later one', () => {
+  test('a prefetched record counts as delivered once the consumer has acknowledged a later record', () => {
     member('m', ['t'], 4);
     push();
     acknowledge(ACCEPT, 1);
@@ -411,7 +411,7 @@ describe('prefetched records', () => {
     ]);
   });
 
-  test('counts a delivery for every record that the consumer explicitly requested', () => {
+  test('every record that a consumer explicitly requested counts as delivered, even if its lock expires', () => {
     const consumer = member('m', ['t'], 10);
     consumer.demand = 2;
     push();

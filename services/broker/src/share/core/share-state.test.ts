@@ -109,7 +109,7 @@ test('writing an older share group state completely replaces a newer one', () =>
   expect(cluster.state).toEqual(empty);
 });
 
-test('drops the state of records beyond the end of the mirror', () => {
+test('copied share group state omits records beyond the end of the mirror', () => {
   const pages = [
     { page: 0, finished: Buffer.from([0b1111_0000]), tries: [{ index: 9, deliveries: 1, dueMs: 0, deadReason: '' }] },
     { page: 1, finished: Buffer.from([1]), tries: [] },
@@ -122,7 +122,7 @@ test('drops the state of records beyond the end of the mirror', () => {
   expect(clipped(state, 3)).toMatchObject({ startOffset: 3, pages: [] });
 });
 
-test('rejects writing state to a group with active consumers, or mirrored state to a regular topic', () => {
+test('rejects writing share state to a group with active consumers, or mirrored share state to a regular topic', () => {
   const cluster = new Cluster();
   cluster.work();
   const { state } = cluster;

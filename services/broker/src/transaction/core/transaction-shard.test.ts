@@ -101,7 +101,7 @@ test('fences a producer that re-initializes after another producer has taken its
   expect(end(second, true).producerEpoch).toBe(second.producerEpoch + 1);
 });
 
-test('remembers a producer’s initial epoch until the coordinator aborts its transaction', () => {
+test('the coordinator remembers the epoch that a producer started with, until the coordinator aborts its transaction', () => {
   const initialEpoch = () => core.find(ID)?.beganEpoch;
   const first = init();
   add(first);
@@ -166,7 +166,7 @@ test('expires an idle transactional id, but not while a transaction is open', ()
   expect(core.size).toBe(0);
 });
 
-test('omits the completion record if the next transaction starts at once', () => {
+test('the coordinator writes no completion record for a transaction if the next transaction starts at once', () => {
   const states = () => log.map(({ value }) => value?.state);
   const first = init();
   add(first);
@@ -212,7 +212,7 @@ describe('a prepared transaction', () => {
     expect(prepare(producer)).toBe(state);
   });
 
-  test('commits a prepared transaction idempotently when given its state token', () => {
+  test('a prepared transaction is committed, idempotently, by a request with the token that preparing it returned', () => {
     expect(complete(state)).toBe(true);
     expect(complete(state)).toBe(true);
     notifyParticipants();
@@ -222,11 +222,14 @@ describe('a prepared transaction', () => {
     expect(complete(state)).toBeUndefined();
   });
 
-  test.each(['', '7:99', '8:0'])('aborts a prepared transaction when given a different state token: "%s"', (kept) => {
-    expect(complete(kept)).toBe(false);
-    expect(stateNow()).toBe(State.PREPARE_ABORT);
-    expect(() => end(producer, true)).toThrow(rejectionOf('INVALID_TXN_STATE'));
-  });
+  test.each(['', '7:99', '8:0'])(
+    'a prepared transaction is aborted by a request with a token other than its own: "%s"',
+    (kept) => {
+      expect(complete(kept)).toBe(false);
+      expect(stateNow()).toBe(State.PREPARE_ABORT);
+      expect(() => end(producer, true)).toThrow(rejectionOf('INVALID_TXN_STATE'));
+    },
+  );
 
   test('a producer can commit its own prepared transaction', () => {
     end(producer, true);
@@ -243,7 +246,7 @@ describe('a prepared transaction', () => {
     expect(complete('')).toBe(false);
   });
 
-  test('aborts an open transaction that was never prepared, and rejects a malformed state token', () => {
+  test('a request to complete a transaction that was never prepared aborts it, and a malformed token is rejected', () => {
     end(producer, true);
     notifyParticipants();
     const next = init();
@@ -264,7 +267,7 @@ function writesTo(producer: ProducerIdentity, partition: number, { registers = f
 }
 
 describe('a producer of single-batch transactions', () => {
-  test('registers each partition of a single-batch producer once, without opening a transaction', () => {
+  test('the coordinator registers each partition of a producer of single-batch transactions once, and opens no transaction', () => {
     const producer = init();
     writesTo(producer, 0);
     writesTo(producer, 1);
@@ -275,7 +278,7 @@ describe('a producer of single-batch transactions', () => {
     expect(pendingNotifications()).toEqual([]);
   });
 
-  test('fences a single-batch producer on all its partitions before another starts, even after a failover', () => {
+  test('a producer of single-batch transactions is fenced on all its partitions before its successor starts, even after a failover', () => {
     const first = init();
     writesTo(first, 0);
     writesTo(first, 1);
@@ -289,7 +292,7 @@ describe('a producer of single-batch transactions', () => {
     expect(requestInit()).toMatchObject({ kind: 'ready' });
   });
 
-  test('notifies a single-batch producer’s partitions of the new epoch when a regular transaction ends', () => {
+  test('when a regular transaction ends, the partitions registered for single-batch transactions are notified of the new epoch', () => {
     const producer = init();
     writesTo(producer, 1);
     add(producer);
@@ -302,7 +305,7 @@ describe('a producer of single-batch transactions', () => {
     expect(pendingNotifications()).toEqual([[[1], false]]);
   });
 
-  test('a single-batch producer’s transactional id does not expire while it writes', () => {
+  test('the transactional id of a producer of single-batch transactions does not expire while the producer writes', () => {
     const producer = init();
     for (let day = 0; day < 20; day++) {
       writesTo(producer, 0);
@@ -323,7 +326,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     writesTo(producer, 0, { registers: true });
   });
 
-  test('commits or aborts on all registered partitions through the coordinator', () => {
+  test('a transaction that leaders may commit can also be committed or aborted by the coordinator, on all registered partitions', () => {
     add(producer);
     writesTo(producer, 1, { registers: true });
     const next = end(producer, true);
@@ -334,7 +337,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expect(pendingNotifications()).toEqual([[[1], false]]);
   });
 
-  test('aborts a transaction only once a leader reports it open for longer than its timeout', () => {
+  test('the coordinator aborts a transaction only once a partition leader reports it open for longer than its timeout', () => {
     const { producerId, producerEpoch } = producer;
     expect(expire(producer, 300)).toEqual([{ producerId, leftMs: 700 }]);
     expect(expire({ producerId, producerEpoch: producerEpoch + 1 }, 5_000)).toEqual([]);
@@ -344,7 +347,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expect(() => end(producer, true)).toThrow(expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }));
   });
 
-  test('can prepare a transaction that only partition leaders know of, which then never times out', () => {
+  test('a transaction that only partition leaders know of can be prepared, and then never times out', () => {
     const request = { transactionalId: ID, ...producer };
     const now = { wallMs, monotonicMs };
     expect(write(core.prepare(request, now))).toBe('');
@@ -364,7 +367,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     );
   });
 
-  test('partitions stay registered for a producer’s next transaction, and fence it when it is replaced', () => {
+  test('partitions stay registered for a producer’s next transaction, and are notified when a new producer fences it', () => {
     const next = end(producer, true, true);
     expect([...core.pendingCompletions()]).toMatchObject([{ keepsPartitions: true }]);
     // A partition that was notified early may already have accepted the next transaction.
@@ -382,7 +385,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expect(requestInit()).toMatchObject({ kind: 'ready' });
   });
 
-  test('notifies groups that stay registered across transactions of each outcome', () => {
+  test('a consumer group that stays registered across a producer’s transactions is notified of each outcome', () => {
     add(producer);
     const next = end(producer, true, true);
     notifyParticipants([], ['g']);
@@ -411,7 +414,7 @@ describe('a producer that keeps its epoch', () => {
   };
   const client = { producerId: 7, producerEpoch: 0 };
 
-  test('a producer that keeps its epoch waits for its previous transaction’s markers, however long they take', () => {
+  test('a producer that keeps its epoch across transactions waits for its previous transaction’s markers, however long they take', () => {
     initKept();
     expect(addKept(client)).toEqual({ kind: 'ready', ...client });
     end(client, false);

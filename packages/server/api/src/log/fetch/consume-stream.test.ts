@@ -230,7 +230,7 @@ describe.each([
     for (const partition of [0, 1, 2]) log.write(partition, 'old');
   });
 
-  test('reports a partition without a leader, reads the others, and delivers its records later', async () => {
+  test('Consume reports a leaderless partition, reads the others, and delivers that partition’s records later', async () => {
     log.makeUnavailable(2);
     const client = new Client(log, { start: earliest });
     await flushEvents();
@@ -241,7 +241,7 @@ describe.each([
     expect(client.closed).toBeUndefined();
   });
 
-  test('resumes a partition at the same position after it loses its leader', async () => {
+  test('Consume resumes a partition at the same position after the partition was leaderless', async () => {
     const client = new Client(log, { start: earliest });
     await flushEvents();
     log.makeUnavailable(1);
@@ -252,7 +252,7 @@ describe.each([
     expect(client.received.slice(3)).toEqual(['1 LEADER_NOT_AVAILABLE', '0:beside', '1 is back', '1:new']);
   });
 
-  test('a reader that starts at the end does not miss records written as the leader returns', async () => {
+  test('a reader that starts at the log end misses no records that are written just as the leader comes back', async () => {
     log.makeUnavailable(2);
     log.time.advance(5);
     const client = new Client(log, {});
@@ -264,7 +264,7 @@ describe.each([
     expect(client.received.sort()).toEqual(['2 LEADER_NOT_AVAILABLE', '2 is back', '2:first']);
   });
 
-  test('fails the call instead of reporting the end while a partition stays unreadable', async () => {
+  test('Consume fails, instead of reporting the end of the topic, while a partition stays unreadable', async () => {
     log.makeUnavailable(2);
     const client = new Client(log, { start: earliest, stopAtEnd: true });
     await flushEvents();
@@ -278,7 +278,7 @@ describe.each([
     expect(log.failures).toEqual(['LEADER_NOT_AVAILABLE']);
   });
 
-  test('reaches the end if an unreadable partition recovers in time', async () => {
+  test('Consume reaches the end of the topic if an unreadable partition recovers in time', async () => {
     log.makeUnavailable(2);
     const client = new Client(log, { start: earliest, stopAtEnd: true });
     await flushEvents();
@@ -327,7 +327,7 @@ describe('resuming', () => {
     log.time.advance(5);
   });
 
-  test('a reader from the end gets its positions immediately, and misses nothing between two calls', async () => {
+  test('a reader that starts at the log end gets its positions immediately, and misses nothing between two Consume calls', async () => {
     const first = await connect({});
     expect(Object.fromEntries(first.offsets)).toEqual({ 0: 2, 1: 1 });
     log.write(0, 'seen');
@@ -337,7 +337,7 @@ describe('resuming', () => {
     expect((await connect({ positions })).received).toEqual(['0:gap', '1:gap']);
   });
 
-  test('combines records of several partitions in one message, and a resume does not skip unsent ones', async () => {
+  test('Consume combines records of several partitions in one message, and a resume does not skip unsent ones', async () => {
     const first = await connect({});
     const before = first.messages;
     for (const partition of [0, 1]) log.write(partition, 'together');
@@ -347,7 +347,7 @@ describe('resuming', () => {
     expect((await connect({ positions: first.disconnect() })).received).toEqual(['0:unsent']);
   });
 
-  test('resumes a partition that had no leader and no position from the time of the first call', async () => {
+  test('a resumed Consume call reads a partition that had no leader and no position from the time of the first call', async () => {
     log.makeUnavailable(1);
     const positions = (await connect({})).disconnect();
     log.makeAvailable(1);
@@ -357,7 +357,7 @@ describe('resuming', () => {
     expect([resumed, (await connect({ positions })).received]).toEqual([['1:gap'], ['1:gap']]);
   });
 
-  test('reads added partitions from their start, both during a call and after a resume', async () => {
+  test('Consume reads newly added partitions from their start, both during a call and after a resume', async () => {
     const first = await connect({});
     log.addPartition();
     log.write(2, 'during');
@@ -369,7 +369,7 @@ describe('resuming', () => {
     expect((await connect({ positions })).received).toEqual(['3:after']);
   });
 
-  test('advances the position past offsets without records', async () => {
+  test('Consume advances the position past offsets without records', async () => {
     const client = await connect({});
     log.writeMarker(1);
     log.time.advance(1_000);
@@ -395,7 +395,7 @@ describe('resuming', () => {
     ['INVALID_REQUEST', { partitions: positionsOf([0, 1]) }, [1]],
     ['OFFSET_OUT_OF_RANGE', { partitions: positionsOf([0, -1]) }, []],
     ['UNKNOWN_TOPIC_OR_PARTITION', { partitions: positionsOf([2, 0]) }, []],
-  ])('fails with %s for the positions %j', async (name, positions, partitions) => {
+  ])('Consume fails with %s for the resume positions %j', async (name, positions, partitions) => {
     expect((await connect({ partitions, positions: v1.ConsumePositions.create(positions) })).closed).toBe(name);
   });
 });

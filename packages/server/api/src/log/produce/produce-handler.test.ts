@@ -92,7 +92,7 @@ describe('produce responses', () => {
     });
   }
 
-  it('sends one response, in entry order, when all entries complete quickly', () => {
+  it('Produce sends one response, in entry order, when all entries complete quickly', () => {
     submit(true);
     rig.respond(2, 0);
     rig.time.advance(19);
@@ -101,7 +101,7 @@ describe('produce responses', () => {
     expect(responses).toEqual(['last 0,1,2,3']);
   });
 
-  it('sends partial responses when some entries are slow', () => {
+  it('Produce sends partial responses when some entries are slow', () => {
     submit(true);
     rig.respond(3);
     rig.time.advance(19);
@@ -116,7 +116,7 @@ describe('produce responses', () => {
     expect(responses).toEqual(['early 3', 'early 0,2', 'last 1']);
   });
 
-  it('sends one response to a client that does not accept partial responses, however long it takes', () => {
+  it('Produce sends one response to a client that does not accept partial responses, however long it takes', () => {
     submit(false);
     rig.respond(0, 1, 2);
     rig.time.advance(1_000);
@@ -139,7 +139,7 @@ describe('memory accounting of entries', () => {
     expect(rig.budget.usedBytes).toBe(0);
   });
 
-  it('releases the memory of a produce entry that is still being written after its response, once written', async () => {
+  it('a produce entry that is still being written after its response releases its memory once the write completes', async () => {
     const rig = new Rig();
     const response = produce(rig);
     rig.receipts[0]?.appended();
@@ -150,7 +150,7 @@ describe('memory accounting of entries', () => {
     expect(rig.budget.usedBytes).toBe(0);
   });
 
-  it('counts empty records toward the write memory limit too', () => {
+  it('empty records also count toward the memory limit for produce requests', () => {
     const rig = new Rig();
     const records = Array.from({ length: 10 }, () => v1.Record.create());
     const entry = { topic: 'orders', partition: 0, payload: { $case: 'records' as const, records: { records } } };
@@ -175,7 +175,7 @@ describe('a request that times out in the queue', () => {
     expect(rig.budget.usedBytes).toBe(0);
   });
 
-  it('does not write a queued request that is admitted just as its timeout expires', async () => {
+  it('does not write a queued produce request that is admitted just as its timeout expires', async () => {
     const rig = new Rig();
     const first = produceLarge(rig);
     rig.time.after(30_000, () => rig.respond(0));
@@ -188,7 +188,7 @@ describe('a request that times out in the queue', () => {
   });
 });
 
-it('rejects entries for internal topics, and writes the other entries', async () => {
+it('Produce rejects entries for internal topics, and writes the other entries', async () => {
   const rig = new Rig();
   const response = rig.handler.produce(
     request([{ ...batchEntry(Buffer.alloc(1)), topic: '__consumer_offsets' }, batchEntry(Buffer.alloc(1))]),
@@ -202,7 +202,7 @@ it('rejects entries for internal topics, and writes the other entries', async ()
   ]);
 });
 
-it('rejects transactional records that are not sent as batches', async () => {
+it('Produce rejects transactional records that are not sent as batches', async () => {
   const rig = new Rig();
   const records = {
     topic: 'orders',

@@ -29,7 +29,7 @@ function createBudget(more: { readonly streamBytes?: number; readonly callerByte
 }
 
 describe('per-caller limits', () => {
-  it('a stalled caller holds two thirds of the write memory, and the next one two thirds of the rest', () => {
+  it('a stalled caller can hold two thirds of the produce memory budget, and a second caller two thirds of the rest', () => {
     const { budget, caller } = createBudget();
     const fill = () => {
       const greedy = caller();
@@ -67,7 +67,7 @@ describe('per-caller limits', () => {
     expect(budget.usedBytes).toBe(0);
   });
 
-  it('admits a request larger than the write memory limit when no other request is being written', () => {
+  it('admits a produce request larger than the write memory limit when no other request is being written', () => {
     const { caller } = createBudget();
     const [large, other] = [caller(), caller()];
     expect(large.admit(5_000)).toBeUndefined();
@@ -126,7 +126,7 @@ describe('per-stream limits', () => {
     expect([early.paused, late.paused]).toEqual([false, false]);
   });
 
-  it('resumes a paused stream when other callers release memory', () => {
+  it('resumes a paused produce stream when other callers release memory', () => {
     const { caller } = createBudget();
     const [first, second] = [caller(), caller()];
     const paused = new Stream();
@@ -140,7 +140,7 @@ describe('per-stream limits', () => {
 });
 
 describe('the total budget', () => {
-  it('notifies once when all requests, including zero-byte ones, have released their memory', () => {
+  it('the write memory budget notifies its listener once when all requests, even zero-byte ones, have been released', () => {
     const { budget, caller } = createBudget();
     let notifications = 0;
     budget.whenEmpty(() => (notifications += 1));
@@ -171,7 +171,7 @@ describe('the total budget', () => {
     expect(budget.usedBytes).toBe(0);
   });
 
-  it('detects that more memory is released than was acquired (B1)', () => {
+  it('the write memory budget detects that more memory is released than was acquired (B1)', () => {
     const account = createBudget().caller();
     account.take(2);
     expect(() => account.give(3)).toThrow('B1');
@@ -181,7 +181,7 @@ describe('the total budget', () => {
     expect(() => weightless.give(0)).toThrow('B1');
   });
 
-  it('stays within the memory limit, and leaves no paused stream or queued call after all is released (B3)', async () => {
+  it('the write memory budget stays within the memory limit, and leaves no paused stream or queued call after all is released (B3)', async () => {
     const step = fc.record({
       caller: fc.nat(2),
       bytes: fc.integer({ min: 0, max: 400 }),

@@ -153,7 +153,7 @@ function settle(client: ModelClient): void {
   }
 }
 
-test('under random events, pushes only permitted records and commits partitions before releasing them', () => {
+test('under random events, a subscription pushes only permitted records and commits partitions before releasing them', () => {
   // ModelClient checks PU1 to PU3, AS1 to AS3, SU1 and SU2 at every step.
   fc.assert(
     fc.property(settings, actionSequences(250), (given, actions) => {
@@ -171,7 +171,7 @@ test('under random events, pushes only permitted records and commits partitions 
   );
 });
 
-test('commits the offsets of acknowledged records in time', () => {
+test('a subscription commits the offsets of acknowledged records in time', () => {
   fc.assert(
     fc.property(actionSequences(150), (actions) => {
       const client = new ModelClient({ autoOffsetReset: 'earliest', autoCommitIntervalMs: 1_000 });
@@ -191,7 +191,7 @@ test('commits the offsets of acknowledged records in time', () => {
   );
 });
 
-test('eventually pushes all available records, given enough credit', () => {
+test('a subscription eventually pushes all available records, given enough credit', () => {
   fc.assert(
     fc.property(settings, actionSequences(150), (given, actions) => {
       const client = new ModelClient({ ...given, autoOffsetReset: 'earliest' });

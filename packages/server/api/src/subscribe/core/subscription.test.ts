@@ -52,7 +52,7 @@ describe('seeks and concurrent commits', () => {
     expect(client.committed.get('t-0')).toBe(14);
   });
 
-  test('commits records acknowledged before a seek as a normal commit while its offset lookup is pending', () => {
+  test('while a seek’s offset lookup is pending, records acknowledged before the seek are committed without a rewind', () => {
     const client = new ModelClient({ autoCommitIntervalMs: 1_000 });
     client.join();
     client.committed.set('t-0', 20);
@@ -122,7 +122,7 @@ describe('seeks and concurrent commits', () => {
     expect(client.committed.get('t-0')).toBe(24);
   });
 
-  test('lowers the committed offset if the client resumes from a position below the committed offset', () => {
+  test('a subscription lowers the committed offset if the client resumes from a position below the committed offset', () => {
     const resumed = [{ ...P, topicId: 'id of t', offset: 5, leaderEpoch: -1, metadata: '' }];
     const client = new ModelClient({ autoCommitIntervalMs: 1_000, resumed });
     client.join();
@@ -136,7 +136,7 @@ describe('seeks and concurrent commits', () => {
     expect(client.committed.get('t-0')).toBe(8);
   });
 
-  test('applies a seek of several partitions atomically', () => {
+  test('a subscription applies a seek of several partitions atomically', () => {
     const client = new ModelClient({ autoCommitIntervalMs: undefined });
     client.join();
     for (const key of ['t-0', 't-1']) client.committed.set(key, 20);
@@ -170,7 +170,7 @@ test('with at-most-once delivery, a revocation rewinds the commit for records th
   expect(client.pushes).toEqual([]);
 });
 
-test('rereads from the committed offset a partition that is reassigned while its commit is in flight', () => {
+test('a subscription rereads from the committed offset a partition that is reassigned while its commit is in flight', () => {
   const client = new ModelClient({ autoCommitIntervalMs: 1_000 });
   client.join();
   client.committed.set('t-0', 20);
@@ -190,7 +190,7 @@ test('rereads from the committed offset a partition that is reassigned while its
   expect(client.takeMessages('assigned')).toHaveLength(2);
 });
 
-test('identifies a partition by topic id, not by a topic with the same name', () => {
+test('a subscription identifies a partition by topic id, not by a topic with the same name', () => {
   const client = new ModelClient({ autoCommitIntervalMs: undefined });
   client.join();
   client.committed.set('t-0', 20);
@@ -204,7 +204,7 @@ test('identifies a partition by topic id, not by a topic with the same name', ()
   expect(paused('', 'id of t')).toBe(true);
 });
 
-test('backs off before retrying a commit for a topic that the coordinator does not know', () => {
+test('a subscription backs off before retrying a commit for a topic that the coordinator does not know', () => {
   const client = atMostOnce();
   client.deliverTo(P, 3);
   client.completeCommit('unknown');
@@ -215,7 +215,7 @@ test('backs off before retrying a commit for a topic that the coordinator does n
   expect(client.pushes.map(({ chunk }) => chunk.nextOffset)).toEqual([23]);
 });
 
-test('a lost membership ends a seek that is waiting for another partition', () => {
+test('losing group membership ends a seek that is waiting for another partition', () => {
   const client = new ModelClient();
   client.join();
   for (const key of ['t-0', 't-1']) client.committed.set(key, 20);
@@ -227,7 +227,7 @@ test('a lost membership ends a seek that is waiting for another partition', () =
   expect(client.fetches.size).toBe(0);
 });
 
-test('delivers records from partitions in round-robin order', () => {
+test('a subscription delivers records from partitions in round-robin order', () => {
   const client = new ModelClient({ creditMode: 'explicit', credit: { records: 0, bytes: 0 } });
   client.join();
   for (const key of ['t-0', 't-1']) client.committed.set(key, 0);
@@ -238,7 +238,7 @@ test('delivers records from partitions in round-robin order', () => {
   expect(client.pushes.map(({ partition }) => partition.partition)).toEqual([0, 1, 0, 1]);
 });
 
-test('does not treat a client as silent while its stream is paused for pending commits', () => {
+test('a client does not exceed the max poll interval while the server has paused its stream for pending commits', () => {
   const client = new ModelClient({ autoCommitIntervalMs: undefined, maxPollIntervalMs: 2_000 });
   client.join();
   client.committed.set('t-0', 20);
@@ -256,7 +256,7 @@ test('does not treat a client as silent while its stream is paused for pending c
   expect(client.left?.error?.errorName).toBe('UNKNOWN_MEMBER_ID');
 });
 
-test('rejects only the invalid position of a commit, and commits the others', () => {
+test('an offset commit with one invalid position is rejected only for that position, and commits the others', () => {
   const client = new ModelClient({ autoCommitIntervalMs: 1_000, autoOffsetReset: 'none' });
   client.join();
   client.committed.set('t-1', 20);
@@ -291,7 +291,7 @@ test('a leaving client gets responses to its commits even if the coordinator doe
   expect(client.left).toMatchObject({ error: undefined });
 });
 
-test('responds to a commit once, with a result for each position, even if the membership is lost', () => {
+test('an offset commit gets one response, with a result for each position, even if the membership is lost', () => {
   const client = new ModelClient({ autoCommitIntervalMs: undefined });
   client.join();
   client.committed.set('t-0', 20);

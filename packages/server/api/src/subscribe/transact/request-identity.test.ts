@@ -14,17 +14,17 @@ function identify(value: string, memberId: string, offset: number): RequestIdent
 
 const committed = (...calls: RequestIdentity[]): Buffer => Buffer.concat(calls.flatMap(({ digest }) => digest ?? []));
 
-test('a group member’s Transact call repeats its last commit if the records and offsets are equal', () => {
+test('a group member’s Transact call is a duplicate of its last commit if the records and offsets are equal', () => {
   const last = committed(identify('a', 'm', 1));
   expect(identify('a', 'm', 1).isAmong(last)).toBe(true);
   expect(identify('b', 'm', 1).isAmong(last)).toBe(false);
   expect(identify('a', 'm', 2).isAmong(last)).toBe(false);
 });
 
-test('a member that replays earlier records is not deduplicated', () => {
+test('a Transact call that repeats a commit older than the member’s last one is not treated as a duplicate', () => {
   expect(identify('a', 'm', 1).isAmong(committed(identify('a', 'm', 1), identify('b', 'm', 2)))).toBe(false);
 });
 
-test('a call without a group member is never deduplicated', () => {
+test('a Transact call that names no group member is never deduplicated by its content', () => {
   expect(identify('a', '', 1).digest).toBeUndefined();
 });

@@ -36,7 +36,7 @@ function start() {
   return { audit, topic, written, change };
 }
 
-test('writes queued audit records once and in order after an outage, and records how many were dropped', async () => {
+test('the audit log writes queued audit records once and in order after an outage, and records how many were dropped', async () => {
   const { topic, written, change } = start();
   topic.losesResponses = true;
   const padding = 'x'.repeat(MAX_RECORD_BYTES / 2);
@@ -67,7 +67,7 @@ test('summarizes a flood of authentication failures without hiding those from ot
   ]);
 });
 
-test('writes nothing below the required feature level, and closes even if the topic is unavailable', async () => {
+test('the audit log writes nothing below the required feature level, and closes even if the topic is unavailable', async () => {
   const { audit, topic, written, change } = start();
   topic.isSupported = false;
   change('early');

@@ -6,7 +6,7 @@ import { configureTopology } from './topology.js';
 
 const { StreamsStatusCode } = v1;
 
-test('assigns tasks evenly after the initial rebalance delay', () => {
+test('a streams group assigns tasks evenly after the initial rebalance delay', () => {
   const coordinator = streamsCoordinator(4, { initialRebalanceDelayMs: 3_000 });
   const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
@@ -20,7 +20,7 @@ test('assigns tasks evenly after the initial rebalance delay', () => {
   expect(a.active.filter((key) => key.startsWith('active/1/'))).toHaveLength(2);
 });
 
-test('moves a task only after its owner has released it', () => {
+test('a streams group moves a task only after its owner has released it', () => {
   const coordinator = streamsCoordinator();
   const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
@@ -43,7 +43,7 @@ test('moves a task only after its owner has released it', () => {
   expect([...a.tasks].filter((key) => b.tasks.has(key))).toEqual([]);
 });
 
-test('removes a member whose session expires or that releases its tasks too late', () => {
+test('a streams group removes a member whose session expires or that releases its tasks too late', () => {
   const coordinator = streamsCoordinator();
   const [a, b] = [
     new TestInstance(coordinator, 'a', { rebalanceTimeoutMs: 10_000 }),
@@ -76,7 +76,7 @@ test('removes a member whose session expires or that releases its tasks too late
   expect(coordinator.shard.listGroups(new Set()).response).toMatchObject([{ state: 'Empty', protocolType: 'streams' }]);
 });
 
-test('resends a lost response, and fences a member with an older epoch', () => {
+test('a streams group resends a lost response, and fences a member with an older epoch', () => {
   const coordinator = streamsCoordinator();
   const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
@@ -102,7 +102,7 @@ test('resends a lost response, and fences a member with an older epoch', () => {
   expect(b.active).toHaveLength(8);
 });
 
-test('reports missing source topics, and lists the internal topics to create with their partition counts', () => {
+test('a streams group reports missing source topics, and lists the internal topics to create with their partition counts', () => {
   const coordinator = streamsCoordinator(0);
   const a = new TestInstance(coordinator, 'a');
   a.join();
@@ -125,7 +125,7 @@ test('reports missing source topics, and lists the internal topics to create wit
   expect([a.active.length, a.statuses]).toEqual([0, [StreamsStatusCode.MISSING_SOURCE_TOPICS]]);
 });
 
-test('places standby tasks in other processes, which take over when the active members leave', () => {
+test('a streams group places standby tasks in other processes, which take over when the active members leave', () => {
   const coordinator = streamsCoordinator(4, { standbyReplicas: 1 });
   const instances = ['a', 'b', 'c'].map(
     (id) => new TestInstance(coordinator, id, { processId: id === 'c' ? 'p-b' : `p-${id}` }),
@@ -163,7 +163,7 @@ test('a static member that rejoins gets its tasks back without affecting other m
   expect(errorNameOf(() => a.send({ memberEpoch: 3, instanceId: 'one' }))).toBe('FENCED_INSTANCE_ID');
 });
 
-test('accepts a changed topology only after the old application has left the group', () => {
+test('a streams group accepts a changed topology only after the old application has left the group', () => {
   const coordinator = streamsCoordinator();
   const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
@@ -180,7 +180,7 @@ test('accepts a changed topology only after the old application has left the gro
   expect([b.active.length, b.statuses]).toEqual([4, []]);
 });
 
-test('only members can commit, and only for tasks that they owned at their epoch', () => {
+test('only members of a streams group can commit offsets, and only for tasks that they owned at their epoch', () => {
   const coordinator = streamsCoordinator();
   const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
