@@ -40,14 +40,14 @@ test('the console authenticates to the Connect workers', async () => {
 test.each([
   [undefined, /require a user name and password\. Set console\.connect\.basic\.auth\.user\.info/],
   ['admin:other', /rejected the user name and password/],
-])('reports an actionable error when Connect rejects the credentials %s', async (login, message) => {
+])('the console reports an actionable error when Connect rejects the credentials %s', async (login, message) => {
   await expect(connectors(login)).rejects.toMatchObject({
     errorName: 'BROKER_NOT_AVAILABLE',
     message: expect.stringMatching(message),
   });
 });
 
-test('a Connect worker at the default URL is used only if it belongs to this cluster', async () => {
+test('the console uses a Connect worker at the default URL only if the worker belongs to the same cluster', async () => {
   expect(await connectors(LOGIN, 'ours')).toHaveProperty('connectors');
   expect(await connectors(LOGIN, 'another')).toEqual({
     absent: expect.stringMatching(/not a Connect worker of this cluster.*console\.connect\.url/),

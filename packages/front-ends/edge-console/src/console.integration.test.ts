@@ -114,7 +114,7 @@ async function messages(query: string): Promise<{ found: FoundRecord[]; next: Re
 
 const valuesOf = ({ found }: { found: readonly FoundRecord[] }) => found.map(({ value }) => value?.text?.slice(0, 3));
 
-test('the console authenticates like the gateway’s listener, and shows only authorized resources', async () => {
+test('the console requires the same authentication as the gateway’s listener, and shows only authorized resources', async () => {
   const rejected = await get('api/me', {});
   expect([rejected.status, rejected.headers['www-authenticate']]).toEqual([401, expect.stringContaining('Basic')]);
   // The page has its own sign-in form, so the browser must not be prompted to open its Basic dialog.
@@ -154,7 +154,7 @@ test('the activity page has data on first load, and omits what the user is not a
   expect((await get('api/activity?minutes=361')).status).toBe(400);
 });
 
-test('pages through records newest-first or oldest-first, without gaps or duplicates', async () => {
+test('the console pages through records newest-first or oldest-first, without gaps or duplicates', async () => {
   const first = await messages('order=oldest&limit=7');
   expect(valuesOf(first)).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'v5', 'v6']);
   const next = Object.entries(first.next).map((pair) => pair.join(':'));
@@ -166,7 +166,7 @@ test('pages through records newest-first or oldest-first, without gaps or duplic
   expect([valuesOf(rest), rest.next]).toEqual([['v8', 'v7', 'v6', 'v5', 'v4', 'v3', 'v2', 'v1', 'v0'], {}]);
 });
 
-test('finds records by partition, offset, time, key and content', async () => {
+test('the console finds records by partition, offset, time, key and content', async () => {
   expect(valuesOf(await messages('partition=1&offset=3&until=1970-01-01T00:00:02.000Z'))).toEqual(['v9', 'v7']);
   expect(valuesOf(await messages('since=1970-01-01T00:00:01.004Z&until=1970-01-01T00:00:01.007Z'))).toEqual([
     'v6',
@@ -181,7 +181,7 @@ test('finds records by partition, offset, time, key and content', async () => {
   expect(valuesOf(await messages(`where=${encodeURIComponent('key > k7 and key <= k9')}`))).toEqual(['v9', 'v8']);
 });
 
-test('returns HTML as text and binary data as hexadecimal, and truncates long values in previews', async () => {
+test('the console returns HTML in a record as text and binary data as hexadecimal, and truncates long previews', async () => {
   const { found } = await messages('limit=3');
   const cell = { size: HTML.length, text: HTML };
   expect(found).toMatchObject([
@@ -197,7 +197,7 @@ test('returns HTML as text and binary data as hexadecimal, and truncates long va
   ]);
 });
 
-test('rejects cross-site requests, unknown Host headers and invalid parameters', async () => {
+test('the console rejects cross-site requests, unknown Host headers and invalid parameters', async () => {
   const ann = basicAuth('ann', 'b');
   const statusOf = async (route: string, headers = {}, method = 'GET') =>
     (await get(route, { ...ann, ...headers }, method)).status;
@@ -219,7 +219,7 @@ test('rejects cross-site requests, unknown Host headers and invalid parameters',
   expect(await statusOf('api/messages?topic=open&partition=7')).toBe(404);
 });
 
-test('applies a mutation only if it is same-origin and the user is authorized', async () => {
+test('the console applies a change only if the request is same-origin and the user is authorized', async () => {
   const topic = { name: 'made', partitions: 1, configs: { 'retention.ms': '60000' } };
   const statusOf = async (headers: Readonly<Record<string, string>>) =>
     (await get('api/create-topic', { ...basicAuth('admin', 'a'), ...headers }, 'POST', topic)).status;
@@ -246,7 +246,7 @@ test('applies a mutation only if it is same-origin and the user is authorized', 
   expect(await change('nothing', {})).toMatchObject({ status: 404 });
 });
 
-test('resets group offsets, sets quotas, and requires authorization to change connectors', async () => {
+test('the console resets group offsets, sets quotas, and requires authorization to change connectors', async () => {
   const offsets = { group: HTML, topic: 'open', partition: 0, target: { to: 'latest' }, execute: false };
   const planned = await change('reset-offsets', offsets);
   expect(planned.offsets).toEqual([{ topic: 'open', partition: 0, offset: 6 }]);
@@ -264,7 +264,7 @@ test('resets group offsets, sets quotas, and requires authorization to change co
   });
 });
 
-test('decodes records with a registered schema as JSON, and shows subjects only to authorized users', async () => {
+test('the console decodes records with a registered schema as JSON, and shows subjects only to authorized users', async () => {
   const headers = { ...basicAuth('admin', 'a'), 'content-type': 'application/json' };
   const registered = await fetch(`http://127.0.0.1:${node.http?.port}/subjects/typed-value/versions`, {
     method: 'POST',

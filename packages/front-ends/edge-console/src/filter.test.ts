@@ -35,7 +35,7 @@ test.each([
   'note = "" and order = "X and y" and name = o\'brien',
   '"city" = "Kraków"',
   'day = 2026-03-04 and day >= 2026-03-01 and type = price',
-])('the filter %s matches the record', (text) => expect(matchesWhere(text)).toBe(true));
+])('the search filter %s matches the sample record', (text) => expect(matchesWhere(text)).toBe(true));
 
 test.each([
   "city = 'kraków'",
@@ -50,7 +50,7 @@ test.each([
   'city > 5',
   'total < many',
   'price > total',
-])('the filter %s does not match the record', (text) => expect(matchesWhere(text)).toBe(false));
+])('the search filter %s does not match the sample record', (text) => expect(matchesWhere(text)).toBe(false));
 
 test.each([
   'city',
@@ -72,11 +72,11 @@ test.each([
   'city = praha && total > 5',
   'city = praha, total > 5',
   'total > nothing(1)',
-])('the filter %s is rejected with the position of its syntax error', (text) =>
+])('the search filter %s is rejected with the position of its syntax error', (text) =>
   expect(() => matchesWhere(text)).toThrow(/^line 1, column \d+/),
 );
 
-test('reports the fields of a search filter that appear in no record', () => {
+test('a record search reports the fields of its filter that appear in no record', () => {
   const { matches, missingFields } = matcher('citty = praha or total > 5 or other is null');
   matches(RECORD);
   expect(missingFields()).toEqual(['citty', 'other']);
@@ -116,7 +116,7 @@ test('arbitrary filter text is either evaluated or rejected as an invalid reques
   );
 });
 
-test('flattens nested JSON into a limited number of columns, without losing numeric precision', () => {
+test('the record table flattens nested JSON into a limited number of columns, without losing numeric precision', () => {
   expect(fieldsOf(parseJson(VALUE)).slice(3, 8)).toEqual([
     ['id', '12345678901234567890'],
     ['customer.vip', 'true'],

@@ -33,7 +33,7 @@ test('a text search matches inside binary values, and treats a dot literally', (
   expect(matches({ text: 'a.c' }, record('abc'))).toBe(false);
 });
 
-test('a filter resolves field names in the value first, then in the key and headers', () => {
+test('a search filter resolves field names in the value first, then in the key and headers', () => {
   const consumed = record('{"key":"of the value","n":7}', '{"id":5}', { Source: 'shop' });
   const matchesWhere = (where: string) => matches({ where }, consumed);
   expect(['key = "of the value"', 'key.id = 5', 'header.source = SHOP', 'n > 6'].map(matchesWhere)).toEqual(
@@ -44,7 +44,7 @@ test('a filter resolves field names in the value first, then in the key and head
   expect(() => matches({ where: 'nothing' }, consumed)).toThrow(/is not a condition/);
 });
 
-test('a value that is not a non-empty JSON object has no columns', () => {
+test('a record value that is not a non-empty JSON object yields no table columns', () => {
   const fieldsIn = (value: string) => withFields(showRecord(record(value), PREVIEW), record(value)).fields;
   expect(fieldsIn(' {"a":{"b":1}}')).toEqual([['a.b', '1']]);
   expect(['{"a":', 'text', '[1]', '{}', ''].map(fieldsIn)).toEqual(Array(5).fill(undefined));

@@ -20,7 +20,7 @@ test('converts metric counts to rates, and includes a partial interval once it i
   expect(ratesOf([], 1_000, 0)).toEqual([]);
 });
 
-test('computes the growth rate, slope and latest value of a series with gaps', () => {
+test('computes the growth rate, slope and latest value of a metric series with gaps', () => {
   expect(growthOf([1, 3, null, 5, 4], 2_000)).toEqual([null, 1, null, null, null]);
   expect([slopeOf([null, 1, null, 7], 1_000), slopeOf([null, 1], 1_000), slopeOf([], 1_000)]).toEqual([
     3,

@@ -21,7 +21,7 @@ const merged = (order: Order, cursors: readonly Cursor[], count = 10) => {
   return { taken, unread: merge.unread.map(({ partition }) => partition), nextOffsets: merge.nextOffsets };
 };
 
-test('merges partitions newest-first, and alternates between partitions on equal timestamps', () => {
+test('merges the records of partitions newest-first, and alternates between partitions on equal timestamps', () => {
   const cursors = [cursor(0, [9, 9, 9, 4]), cursor(1, [9, 9, 5]), cursor(2, [9, 6])];
   expect(merged('newest', cursors, 8).taken).toEqual(['0@9', '1@9', '0@9', '2@9', '1@9', '0@9', '2@6', '1@5']);
 });
@@ -42,7 +42,7 @@ test('merging partitions holds back a record until no other partition can have o
   expect(merged('newest', done)).toEqual({ taken: ['0@9', '0@7'], unread: [], nextOffsets: [] });
 });
 
-test('merges partitions oldest-first', () => {
+test('merges the records of several partitions oldest-first', () => {
   const cursors = [cursor(0, [1, 5]), cursor(1, [2], 0), cursor(2, [], 9, 4)];
   expect(merged('oldest', cursors)).toMatchObject({ taken: ['0@1', '1@2'], unread: [2] });
 });

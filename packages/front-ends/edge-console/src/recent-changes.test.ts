@@ -50,7 +50,7 @@ beforeEach(() => {
   changes.begin();
 });
 
-test('lists topic and topic config changes newest-first, and omits the initial state', () => {
+test('the activity list shows topic and topic config changes newest-first, and omits the initial state', () => {
   write(...topic('orders', 6), config('orders', 'retention.ms', '1'), ...topic('__consumer_offsets'));
   time.advance(1_000);
   write(config('orders', 'retention.ms', '60000'), config('orders', 'cleanup.policy', 'x'.repeat(100)));
@@ -73,7 +73,7 @@ test('the activity list combines topics created together into one entry, and kee
   expect([changes.all.length, changes.all[0]?.topics]).toEqual([100, ['t199']]);
 });
 
-test('lists broker state changes, and broker config changes without their values', () => {
+test('the activity list shows broker state changes, and broker config changes without their values', () => {
   const brokerEpoch = 5;
   const registration = { brokerId: 2, brokerEpoch, incarnationId: 'AAAAAAAAQAAAgAAAAAAAAA', fenced: true };
   write({ $case: 'registerBroker', registerBroker: internal.RegisterBrokerRecord.create(registration) });

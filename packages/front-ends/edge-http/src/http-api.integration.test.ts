@@ -149,11 +149,11 @@ test.each<[string, number, string, RequestOptions]>([
   ['for an unknown topic', 404, 'none/records', {}],
   ['with a malformed topic name', 400, '%E4/records', {}],
   ['for an unknown path', 404, 'hooks', {}],
-])('rejects a request %s', async (_, status, route, request) => {
+])('the HTTP API rejects a request %s', async (_, status, route, request) => {
   expect(await callApi(route, request)).toMatchObject({ status, results: [{ message: expect.any(String) }] });
 });
 
-test('a compressed body is decompressed or rejected, and never stored compressed', async () => {
+test('a compressed request body is decompressed or rejected, and never stored compressed', async () => {
   const post = async (encoding: string, body: Buffer) =>
     (await callApi('packed/records?partition=0', { body, headers: { 'content-encoding': encoding } })).status;
   expect([await post('gzip', gzipSync('one')), await post('deflate', deflateSync('two'))]).toEqual([200, 200]);

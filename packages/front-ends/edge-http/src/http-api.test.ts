@@ -39,7 +39,7 @@ test('a POST body is the value of one record, written with acks=all under the id
   });
 });
 
-test('each line of a JSON Lines body gets its own result, in order', async () => {
+test('each line of a JSON Lines request body gets its own result, in order', async () => {
   const error = errorToProto(new BarnabasError('MESSAGE_TOO_LARGE', 'too large'));
   const results = [
     { entry: 1, error },
@@ -58,7 +58,7 @@ test.each([
   ['too many records', RECORDS, '{}\n'.repeat(10_001), '10000'],
   ['a negative partition', `${RECORDS}?partition=-1`, '{}', 'partition'],
   ['a broken escape in the topic', '/v1/topics/%E0/records', '{}', 'percent-encoded'],
-])('a request with %s is rejected, and nothing is written', async (_, url, body, message) => {
+])('an HTTP request with %s is rejected, and nothing is written', async (_, url, body, message) => {
   expect(await site.request('POST', url, body, LINES)).toMatchObject({
     status: 400,
     text: expect.stringContaining(message),
@@ -79,7 +79,7 @@ test.each([
   expect(consume.mock.calls[0]?.[0]).toMatchObject({ topic: 'orders', ...request });
 });
 
-test('an error before the first record sets the HTTP status, and a later one aborts the response', async () => {
+test('an error before the first consumed record sets the HTTP status, and a later error aborts the response', async () => {
   const error = new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', 'no such topic');
   consume.mockReturnValue(streamOf([], error));
   expect((await site.request('GET', RECORDS)).status).toBe(404);
@@ -87,7 +87,7 @@ test('an error before the first record sets the HTTP status, and a later one abo
   await expect(site.request('GET', RECORDS)).rejects.toMatchObject({ code: 'ECONNRESET' });
 });
 
-test('unknown paths, other methods and cross-site requests reach no service', async () => {
+test('requests with an unknown path, an unsupported method or a cross-site origin never reach a gRPC service', async () => {
   expect((await site.request('GET', '/v1/topics')).status).toBe(404);
   expect((await site.request('DELETE', RECORDS)).status).toBe(405);
   expect((await site.request('POST', RECORDS, 'a', { origin: 'https://other.example' })).status).toBe(403);

@@ -93,18 +93,18 @@ describe('OTLP export over gRPC', () => {
       .finally(() => connector.close());
   };
 
-  it('writes an export request as one record', async () => {
+  it('writes an OTLP export request to the topic as one record', async () => {
     expect(await send(requestOf('a', 'b'))).toEqual({});
     expect([written, [...topics]]).toEqual([[['a', 'b']], ['logs']]);
   });
 
-  it('accepts an empty export and writes nothing', async () => {
+  it('accepts an empty OTLP export and writes nothing', async () => {
     expect(await send({ resources: [] })).toEqual({});
     expect(await send(requestOf())).toEqual({});
     expect(topics.size).toBe(0);
   });
 
-  it('splits an oversized export into smaller records, and reports items that are still too large', async () => {
+  it('splits an oversized OTLP export into smaller records, and reports items that are still too large', async () => {
     rejectWith = (texts) =>
       texts.join('').length > 3 ? new BarnabasError('MESSAGE_TOO_LARGE', 'more than 3 bytes') : undefined;
     expect(await send(requestOf('a', 'b', 'long', 'c', 'd'))).toEqual({
@@ -114,7 +114,7 @@ describe('OTLP export over gRPC', () => {
     await expect(send(requestOf('long'))).rejects.toMatchObject({ errorName: 'MESSAGE_TOO_LARGE' });
   });
 
-  it('accepts an export with more resources than the entry limit of a produce request', async () => {
+  it('accepts an OTLP export with more resources than the entry limit of a produce request', async () => {
     rejectWith = (texts) => (texts[0] === '10500' ? new BarnabasError('INVALID_RECORD', 'not this one') : undefined);
     const resource = (text: number) => logsOf(String(text)).resourceLogs[0];
     const request = { resourceLogs: Array.from({ length: 10_501 }, (_, index) => resource(index)) };
@@ -124,7 +124,7 @@ describe('OTLP export over gRPC', () => {
     expect(new Set(written.flat()).size).toBe(10_500);
   });
 
-  it('fails the whole export when any part has a retriable error', async () => {
+  it('an OTLP export fails as a whole when any of its records gets a retriable error', async () => {
     rejectWith = (texts) => {
       if (texts.length > 1) return new BarnabasError('MESSAGE_TOO_LARGE', 'one by one');
       return texts[0] === 'b' ? new BarnabasError('NOT_ENOUGH_REPLICAS', 'wait') : undefined;
@@ -155,7 +155,7 @@ describe('OTLP export over HTTP', () => {
   const PROTOBUF = 'application/x-protobuf';
   const encodeTexts = (...texts: readonly string[]) => otlp.encodeResources(requestOf(...texts).resources);
 
-  it('accepts JSON and gzipped Protocol Buffers, and responds with the request’s content type', async () => {
+  it('OTLP over HTTP accepts JSON and gzipped Protocol Buffers, and responds with the request’s content type', async () => {
     const json = await post(JSON_TYPE, JSON.stringify(logsOf('a')));
     expect(json).toMatchObject({ status: 200, type: JSON_TYPE, answer: Buffer.from('{}') });
     const packed = await post(PROTOBUF, gzipSync(encodeTexts('b')), { 'content-encoding': 'gzip' });
@@ -163,7 +163,7 @@ describe('OTLP export over HTTP', () => {
     expect(written).toEqual([['a'], ['b']]);
   });
 
-  it('responds with 429 and Retry-After when the quota is exceeded', async () => {
+  it('OTLP over HTTP responds with 429 and Retry-After when the quota is exceeded', async () => {
     rejectWith = () => new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'too fast');
     const { status, headers, answer } = await post(JSON_TYPE, JSON.stringify(logsOf('a')));
     expect([status, headers.get('retry-after'), answer.toString()]).toEqual([429, '1', '{"message":"too fast"}']);
@@ -183,7 +183,7 @@ describe('OTLP export over HTTP', () => {
       { 'content-encoding': 'gzip' },
     ],
     ['a cross-site origin', 403, JSON_TYPE, '{}', { origin: 'http://other.example' }],
-  ])('rejects an export with %s', async (_, status, type, body, headers) => {
+  ])('rejects an OTLP export with %s', async (_, status, type, body, headers) => {
     const rejections = await post(type, body, headers);
     expect(rejections).toMatchObject({ status, type: type === JSON_TYPE ? JSON_TYPE : PROTOBUF });
     expect(rejections.answer.length).toBeGreaterThan(10);

@@ -56,7 +56,7 @@ test.each<[string, Record<string, string>, (number | 'new')[], number, boolean]>
     0,
     false,
   ],
-])('the scaling metric %s', (_, metadata, records, metric, isActive) => {
+])('the KEDA scaling metric %s', (_, metadata, records, metric, isActive) => {
   expect(computeDemand(trigger(metadata), partitions(...records))).toEqual({ metric, isActive });
 });
 

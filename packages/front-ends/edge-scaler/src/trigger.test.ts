@@ -1,6 +1,6 @@
 import { metricName, readTrigger } from './trigger.js';
 
-test('accepts the metadata of KEDA’s Apache Kafka trigger with the same meaning', () => {
+test('the scaler interprets trigger metadata as KEDA’s Apache Kafka scaler does', () => {
   const metadata = {
     scalerAddress: 'gateway:7600',
     bootstrapServers: 'kafka:9092',
@@ -33,7 +33,7 @@ test('accepts the metadata of KEDA’s Apache Kafka trigger with the same meanin
   expect(metricName(trigger)).toBe('kafka-orders-v1');
 });
 
-test('omitted trigger metadata takes KEDA’s defaults, or those of share groups', () => {
+test('omitted trigger metadata takes KEDA’s default values, or the defaults for share groups', () => {
   const trigger = readTrigger({ consumerGroup: 'billing team' });
   expect(trigger).toMatchObject({ topics: [], lagThreshold: 10, startsAt: 'latest', limit: 'partitions' });
   expect(metricName(trigger)).toBe('kafka-billing-team-topics');

@@ -153,7 +153,7 @@ test.each<[what: string, body: object | string | undefined, code: number]>([
   ['POST /subjects/orders-value/versions', { schema, propagateSchemaTags: true }, 42205],
   ['POST /subjects/orders-value/versions', { schema, version: 1.5 }, 42201],
   ['POST /compatibility/subjects/none/versions/3', { schema }, 40402],
-])('%s with %j is rejected with error code %i', async (what, body, code) => {
+])('the schema registry request %s with %j is rejected with error code %i', async (what, body, code) => {
   expect(await callApi(what, body)).toMatchObject([Number(String(code).slice(0, 3)), { error_code: code }]);
 });
 

@@ -43,13 +43,13 @@ test.each([
   ['?offset=1&limit=1', ['b']],
   ['?limit=-1', ['a', 'b', 'c']],
   ['?deletedOnly=true', ['c']],
-])('/subjects%s lists each matching subject once', async (query, names) => {
+])('GET /subjects%s lists each matching subject once', async (query, names) => {
   const versions = ['a', 'a', 'b', 'c'].map((subject, index) => ({ subject, deleted: index === 0 || index === 3 }));
   service.listSubjects.mockResolvedValue({ versions });
   expect(await call('GET', `/subjects${query}`)).toEqual([200, names]);
 });
 
-test('a schema version’s response names its type unless it is Avro, and /schema returns the bare text', async () => {
+test('the response for a schema version includes the schema type unless it is Avro, and /schema returns only the text', async () => {
   const version = { subject: 's', version: 3, id: 4 };
   const schemaVersion = (type: v1.SchemaType) => ({ version, schema: v1.Schema.create({ type, text: '{"a":1}' }) });
   service.getSchemaVersion.mockResolvedValue(schemaVersion(v1.SchemaType.AVRO));
@@ -70,12 +70,12 @@ test.each([
   ['PUT', '/mode', { mode: '' }, 422, 42204],
   ['PUT', '/subjects', {}, 405, 405],
   ['GET', '/subjects/s/other', undefined, 404, 404],
-])('%s %s with %j is rejected before it reaches the registry', async (method, url, body, status, code) => {
+])('the request %s %s with %j is rejected before it reaches the registry', async (method, url, body, status, code) => {
   expect(await call(method, url, body)).toMatchObject([status, { error_code: code }]);
   expect(Object.values(service).flatMap(({ mock }) => mock.calls)).toEqual([]);
 });
 
-test('an error of the registry keeps its code and message', async () => {
+test('a schema registry error keeps its code and message in the HTTP response', async () => {
   service.getSchema.mockRejectedValue(new BarnabasError('RESOURCE_NOT_FOUND', 'no schema 5', { registryCode: 40403 }));
   expect(await call('GET', '/schemas/ids/5')).toEqual([
     404,

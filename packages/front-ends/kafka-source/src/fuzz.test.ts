@@ -16,7 +16,7 @@ const APIS = (Object.values(requests) as unknown[])
   .filter(({ name }) => name in RESPONSES);
 
 test.each(APIS.map((api) => [api.name, api] as const))(
-  'decodes a corrupted %s response or rejects it with CORRUPT_MESSAGE',
+  'a corrupted %s response from Kafka is either decoded or rejected with CORRUPT_MESSAGE',
   (name, { decode, isFlexible }) => {
     const buffer = Buffer.from(RESPONSES[name] ?? '', 'hex');
     const random = new SeededRandom(7);

@@ -92,7 +92,7 @@ afterEach(async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-test('exposes Kafka’s topics, configurations and committed offsets through the admin client', async () => {
+test('a link to a Kafka cluster exposes its topics, configurations and committed offsets through the admin client', async () => {
   const admin = client.admin();
   expect((await admin.describeCluster()).clusterId).toBe('QmFybmFiYXNCZW5jaG1hcg');
   const topics = await admin.listTopics();
@@ -117,7 +117,7 @@ test('exposes Kafka’s topics, configurations and committed offsets through the
   ]);
 });
 
-test('consumes records from Kafka with their original offsets', async () => {
+test('a link to a Kafka cluster consumes records with their original offsets', async () => {
   const consumer = client.consumer();
   await consumer.assign([{ topic: 'codecs', partition: 0, position: { offset: 12_000 } }]);
   const read = [];
@@ -131,7 +131,7 @@ test('consumes records from Kafka with their original offsets', async () => {
   await consumer.close(100);
 });
 
-test('skips an unresponsive broker after the first request to it times out', async () => {
+test('a link to a Kafka cluster skips an unresponsive broker after the first request to it times out', async () => {
   const silent = createServer((socket) => sockets.add(socket.on('error', () => {})));
   await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
   const addressOf = (one: Server) => ({ host: '127.0.0.1', port: (one.address() as AddressInfo).port });
@@ -148,7 +148,7 @@ test('skips an unresponsive broker after the first request to it times out', asy
   silent.close();
 });
 
-test('ends a subscription with CORRUPT_MESSAGE if a batch has an invalid length', async () => {
+test('reading from a Kafka cluster fails with CORRUPT_MESSAGE if a batch has an invalid length', async () => {
   const damaged = Buffer.from(RESPONSES['Fetch'] ?? '', 'hex');
   const batchAt = damaged.indexOf(Buffer.from('0000000000002ee0', 'hex'));
   damaged.writeInt32BE(-12, batchAt + 8);
@@ -163,7 +163,7 @@ test('ends a subscription with CORRUPT_MESSAGE if a batch has an invalid length'
   expect((await endResponse).error?.code).toBe(ERRORS.CORRUPT_MESSAGE.code);
 });
 
-test('reports a server that does not use the Kafka protocol', async () => {
+test('a link to a Kafka cluster reports an error if the server does not speak the Kafka protocol', async () => {
   server.prependListener('connection', (socket) => {
     socket.write('HTTP/1.1 400 Bad Request\r\n\r\n');
   });

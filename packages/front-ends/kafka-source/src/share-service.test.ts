@@ -28,7 +28,7 @@ test('decodes share group responses recorded from Kafka', () => {
   expect(SHARE_STATE.decode(state)).toMatchObject({ errorCode: 0, startOffset: 5, stateBatches });
 });
 
-test('converts Kafka’s share state batches into state pages', () => {
+test('converts Kafka’s share state batches into Barnabas’s pages of share group state', () => {
   const pages = pagesOf([
     { firstOffset: 254, lastOffset: 257, deliveryState: 2, deliveryCount: 1 },
     { firstOffset: 258, lastOffset: 258, deliveryState: 0, deliveryCount: 3 },

@@ -62,7 +62,7 @@ const CLICKS = records(
   { user: null, page: '/', ms: null, $time: 70_000 },
 );
 
-test('selects, filters and computes columns', async () => {
+test('SELECT projects columns, filters rows and computes expressions', async () => {
   expect(
     await run(
       "SELECT user, ms * 2 AS twice, page LIKE '/b%' AS buys FROM clicks WHERE ms >= 20 OR user IS NULL",
@@ -102,7 +102,7 @@ test('supports GROUP BY with HAVING and ORDER BY', async () => {
   expect(await run('SELECT DISTINCT page FROM clicks ORDER BY page', CLICKS)).toEqual([['/'], ['/buy']]);
 });
 
-test('aggregates over time windows', async () => {
+test('a query aggregates rows over time windows', async () => {
   expect(
     await run(
       'SELECT window_start, count(*) FROM clicks WINDOW TUMBLING (SIZE 1 MINUTE) GROUP BY 1 = 1 ORDER BY 1',
@@ -209,7 +209,7 @@ test('accepts SQL keywords and quoted names as property names', async () => {
   ]);
 });
 
-test('looks up a table row by key if WHERE specifies the full key', async () => {
+test('a query looks up a table row by key if WHERE specifies the full key', async () => {
   const keyOf = (sql: string, table: string): string | undefined => {
     const [{ statement }] = parseStatements(sql) as [ReturnType<typeof parseStatements>[0]];
     const foundRelation = RELATIONS.find(({ name }) => name === table) as Relation;
@@ -284,7 +284,7 @@ test('compares JSON numbers by value, at full precision', async () => {
   expect(await found('IN (9007199254740992, 8.5, 9)')).toEqual([8.5, '9']);
 });
 
-test('treats a year or a month as its first day when comparing it with a timestamp', async () => {
+test('a year or a month is treated as its first day when compared with a timestamp', async () => {
   const some = records(
     'clicks',
     { user: 'ann', $time: Date.UTC(2019, 5) },
@@ -349,7 +349,7 @@ test.each([
   ['SELECT user FROM clicks UNION SELECT user FROM clicks', 'column 1', 'use UNION ALL'],
   ['SELECT name FROM users UNION ALL SELECT user FROM clicks', 'column 1', 'produces a table'],
   ['SELECT ms FROM clicks LIMIT 1 UNION ALL SELECT ms FROM clicks', 'column 31', 'in parentheses'],
-])('reports the error in %s with its position', (sql, place, reason) => {
+])('the error for the invalid statement %s gives its position', (sql, place, reason) => {
   let error: unknown;
   try {
     follow(sql);
@@ -360,7 +360,7 @@ test.each([
   expect(String(error)).toContain(reason);
 });
 
-test('parses arbitrary text or rejects it, without other failures', async () => {
+test('arbitrary text either parses as SQL or is rejected with a SQL error, never another exception', async () => {
   const words = [
     'SELECT',
     'a',

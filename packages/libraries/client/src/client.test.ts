@@ -5,7 +5,7 @@ import { v1 } from '@barnabas/protocol';
 import { BarnabasClient } from './client.js';
 import { Harness, settle } from './testing/index.js';
 
-test('close closes all producers and consumers once, and prevents new ones', async () => {
+test('closing the client closes each of its producers and consumers once, and prevents new ones', async () => {
   const harness = new Harness({ topics: { t: 1 } });
   const { client, cluster } = harness;
   const producer = client.producer({ lingerMs: 60_000 });
@@ -35,7 +35,7 @@ test('the client drops its references to closed producers and consumers', async 
   await harness.close();
 });
 
-test('uses system timers, which keep the process alive, if the environment has only a logger', async () => {
+test('the client uses system timers, which keep the process alive, if its environment option supplies only a logger', async () => {
   const { cluster } = new Harness({ topics: { t: 1 } });
   const activeTimerCount = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
   const before = activeTimerCount();
@@ -47,7 +47,7 @@ test('uses system timers, which keep the process alive, if the environment has o
   cluster.close();
 });
 
-test('backs off between attempts when all gateways are down', async () => {
+test('the client backs off between connection attempts when all gateways are down', async () => {
   const harness = new Harness({ topics: { t: 1 }, brokers: 2, client: { route: 'bootstrap' } });
   const producer = harness.client.producer({ lingerMs: 0 });
   // Brokers act as gateways here: with `route: 'bootstrap'` a client connects only to its bootstrap addresses.
@@ -87,7 +87,7 @@ describe('client over a real connection', () => {
 
   afterEach(() => server.stop(0));
 
-  test('sends the client id and the headers that interceptors add', async () => {
+  test('requests carry the client id and the headers that interceptors add', async () => {
     const client = new BarnabasClient({
       bootstrap: `127.0.0.1:${server.port}`,
       clientId: 'shop',

@@ -1,6 +1,6 @@
 import { lineLogger } from './line-logger.js';
 
-test('logs a warning as one line with its remedy, and suppresses immediate repeats', () => {
+test('the line logger prints a warning as one line with its remedy, and suppresses immediate repeats', () => {
   const lines: string[] = [];
   let now = 0;
   const logger = lineLogger(

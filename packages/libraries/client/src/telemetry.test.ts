@@ -64,7 +64,7 @@ test('the client requests its telemetry subscription after ten seconds, and then
   expect(pushed.slice(3)).toEqual([{ atMs: 11_000, metrics: {}, terminating: true }]);
 });
 
-test('without subscribed metrics, waits the given interval and sends no final push on close', async () => {
+test('if no metrics are subscribed, the client waits for the given interval and pushes no telemetry on close', async () => {
   const { telemetry, pushed, pass } = client([subscriptionResponse([], 60_000), subscriptionResponse(['*'])]);
   await pass(10_000);
   await pass(59_999);
@@ -74,7 +74,7 @@ test('without subscribed metrics, waits the given interval and sends no final pu
   expect(pushed).toHaveLength(1);
 });
 
-test('retries telemetry after a failure, but stops if the node does not support it', async () => {
+test('the client retries telemetry after a failure, but stops if the node does not support it', async () => {
   const lost = new BarnabasError('NETWORK_EXCEPTION', 'lost');
   const unknown = new BarnabasError('UNSUPPORTED_VERSION', 'no such call');
   const { pushed, pass } = client([lost, unknown]);

@@ -77,7 +77,7 @@ test.each(CALLS)('%s ends within its timeout when no node responds', async (_, c
   expect(await timeOf(call(await loseTheCluster()))).toBeLessThanOrEqual(TIMEOUT_MS + TOLERANCE_MS);
 });
 
-test('close ends within its timeout despite unacknowledged records, a pending commit and a membership', async () => {
+test('closing the client ends within its timeout despite unacknowledged records, a pending commit and a group membership', async () => {
   const { client, member } = await loseTheCluster();
   const failed = client
     .producer()
@@ -88,7 +88,7 @@ test('close ends within its timeout despite unacknowledged records, a pending co
   await failed;
 });
 
-test('close waits for records that running consumer handlers send', async () => {
+test('closing the client waits for the records that running consumer handlers send', async () => {
   harness = new Harness({ topics: { t: 1, out: 1 } });
   const { client } = harness;
   const producer = client.producer({ lingerMs: 60_000 });

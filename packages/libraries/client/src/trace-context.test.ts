@@ -38,13 +38,13 @@ afterEach(() => {
   tracing.disable();
 });
 
-test('leaves a record unchanged without OpenTelemetry', () => {
+test('tracing leaves a record unchanged if OpenTelemetry is not in use', () => {
   const record = { topic: 't', value: 'v' };
   expect(injectTraceContext(record)).toBe(record);
   expect(withTraceContext({ headers: [] }, () => 7)).toBe(7);
 });
 
-test('runs each handler in the trace context in which its record was sent', async () => {
+test('each record handler runs in the trace context in which its record was sent', async () => {
   register();
   const harness = new Harness({ topics: { t: 1 } });
   try {
@@ -82,7 +82,7 @@ test('runs each handler in the trace context in which its record was sent', asyn
   }
 });
 
-test('creates spans with messaging attributes for sends, loops and handlers', async () => {
+test('tracing creates spans with messaging attributes for sends, consume loops and record handlers', async () => {
   register();
   const ended: object[] = [];
   const startSpan = (name: string, { kind, attributes }: SpanOptions) => {

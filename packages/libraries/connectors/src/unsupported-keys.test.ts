@@ -48,10 +48,10 @@ test.each<[connector: string, name: string, accepted: string, rejected: string, 
   ['RedisSink', 'redis.port', '6380', '6379', { 'redis.uri': 'rediss://cache:6380' }],
   ['SyslogSource', 'syslog.listener', 'UDP', 'TCPSSL'],
   ['FileSource', 'csv.separator.char', '59', '44', { 'csv.delimiter': ';' }],
-])('%s accepts %s=%s, but not %s', (...[connector, name, accepted, rejected, others]) => {
+])('the connector %s accepts %s=%s, but rejects the value %s', (...[connector, name, accepted, rejected, others]) => {
   expect([accepted, rejected].map((value) => isAccepted(connector, name, value, others))).toEqual([true, false]);
 });
 
-test('format.class selects the format', () => {
+test('format.class selects the sink’s file format, which defaults to JSON', () => {
   expect([formatOf({}), formatOf({ 'format.class': `${FORMAT}parquet.ParquetFormat` })]).toEqual(['json', 'parquet']);
 });

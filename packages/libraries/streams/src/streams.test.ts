@@ -47,7 +47,7 @@ test('a word count topology counts words', () => {
   expect(driver.getKeyValueStore<string, number>('counts').get('be')).toBe(2);
 });
 
-test('joins streams within a window', () => {
+test('a stream-stream join matches records within the join window', () => {
   const builder = new StreamsBuilder();
   const leftStream = builder.stream('left');
   leftStream
@@ -70,7 +70,7 @@ test('joins streams within a window', () => {
   ]);
 });
 
-test('asynchronous steps keep the order of each key', async () => {
+test('asynchronous processing steps keep the order of the records of each key', async () => {
   const builder = new StreamsBuilder();
   const waits: (() => void)[] = [];
   builder
@@ -252,7 +252,7 @@ test('a join with a versioned table includes table updates that arrive within th
   ]);
 });
 
-test('the test driver pipes and reads lists of records with advancing timestamps', () => {
+test('the test driver pipes in and reads lists of records, with advancing timestamps', () => {
   const builder = new StreamsBuilder();
   builder.stream('in').to('out');
   const driver = new TopologyTestDriver(builder.build(), { initialWallClockTime: 100 });
@@ -273,7 +273,7 @@ test('the test driver pipes and reads lists of records with advancing timestamps
   expect(() => input.advanceTime(-1)).toThrow('negative amount: -1');
 });
 
-test('queries stores by prefix, by time range over all keys, and by session', async () => {
+test('state stores can be queried by key prefix, by time range over all keys, and by session', async () => {
   const builder = new StreamsBuilder();
   const grouped = builder.stream('in').groupByKey();
   grouped.count({ name: 'counts' });
@@ -312,7 +312,7 @@ test('queries stores by prefix, by time range over all keys, and by session', as
   expect(all.sort()).toEqual(['a1', 'a1', 'a2', 'b']);
 });
 
-test('iterates over stores in reverse order', async () => {
+test('state stores can be iterated in reverse order', async () => {
   const builder = new StreamsBuilder();
   const grouped = builder.stream('in').groupByKey();
   grouped.count({ name: 'counts' });

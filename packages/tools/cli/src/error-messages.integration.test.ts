@@ -51,7 +51,7 @@ const COMMANDS = [
   ...['schemas list', 'tenants list', 'mirrors list', 'transactions list', 'streams describe a', 'log-dirs list'],
 ];
 
-test.each(COMMANDS)('%s explains a failed connection', async (line) => {
+test.each(COMMANDS)('the command %s explains a failed connection', async (line) => {
   const unusedPort = await reservePort();
   const address = `127.0.0.1:${unusedPort}`;
   expect(await run([...words(line), '-b', address], { stdin: [Buffer.from('x\n')] })).toEqual({
@@ -62,7 +62,7 @@ test.each(COMMANDS)('%s explains a failed connection', async (line) => {
   });
 });
 
-test.each(COMMANDS)('%s explains that the listener requires authentication', async (line) => {
+test.each(COMMANDS)('the command %s explains that the listener requires authentication', async (line) => {
   const { code, err } = await run([...words(line), '-b', node.bootstrap ?? ''], { stdin: [Buffer.from('x\n')] });
   expect(err).toBe(
     'barnabas: This listener requires authentication. Check security.protocol, sasl.username and sasl.password in the file given with --profile. [SASL_AUTHENTICATION_FAILED]\n',
@@ -98,7 +98,7 @@ test.each([
   ],
   ...['configs describe --topic gone', 'configs alter --topic gone --set retention.ms=1', 'log-dirs describe gone'],
   ...['leader-election --type preferred --topic gone', 'share-groups consume g gone'],
-])('%s explains that the topic does not exist', async (line) => {
+])('the command %s explains that the topic does not exist', async (line) => {
   const { code, out, err } = await run([...words(line), '-b', open]);
   expect(err).toMatch(
     /^barnabas: [Tt]opic "?gone"? does not exist\. See "barnabas topics list", or create it with "barnabas topics create NAME"\. \[UNKNOWN_TOPIC_OR_PARTITION\]\n$/,
@@ -115,7 +115,7 @@ test.each([
   ['tenants describe gone', 'tenants'],
   ['mirrors describe gone', 'mirrors'],
   ['users remove gone', 'users'],
-])('%s suggests the list command for an unknown name', async (line, command) => {
+])('the command %s suggests the list command for an unknown name', async (line, command) => {
   const { code, err } = await run([...words(line), '-b', open]);
   expect([code, err]).toEqual([1, expect.stringContaining(`See "barnabas ${command} list"`) as string]);
 });
@@ -136,6 +136,6 @@ test.each([
   ['users list', 'no users with passwords found; add one with "barnabas users set NAME"'],
   ['acls list', 'no ACLs found; add one with "barnabas acls add"'],
   ['reassign list', 'no reassignment is in progress'],
-])('%s prints a notice when there is nothing to list', async (line, text) => {
+])('the command %s prints a notice when there is nothing to list', async (line, text) => {
   expect(await run([...words(line), '-b', open])).toMatchObject({ code: 0, err: `${text}\n` });
 });

@@ -29,7 +29,7 @@ const TOOLS = `topics configs consumer-groups share-groups reassign-partitions l
   verifiable-consumer console-producer console-consumer console-share-consumer replica-verification
   streams-application-reset`.split(/\s+/);
 
-test('maps each Kafka tool to an existing command', async () => {
+test('every Kafka command-line tool maps to an existing barnabas command', async () => {
   for (const tool of [...TOOLS.map((name) => `kafka-${name}`), 'trogdor', 'connect-distributed']) {
     const { code, out } = await run(['explain', `${tool}.sh`]);
     expect([tool, code, out.split('\n')[0]]).toEqual([tool, 0, `${tool} (kafka-tools)`]);
@@ -49,7 +49,7 @@ test.each([
   ],
   [['groups', 'describe', '--group', 'g'], 'pass the name as an argument: "barnabas groups describe GROUP…"'],
   [['topics', 'delete', '--topic', 't'], 'pass the name as an argument: "barnabas topics delete NAME…"'],
-])('suggests the equivalent command for %j', async (argv, message) => {
+])('suggests the equivalent barnabas command for the Kafka-style arguments %j', async (argv, message) => {
   const { code, err } = await run(argv);
   expect(code).toBe(2);
   expect(err).toContain(message);
@@ -67,7 +67,7 @@ describe('connection options of the Kafka tools', () => {
     return { code, err, seen };
   };
 
-  test('accepts --bootstrap-server and --command-config', async () => {
+  test('the CLI accepts the Kafka tools’ --bootstrap-server and --command-config options', async () => {
     const directory = mkdtempSync(path.join(tmpdir(), 'habits-'));
     const file = path.join(directory, 'client.properties');
     writeFileSync(file, 'bootstrap.servers=b1:9092\nclient.id=ops\n');
@@ -89,7 +89,7 @@ describe('connection options of the Kafka tools', () => {
   test.each([
     [['--bootstrap-server', 'nonsense'], '--bootstrap-server'],
     [['--command-config', 'no-such.properties'], 'no-such.properties does not exist'],
-  ])('rejects the connection options %j', async (argv, message) => {
+  ])('the CLI rejects the invalid connection options %j', async (argv, message) => {
     expect(await connectedAddresses(...argv)).toEqual({
       code: 2,
       err: expect.stringContaining(message) as string,

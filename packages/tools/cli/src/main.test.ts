@@ -38,7 +38,7 @@ describe('usage', () => {
     for (const command of commands) expect(err).toMatch(new RegExp(`^  ${command}`, 'm'));
   });
 
-  test('prints the version of the package', async () => {
+  test('the CLI prints the version of its package', async () => {
     const { code, out } = await run(['--version']);
     expect([code, out.replace(/\+[0-9a-f]{12}/, '')]).toEqual([0, `${VERSION}\n`]);
   });
@@ -70,7 +70,7 @@ describe('usage', () => {
     [['consume', 't', '--format', '%y'], '--format: %y is not a record field'],
     [['start', '--role', 'king'], 'Unknown --role king. Valid roles: controller, broker, gateway'],
     [['up', '--base-port', '65500'], '--base-port must be at most'],
-  ])('rejects %j with a one-line reason', async (argv, message) => {
+  ])('the CLI rejects the arguments %j with a one-line reason', async (argv, message) => {
     const { code, out, err } = await run(argv);
     expect(err).toContain(message);
     expect(err).toMatch(/^barnabas: [^\n]+\n$/);
@@ -78,7 +78,7 @@ describe('usage', () => {
   });
 
   test.each([[['consum']], [['consume', 't', '--offset', '-1x']], [['produce']], [['consume', 't', '--format', '%y']]])(
-    'rejects %j with a JSON error under --json',
+    'the CLI rejects the arguments %j with a JSON error under --json',
     async (argv) => {
       const { code, out, err } = await run([...argv, '--json']);
       expect(JSON.parse(err)).toMatchObject({ error: { code: null, message: expect.stringMatching(/\w/) as string } });
@@ -94,7 +94,7 @@ describe('an unreachable cluster', () => {
     address = `127.0.0.1:${await reservePort()}`;
   });
 
-  test('fails immediately with a remedy', async () => {
+  test('a command fails immediately, with a remedy, if the cluster is unreachable', async () => {
     const { code, err } = await run(['topics', 'list', '--bootstrap', address]);
     expect(code).toBe(1);
     expect(err).toBe(
@@ -102,7 +102,7 @@ describe('an unreachable cluster', () => {
     );
   });
 
-  test('prints the error as JSON with --json', async () => {
+  test('with --json, the error for an unreachable cluster is printed as JSON', async () => {
     const { code, err } = await run(['topics', 'list', '--json', '--bootstrap', address]);
     expect(code).toBe(1);
     expect(JSON.parse(err)).toMatchObject({ error: { code: 'NETWORK_EXCEPTION' } });

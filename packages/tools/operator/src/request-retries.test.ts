@@ -9,17 +9,20 @@ test.each<[string, string, Error, number[]]>([
   ['409 with Retry-After', 'PUT', new KubernetesError(409, '', 1000), []],
   ['a reset connection', 'GET', reset, Array<number>(10).fill(1000)],
   ['a reset connection', 'POST', reset, []],
-])('applies the retry policy to %s on a %s request', async (_name, method, error, expected) => {
-  const pauses: number[] = [];
-  const failing = withRetries(
-    method,
-    () => Promise.reject(error),
-    undefined,
-    async (ms) => void pauses.push(ms),
-  );
-  await expect(failing).rejects.toBe(error);
-  expect(pauses).toEqual(expected);
-});
+])(
+  'a Kubernetes request that gets %s follows the retry policy for the method %s',
+  async (_name, method, error, expected) => {
+    const pauses: number[] = [];
+    const failing = withRetries(
+      method,
+      () => Promise.reject(error),
+      undefined,
+      async (ms) => void pauses.push(ms),
+    );
+    await expect(failing).rejects.toBe(error);
+    expect(pauses).toEqual(expected);
+  },
+);
 
 test('an abort signal stops the retries of a Kubernetes request', async () => {
   const stop = new AbortController();

@@ -46,7 +46,7 @@ async function issue(certificateDays = 90) {
 const bytesOf = (secret: string, key: string) => Buffer.from(secrets.get(secret)?.data[key] ?? '', 'base64');
 const valueOf = (secret: string, key: string) => bytesOf(secret, key).toString();
 
-test('renews a certificate and its keystore after two thirds of its lifetime', async () => {
+test('the operator renews a user certificate and its keystore after two thirds of the certificate’s lifetime', async () => {
   const first = await issue();
   const { validTo, subject, keyUsage } = new X509Certificate(first);
   expect([subject, Math.round((Date.parse(validTo) - START) / DAY_MS)]).toEqual(['CN=shop', 90]);
@@ -63,7 +63,7 @@ test('renews a certificate and its keystore after two thirds of its lifetime', a
   expect(() => createSecureContext({ pfx, passphrase })).not.toThrow();
 });
 
-test('renews the CA before it expires, and issued certificates stay valid', async () => {
+test('the operator renews the CA before it expires, and issued certificates stay valid', async () => {
   const first = await issue(3650);
   const before = valueOf('clients', 'tls.crt');
   now = Date.parse(new X509Certificate(before).validTo) - 300 * DAY_MS;
@@ -74,7 +74,7 @@ test('renews the CA before it expires, and issued certificates stay valid', asyn
   expect(valueOf('clients', 'tls.key')).not.toBe('');
 });
 
-test('includes intermediate CAs in the chain, and does not renew an externally managed CA', async () => {
+test('the operator includes intermediate CAs in the chain, and does not renew an externally managed CA', async () => {
   const trusted = makeAuthority({ commonName: 'Root', days: 1 });
   const { certificate, key } = makeAuthority({ commonName: 'Teams', days: 1 });
   const texts = { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': trusted.certificate };

@@ -48,7 +48,7 @@ async function follow(
   return reported;
 }
 
-test('a closed watch resumes from the last resource version, which bookmarks advance', async () => {
+test('a closed Kubernetes watch resumes from the last resource version, which bookmarks advance', async () => {
   const events: readonly WatchEvent[] = [
     { type: 'ADDED', object: resourceNamed('b', '101') },
     { type: 'DELETED', object: resourceNamed('a', '102') },
@@ -61,27 +61,30 @@ test('a closed watch resumes from the last resource version, which bookmarks adv
 
 test.each([
   [
-    'in the watch',
+    '410 Gone as a watch event',
     [{ type: 'ERROR', object: { kind: 'Status', metadata: {}, code: 410, message: 'too old' } }] as const,
   ],
-  ['as the response', new KubernetesError(410, 'Gone')],
-  ['by a connection that breaks', new Error('ECONNRESET')],
-])('410 Gone %s triggers a new list, which also reports missed deletions', async (_, gone) => {
-  expect(
-    await follow(
-      [
-        ['a', 'b'],
-        ['b', 'c'],
-      ],
-      [gone, []],
-    ),
-  ).toEqual([...['list 1', '+a', '+b', 'watch from 100', 'list 2', '-a', '+b', '+c', 'watch from 200']]);
-});
+  ['410 Gone as the response', new KubernetesError(410, 'Gone')],
+  ['a broken connection', new Error('ECONNRESET')],
+])(
+  'a Kubernetes watch that fails (%s) is followed by a new list, which also reveals missed deletions',
+  async (_, gone) => {
+    expect(
+      await follow(
+        [
+          ['a', 'b'],
+          ['b', 'c'],
+        ],
+        [gone, []],
+      ),
+    ).toEqual([...['list 1', '+a', '+b', 'watch from 100', 'list 2', '-a', '+b', '+c', 'watch from 200']]);
+  },
+);
 
 test.each([
   ['fail although every list succeeds', new KubernetesError(403, 'Forbidden')],
   ['end at once without an event', []],
-])('backs off increasingly while watches %s', async (_, watch) => {
+])('the operator increases its backoff while Kubernetes watches %s', async (_, watch) => {
   const pauses: number[] = [];
   await follow([], Array<typeof watch>(8).fill(watch), pauses);
   const min = [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000];

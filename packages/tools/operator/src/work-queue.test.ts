@@ -1,6 +1,6 @@
 import { WorkQueue } from './work-queue.js';
 
-test('schedules new items immediately, finished items after the interval, and failures with backoff', () => {
+test('the work queue schedules new items immediately, finished items after the interval, and failed items with a backoff', () => {
   const queue = new WorkQueue({ intervalMs: 60_000 });
   queue.add('a', 0);
   queue.add('b', 1);
@@ -17,7 +17,7 @@ test('schedules new items immediately, finished items after the interval, and fa
   expect([queue.waitMs(1_500), queue.take(60_001)]).toEqual([58_501, 'a']);
 });
 
-test('wakes a waiting worker when an item is added', async () => {
+test('the work queue wakes a waiting worker when an item is added', async () => {
   const queue = new WorkQueue({ intervalMs: 60_000 });
   const added = queue.changed();
   queue.add('a', 0);
@@ -25,7 +25,7 @@ test('wakes a waiting worker when an item is added', async () => {
   expect(queue.take(0)).toBe('a');
 });
 
-test('never processes an item concurrently, and requeues it if it changed meanwhile', () => {
+test('the work queue never gives one item to two workers at once, and requeues an item that changed during processing', () => {
   const queue = new WorkQueue({ intervalMs: 60_000 });
   queue.add('a', 0);
   expect(queue.take(0)).toBe('a');

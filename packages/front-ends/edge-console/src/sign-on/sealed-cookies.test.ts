@@ -18,7 +18,7 @@ function stored(value: object) {
   return { lines, cookie };
 }
 
-test('a value with 300 group ids is split into cookies that browsers accept, and read by another gateway', () => {
+test('a session with 300 group ids is split into cookies that browsers accept and that another gateway can read', () => {
   const value = { groups: groups(300) };
   const { lines, cookie } = stored(value);
   for (const line of lines)
@@ -27,7 +27,7 @@ test('a value with 300 group ids is split into cookies that browsers accept, and
   expect(() => stored({ groups: groups(1_000) })).toThrow('do not fit');
 });
 
-test('a cookie is rejected if it was modified, renamed, or sealed for another secret or audience', () => {
+test('an encrypted cookie is rejected if it was modified, renamed, or sealed for another secret or audience', () => {
   const { cookie } = stored({ principal: 'User:ann' });
   const read = (text: string, name = 'session', more = {}) =>
     new SealedCookies({ ...settings, ...more }).get({ headers: { cookie: text } }, name);

@@ -22,7 +22,7 @@ function attempt<T>(work: () => T): T | undefined {
   }
 }
 
-test('reassembles protocol messages that are split at arbitrary points', () => {
+test('reassembles PostgreSQL protocol messages that are split at arbitrary points', () => {
   const message = Buffer.from('Q\0\0\0\u000aabcde\0');
   const frames = new Frames();
   const seen: string[] = [];
@@ -64,7 +64,7 @@ const WORDS =
     ' ',
   );
 
-test('splits random SQL text into statements and classifies it without throwing', () => {
+test('splitting random SQL text into statements and classifying them never throws', () => {
   for (let round = 0; round < runs(5_000); round++) {
     const text = Array.from({ length: random.below(16) }, () => WORDS[random.below(WORDS.length)]).join(' ');
     for (const { text: item, start } of statementsIn(text)) expect(text.startsWith(item, start)).toBe(true);

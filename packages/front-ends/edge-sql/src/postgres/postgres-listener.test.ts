@@ -110,7 +110,7 @@ test('COPY TO STDOUT writes rows in text or CSV format', async () => {
   expect(csv.find(({ type }) => type === 'C')?.body.toString()).toBe('COPY 4\0');
 });
 
-test('binary COPY sends the header with the first row, and CSV uses its escape character', async () => {
+test('binary COPY sends its header with the first row, and CSV COPY uses the given escape character', async () => {
   const client = await ready();
   const binary = await client.query('COPY (SELECT 7::int, NULL) TO STDOUT (FORMAT "binary")');
   expect(binary.flatMap(({ type, body }) => (type === 'd' ? [body.toString('hex')] : []))).toEqual([
@@ -152,14 +152,14 @@ test.each([
   ['COPY (SELECT 1) TO STDOUT (SPEED 3)', '42601', undefined],
   ["COPY (SELECT 1) TO STDOUT CSV DELIMITER 'ab'", '22023', undefined],
   ['COPY (DROP STREAM a) TO STDOUT', '42601', '7'],
-])('%s is rejected, and the connection stays usable', async (text, state, position) => {
+])('the PostgreSQL listener rejects %s, and the connection stays usable', async (text, state, position) => {
   const client = await ready();
   const { C, P } = errorOf(await client.query(text));
   expect([C, position === undefined ? undefined : P]).toEqual([state, position]);
   expect((await client.query('SELECT 1')).map(({ type }) => type).join('')).toBe('TDCZ');
 });
 
-test('negotiates protocol version 3.0 with a client that requests a newer minor version', async () => {
+test('negotiates PostgreSQL protocol version 3.0 with a client that requests a newer minor version', async () => {
   const client = new PostgresClient(port);
   clients.push(client);
   client.first((3 << 16) | 2, Buffer.from('user\0ann\0_pq_.more\x001\0\0'));
@@ -223,7 +223,7 @@ test('a client disconnect cancels a query that has returned no rows yet', async 
   await until(() => endedCount === 1);
 });
 
-test('a CancelRequest cancels the running statement only if its key matches', async () => {
+test('a CancelRequest cancels the running statement only if it has the connection’s secret key', async () => {
   const client = new PostgresClient(port);
   clients.push(client);
   client.start('ann');
@@ -248,7 +248,7 @@ test('a CancelRequest cancels the running statement only if its key matches', as
   expect(row && valuesOf(row)).toEqual(['ann', '1']);
 });
 
-test('closes a connection when its authentication expires or is revoked', async () => {
+test('closes a PostgreSQL connection when its authentication expires or is revoked', async () => {
   const time = new VirtualTime();
   let isValid = true;
   const identity = { principal: 'User:bob', isValid: () => isValid };

@@ -97,7 +97,7 @@ test('translates AlterClientQuotas to an entity path, and DescribeClientQuotas t
   ]);
 });
 
-test('alters share group settings separately from other group settings, and keeps unchanged ones', async () => {
+test('altering a group’s configs applies share group settings separately, and keeps the unchanged settings', async () => {
   reply = { results: [{}], groups: [{ config: { deliveryCountLimit: 3, deadLetterTopic: 'dead' } }] };
   const alter = async (settings: Readonly<Record<string, string | null>>) => {
     const [SET, DELETE, GROUP] = [0, 1, 32];
@@ -162,7 +162,7 @@ test('CreateTopics rejects a gap in the replica assignments, and a null config v
   expect(received).toMatchObject([{ topics: [] }]);
 });
 
-test('DescribeConfigs returns null for an unset number, and derives hours from milliseconds', async () => {
+test('DescribeConfigs returns null for an unset numeric config, and derives configs in hours from those in milliseconds', async () => {
   const entries = [
     { key: 'log.retention.ms', value: '604800000', type: 'LONG' },
     { key: 'log.retention.minutes', value: '', type: 'INT' },
@@ -177,7 +177,7 @@ test('DescribeConfigs returns null for an unset number, and derives hours from m
   expect(received).toMatchObject([{ keys: expect.arrayContaining(['log.retention.ms']) as string[] }]);
 });
 
-test('ignores the unsupported throttle key that kafka-reassign-partitions deletes with the others', async () => {
+test('deleting an unsupported throttle config, as kafka-reassign-partitions does, is ignored', async () => {
   reply = { results: [{}] };
   const names = ['leader.replication.throttled.rate', 'replica.alter.log.dirs.io.max.bytes.per.second'];
   const configs = names.map((name) => ({ name, configOperation: 1, value: null }));
@@ -303,13 +303,13 @@ test('PushTelemetry renames client metrics, and rejects a stale subscription or 
 test.each([
   ['FEATURE_UPDATE_FAILED', 'INVALID_UPDATE_VERSION'],
   ['CLUSTER_AUTHORIZATION_FAILED', 'CLUSTER_AUTHORIZATION_FAILED'],
-] as const)('a feature update that fails with %s returns %s, as in Kafka', async (thrown, returned) => {
+] as const)('UpdateFeatures reports the internal error %s as %s, as Kafka does', async (thrown, returned) => {
   reply = Promise.reject(new BarnabasError(thrown, 'Cannot update "other"'));
   const response = await send(KEYS.updateFeatures, { featureUpdates: [{ feature: 'other', maxVersionLevel: 1 }] });
   expect(response).toMatchObject({ errorCode: v1.ErrorCode[returned], errorMessage: 'Cannot update "other"' });
 });
 
-test('ApiVersions lists features only in newer versions, and level 0 only where it is supported', () => {
+test('ApiVersions lists features only in its newer versions, and omits feature level 0 from version 3 responses', () => {
   const features = [
     { name: 'metadata.version', level: 5, min: 1, max: 6 },
     { name: 'transaction.version', level: 2, min: 0, max: 2 },

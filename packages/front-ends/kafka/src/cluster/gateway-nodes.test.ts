@@ -11,7 +11,7 @@ const seenAt = (own: Address, alive: () => readonly Address[]) =>
   new ClusterView(own, { ...EMPTY_METADATA, gateways: knownGateways(own, alive) });
 const nodesOf = (...addresses: readonly [Address, ...Address[]]) => seenAt(addresses[0], () => addresses).nodes;
 
-test('a gateway is broker 1 until it discovers another, and then keeps an ID derived from its address', () => {
+test('a lone gateway advertises broker ID 1, and switches for good to an address-based ID once it discovers another', () => {
   let alive = [gatewayAddress(1)];
   const cluster = seenAt(gatewayAddress(1), () => alive);
   expect(cluster.nodes).toMatchObject([{ id: 1, ...gatewayAddress(1) }]);
@@ -23,7 +23,7 @@ test('a gateway is broker 1 until it discovers another, and then keeps an ID der
   expect(cluster.nodes).toEqual([own]);
 });
 
-test('gateway IDs and partition placement stay the same across releases', () => {
+test('the broker IDs of gateways, and the mapping of partitions to gateways, stay the same across releases', () => {
   const nodes = nodesOf(gatewayAddress(1), gatewayAddress(2), gatewayAddress(3));
   expect(nodes.map(({ id, host }) => `${id} ${host}`)).toEqual([
     '174619 gateway-1',
@@ -37,12 +37,12 @@ test('gateway IDs and partition placement stay the same across releases', () => 
   ).toBe('231133132123');
 });
 
-test('addresses with colliding hashes get different IDs', () => {
+test('gateways whose addresses have the same hash get different broker IDs', () => {
   const [first, ...others] = Array.from({ length: 3_000 }, (_, number) => gatewayAddress(number));
   expect(new Set(nodesOf(first ?? gatewayAddress(0), ...others).map(({ id }) => id)).size).toBe(3_000);
 });
 
-test('each gateway gets an even share of partitions, and keeps them when another gateway leaves', () => {
+test('each gateway is the advertised leader of an even share of partitions, and keeps them when another gateway leaves', () => {
   const nodes = nodesOf(gatewayAddress(1), gatewayAddress(2), gatewayAddress(3));
   for (const node of nodes) {
     const own = NAMES.filter((name) => rendezvousNode(name, nodes) === node);
@@ -62,7 +62,7 @@ test('exactly one gateway reports each group and each broker’s log directories
   }
 });
 
-test('a draining gateway advertises only the others, but still lists its own groups', () => {
+test('a gateway that is shutting down advertises only the other gateways, but still lists its own groups', () => {
   const [all, others] = [[gatewayAddress(1), gatewayAddress(2)], [gatewayAddress(2)]];
   const [before, leaving] = [seenAt(gatewayAddress(1), () => all), seenAt(gatewayAddress(1), () => others)];
   expect(leaving.nodes).toMatchObject([{ id: leaving.controllerId, ...gatewayAddress(2) }]);

@@ -54,7 +54,7 @@ test('an incremental fetch lists only the added and forgotten partitions', () =>
   expect(fetchRequest(1, 2, [3], [1])).toMatchObject({ named: [{ key: 't/3' }], forgotten: ['t/1'] });
 });
 
-test('rejects an unknown session ID or a wrong session epoch, and lets the client start a new session', () => {
+test('rejects an unknown fetch session ID or a wrong session epoch, and lets the client start a new session', () => {
   expect(fetchRequest(7, 1, [])).toEqual({ errorCode: 70 });
   fetchRequest(0, 0, [0]);
   expect(fetchRequest(1, 2, [])).toEqual({ errorCode: 71 });
@@ -72,7 +72,7 @@ test('closes a fetch session that exceeds the partition limit', () => {
   expect([all.sessionId, all.named.length]).toEqual([0, 12_000]);
 });
 
-test('session epoch -1 closes the session and makes a full fetch', () => {
+test('a Fetch with session epoch -1 closes the fetch session and is handled as a full fetch', () => {
   fetchRequest(0, 0, [0]);
   const last = turnOf(fetchRequest(1, -1, [1, 2]));
   expect([last.sessionId, partitionsOf(last)]).toEqual([0, [1, 2]]);

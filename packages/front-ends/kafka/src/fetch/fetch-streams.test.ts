@@ -181,7 +181,7 @@ function connect() {
   return { server, time, open, fetching, positions, poll };
 }
 
-test('reads all partitions of a connection over one stream, and closes it with the connection', async () => {
+test('all partitions that a Kafka connection fetches share one gRPC stream, which closes with the connection', async () => {
   const { server, open, fetching, poll } = connect();
   await poll();
   server.append(0);
@@ -203,7 +203,7 @@ test('keeps granting flow-control credit to a connection’s shared fetch stream
   expect(server.streams).toHaveLength(1);
 });
 
-test('stops prefetching a paused partition at its window, and keeps serving the others', async () => {
+test('prefetching for a paused partition stops at its flow-control window, and other partitions are still served', async () => {
   const { server, positions, poll } = connect();
   await poll();
   await poll([0, 2]);
@@ -220,7 +220,7 @@ test('stops prefetching a paused partition at its window, and keeps serving the 
   expect(server.sent).toHaveLength(502);
 });
 
-test('serves the other partitions while the client takes a backlog one batch at a time', async () => {
+test('other partitions are still served while the client fetches one partition’s backlog a batch at a time', async () => {
   const { server, poll } = connect();
   server.append(1, 500, 8 * KiB);
   await poll();
@@ -230,7 +230,7 @@ test('serves the other partitions while the client takes a backlog one batch at 
   }
 });
 
-test('returns a partition to the shared fetch stream once the client has caught up', async () => {
+test('a lagging partition moves back to the connection’s shared fetch stream once the client has caught up', async () => {
   const { server, time, poll } = connect();
   await poll();
   server.append(1, 10, 8 * KiB);
@@ -246,7 +246,7 @@ test('returns a partition to the shared fetch stream once the client has caught 
   expect(await poll()).toEqual({ 1: [10] });
 });
 
-test('keeps the isolation level and sends the last fetched epoch when a partition changes streams', async () => {
+test('a partition that moves to its own fetch stream keeps its isolation level and last fetched epoch', async () => {
   const { server, poll } = connect();
   await poll([0, 1], { isolationLevel: 1 });
   server.append(1, 1, 40 * KiB);
@@ -261,7 +261,7 @@ test('keeps the isolation level and sends the last fetched epoch when a partitio
 });
 
 test.each(['NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR', 'UNKNOWN_TOPIC_OR_PARTITION'] as const)(
-  'reports %s for one partition without disturbing the others',
+  'a fetch reports %s for one partition without affecting the other partitions',
   async (errorName) => {
     const { server, poll } = connect();
     await poll();
@@ -275,7 +275,7 @@ test.each(['NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR', 'UNKNOWN_TOPIC_OR_PA
   },
 );
 
-test('reports an error that ends the shared stream only for the partition that causes it', async () => {
+test('an error that ends the shared fetch stream is reported only for the partition that caused it', async () => {
   const { server, time, poll } = connect();
   await poll([0, 2]);
   server.append(0);
@@ -289,7 +289,7 @@ test('reports an error that ends the shared stream only for the partition that c
   expect(server.layout).toEqual([[0, 2]]);
 });
 
-test('discards messages in flight for the old position after a seek', async () => {
+test('after the client seeks, fetched data still in flight for the old offset is discarded', async () => {
   const { server, positions, poll } = connect();
   server.append(1, 3);
   await poll();
@@ -301,7 +301,7 @@ test('discards messages in flight for the old position after a seek', async () =
   expect(server.layout).toEqual([[0, 1, 2]]);
 });
 
-test('unsubscribes from a partition that the client no longer fetches', async () => {
+test('a partition that the client no longer fetches is removed from the fetch stream', async () => {
   const { server, time, open, poll } = connect();
   await poll();
   await poll([0, 2]);
@@ -311,22 +311,25 @@ test('unsubscribes from a partition that the client no longer fetches', async ()
   expect(open.count).toBe(OTHER_READERS + 2);
 });
 
-test.each([1, 2, 3])('delivers every batch once and in order under random faults (seed %i)', async (seed) => {
-  const random = new SeededRandom(seed);
-  const { server, time, open, fetching, positions, poll } = connect();
-  for (let step = 0; step < 300; step++) {
-    const partition = random.below(3);
-    const action = random.below(12);
-    if (action < 4) server.append(partition, 1 + random.below(6), random.below(30 * KiB));
-    else if (action < 7) await poll(undefined, { partitionMaxBytes: random.below(100 * KiB) });
-    else if (action === 7) await poll([partition]);
-    else if (action === 8) time.advance(SWEEP_MS);
-    else if (action === 9) server.endPartition(partition, 'NOT_LEADER_OR_FOLLOWER');
-    else if (action === 10) server.streams.at(-1)?.fail('NETWORK_EXCEPTION');
-    else positions[partition] = Math.max(0, (positions[partition] ?? 0) - 2);
-  }
-  for (let round = 0; round < 300; round++) await poll();
-  expect(positions).toEqual([0, 1, 2].map((partition) => server.logOf(partition).length));
-  fetching.close();
-  expect([server.layout, open.count]).toEqual([[], OTHER_READERS]);
-});
+test.each([1, 2, 3])(
+  'fetch streams deliver every batch once and in order under random faults (seed %i)',
+  async (seed) => {
+    const random = new SeededRandom(seed);
+    const { server, time, open, fetching, positions, poll } = connect();
+    for (let step = 0; step < 300; step++) {
+      const partition = random.below(3);
+      const action = random.below(12);
+      if (action < 4) server.append(partition, 1 + random.below(6), random.below(30 * KiB));
+      else if (action < 7) await poll(undefined, { partitionMaxBytes: random.below(100 * KiB) });
+      else if (action === 7) await poll([partition]);
+      else if (action === 8) time.advance(SWEEP_MS);
+      else if (action === 9) server.endPartition(partition, 'NOT_LEADER_OR_FOLLOWER');
+      else if (action === 10) server.streams.at(-1)?.fail('NETWORK_EXCEPTION');
+      else positions[partition] = Math.max(0, (positions[partition] ?? 0) - 2);
+    }
+    for (let round = 0; round < 300; round++) await poll();
+    expect(positions).toEqual([0, 1, 2].map((partition) => server.logOf(partition).length));
+    fetching.close();
+    expect([server.layout, open.count]).toEqual([[], OTHER_READERS]);
+  },
+);

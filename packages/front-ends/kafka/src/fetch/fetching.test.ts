@@ -92,7 +92,7 @@ test('the first fetch response covers every partition, even with a maximum wait 
   ]);
 });
 
-test('an unresponsive leader delays the other partitions only briefly', async () => {
+test('an unresponsive leader delays the fetch response for other partitions only briefly', async () => {
   const { time, leaders, told } = fetch(2);
   leaders[0]?.(WITH_BATCH);
   time.advance(200);
@@ -102,14 +102,17 @@ test('an unresponsive leader delays the other partitions only briefly', async ()
   ]);
 });
 
-test.each([0, BATCH.length + 1])('only the first batch of a response may exceed max_bytes=%i', async (maxBytes) => {
-  const { leaders, told } = fetch(2, { maxBytes });
-  for (const push of leaders) push(WITH_BATCH);
-  expect(await told()).toEqual([
-    [1, 1],
-    [0, 1],
-  ]);
-});
+test.each([0, BATCH.length + 1])(
+  'only the first batch of a fetch response may exceed max_bytes=%i',
+  async (maxBytes) => {
+    const { leaders, told } = fetch(2, { maxBytes });
+    for (const push of leaders) push(WITH_BATCH);
+    expect(await told()).toEqual([
+      [1, 1],
+      [0, 1],
+    ]);
+  },
+);
 
 describe('in a fetch session', () => {
   const EMPTY = v1.FetchResponse.create({});
@@ -123,7 +126,7 @@ describe('in a fetch session', () => {
     return started;
   }
 
-  test('a response has only the changed partitions, including all that changed in the same event loop turn', async () => {
+  test('an incremental fetch response has only the changed partitions, including all that changed at the same time', async () => {
     const { leaders, next } = await session();
     const response = next({ 0: 1 });
     await new Promise(setImmediate);
@@ -136,14 +139,14 @@ describe('in a fetch session', () => {
     expect(leaders).toHaveLength(3);
   });
 
-  test('a client that does not advance gets the same records again', async () => {
+  test('a client that repeats its fetch offset in a fetch session gets the same records again', async () => {
     const { leaders, next } = await session();
     const response = next({});
     leaders[3]?.(WITH_BATCH);
     expect(await response).toEqual([[0, 1, 0]]);
   });
 
-  test('partitions are served round-robin under max_bytes', async () => {
+  test('a fetch session serves its partitions round-robin when max_bytes limits the response', async () => {
     const { leaders, next } = await session(1);
     for (const offset of [1, 2]) leaders[0]?.(batchAt(offset));
     leaders[1]?.(WITH_BATCH);
@@ -161,7 +164,7 @@ describe('in a fetch session', () => {
     expect(leaders).toHaveLength(3);
   });
 
-  test('an error follows the buffered records, and the next request reopens the partition', async () => {
+  test('a partition’s fetch error is returned after its buffered records, and the next fetch reopens the partition', async () => {
     const { leaders, next } = await session();
     leaders[1]?.(WITH_BATCH);
     leaders[1]?.(v1.FetchResponse.create({ ended: true }));

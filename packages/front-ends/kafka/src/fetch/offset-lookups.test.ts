@@ -57,7 +57,7 @@ test.each([
   expect(received).toEqual([{ at: 'own', entries: [{ partition: 1, spec: { $case: spec, [spec]: true } }], call }]);
 });
 
-test('forwards a lookup whose leader has no Kafka listener, and keeps the order of the results', async () => {
+test('ListOffsets forwards a lookup if the leader has no Kafka listener, and keeps the order of the results', async () => {
   const received: ReceivedCall[] = [];
   const partitions = [0, 1].map((partition) => ({ partition, currentLeaderEpoch: -1, leaderEpoch: 2 }));
   const response = await offsetForLeaderEpoch(ports(received), { replicaId: -1, topics: [{ topic: 't', partitions }] });

@@ -32,7 +32,7 @@ function offsetsIn({ pieces }: ReturnType<PartitionReader['take']>): readonly nu
   return results;
 }
 
-test('returns the batches that fit the byte limit, but always at least one', () => {
+test('a partition reader returns the batches that fit the byte limit, but always at least one', () => {
   const reader = readerOf(10, 50_000, 50, 50);
   const taken = Array.from({ length: 4 }, () => offsetsIn(reader.take(4_000, true)));
   expect(taken).toEqual([[0], [1], [2, 3], []]);

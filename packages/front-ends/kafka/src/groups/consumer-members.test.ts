@@ -64,7 +64,7 @@ beforeEach(() => {
   next = { epoch: 3, version: 1, partitions: [0, 1] };
 });
 
-test('sends the assignment only when it has changed or the client reports its owned partitions', async () => {
+test('ConsumerGroupHeartbeat returns the assignment only if it changed or the client reported its owned partitions', async () => {
   const members = new ConsumerMembers();
   const whole = [{ topicId, partitions: [0, 1] }];
   expect(await heartbeat(members, { epoch: 0, topics: ['clicks'], owned: [] })).toMatchObject({
@@ -82,7 +82,7 @@ test('sends the assignment only when it has changed or the client reports its ow
   expect(received[0]).toMatchObject({ incarnation: 0, clientId: 'ann', clientHost: 'here', rebalanceTimeoutMs: 9_000 });
 });
 
-test('treats omitted subscription fields as unchanged', async () => {
+test('ConsumerGroupHeartbeat treats omitted subscription fields as unchanged', async () => {
   const members = new ConsumerMembers();
   await heartbeat(members, {});
   await heartbeat(members, { topics: ['a'] });
@@ -104,15 +104,18 @@ test.each<[ErrorName, HeartbeatFields, keyof typeof v1.ErrorCode]>([
   // The client may only have missed a response, so it is asked to retry with its owned partitions.
   ['FENCED_MEMBER_EPOCH', {}, 'COORDINATOR_LOAD_IN_PROGRESS'],
   ['FENCED_MEMBER_EPOCH', { owned: [0] }, 'FENCED_MEMBER_EPOCH'],
-])('maps %s for the heartbeat %j to %s', async (error, fields, code) => {
-  next = error;
-  expect(await heartbeat(new ConsumerMembers(), fields)).toMatchObject({
-    code: v1.ErrorCode[code],
-    assignment: undefined,
-  });
-});
+])(
+  'ConsumerGroupHeartbeat maps the coordinator error %s, for request fields %j, to %s',
+  async (error, fields, code) => {
+    next = error;
+    expect(await heartbeat(new ConsumerMembers(), fields)).toMatchObject({
+      code: v1.ErrorCode[code],
+      assignment: undefined,
+    });
+  },
+);
 
-test('generates a member ID for version 0, and requires one in later versions', async () => {
+test('ConsumerGroupHeartbeat generates a member ID in version 0, and requires one from the client in later versions', async () => {
   const { id } = await heartbeat(new ConsumerMembers(), { memberId: '', epoch: 0, topics: ['a'] }, 0);
   expect(id).toMatch(/^[\da-f-]{36}$/);
   const rejected = await heartbeat(new ConsumerMembers(), { memberId: '', epoch: 0, topics: ['a'] });

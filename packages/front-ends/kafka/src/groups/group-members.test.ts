@@ -66,7 +66,7 @@ beforeEach(() => {
   target = partitions;
 });
 
-test('a member that moves to another gateway rejoins and gets its partitions immediately', async () => {
+test('a group member that moves to another gateway rejoins and gets its partitions immediately', async () => {
   const { memberId, generation } = await join(gateway(), '');
   expect(memberId).toMatch(/^ann-[\da-f-]{36}\.1$/);
   const next = gateway();
@@ -88,7 +88,7 @@ test('a member that moves to another gateway rejoins and gets its partitions imm
   await expect(next.heartbeat(groups, joined)).rejects.toMatchObject({ errorName: 'UNKNOWN_MEMBER_ID' });
 });
 
-test('a member that rejoins with owned partitions at another gateway must first revoke them', async () => {
+test('a group member that rejoins with owned partitions at another gateway must first revoke them', async () => {
   const { memberId } = await join(gateway(), '');
   received.length = 0;
   const next = gateway();
@@ -110,12 +110,12 @@ async function joined(): Promise<OfTopic<number>[]> {
   return node.assignmentOf(await joining);
 }
 
-test('a new member’s join completes once other members have released its target partitions', async () => {
+test('JoinGroup of a new member completes once other members have released the partitions intended for it', async () => {
   [heldFor, failsAt] = [4, 3];
   expect(await joined()).toEqual(owned);
 });
 
-test('a new member with an empty target assignment joins immediately', async () => {
+test('JoinGroup of a new member completes immediately if its target assignment is empty', async () => {
   [heldFor, target] = [Infinity, []];
   expect(await joined()).toEqual([]);
   expect(received.length).toBeLessThan(4);

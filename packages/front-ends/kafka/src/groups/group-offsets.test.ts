@@ -34,7 +34,7 @@ test.each([
     { before: 10, offset: -1, expected: 100 },
   ],
   ['any other offset unchanged', { before: 10, offset: 102, expected: 102 }],
-])('commits %s', async (_, { before, offset, expected }) => {
+])('OffsetCommit stores %s', async (_, { before, offset, expected }) => {
   stored = before;
   committed.length = 0;
   const offsets = new GroupOffsets(

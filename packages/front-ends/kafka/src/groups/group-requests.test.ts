@@ -55,7 +55,7 @@ test.each<[ErrorName, readonly number[]]>([
   ['NOT_COORDINATOR', [MOVED, MOVED, MOVED, MOVED, MOVED]],
   ['GROUP_AUTHORIZATION_FAILED', [REFUSED, REFUSED, REFUSED, REFUSED, REFUSED]],
 ])(
-  'maps %s to a known error in JoinGroup, SyncGroup, Heartbeat, OffsetFetch and OffsetCommit',
+  'maps %s to an error that Kafka clients know in JoinGroup, SyncGroup, Heartbeat, OffsetFetch and OffsetCommit',
   async (error, codes) => {
     expect(await codesOf(error)).toEqual(codes);
   },
@@ -103,7 +103,7 @@ describe('JoinGroup of a consumer', () => {
     expect(await join(['range'], subscription, [''])).toEqual([0, 'range:orders', 'self-assigning', ':orders']);
   });
 
-  test('never reports an unreadable subscription as retriable', async () => {
+  test('JoinGroup rejects unparsable subscription metadata with the non-retriable INCONSISTENT_GROUP_PROTOCOL', async () => {
     expect(await join(['range'], Buffer.from([0]))).toEqual([
       v1.ErrorCode.INCONSISTENT_GROUP_PROTOCOL,
       'self-assigning',

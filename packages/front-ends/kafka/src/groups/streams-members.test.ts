@@ -43,7 +43,7 @@ beforeEach(() => {
   next = { memberEpoch: 3, assignment: tasksOf(0, 1), assignmentVersion: 1 };
 });
 
-test('sends the task assignment only when it has changed or differs from what the client reports', async () => {
+test('StreamsGroupHeartbeat returns the task assignment only if it changed or differs from the client’s reported tasks', async () => {
   const members = new StreamsMembers();
   const receivedTasks = async (fields?: Parameters<typeof heartbeat>[1]) =>
     (await heartbeat(members, fields)).activeTasks;
@@ -65,7 +65,7 @@ test('sends the task assignment only when it has changed or differs from what th
   ]);
 });
 
-test('creates missing internal topics on behalf of the client, and reports why creation failed', async () => {
+test('StreamsGroupHeartbeat creates missing internal topics for the client, and reports why a creation failed', async () => {
   const topicConfigs = [{ key: 'cleanup.policy', value: 'compact' }];
   const changelog = { name: 'state', partitions: 0, replicationFactor: -1, topicConfigs };
   const source = { name: 'again', partitions: 2, replicationFactor: 3 };
@@ -101,11 +101,14 @@ test.each<[ErrorName, boolean, keyof typeof v1.ErrorCode]>([
   // The client may only have missed a response, so it is asked to retry with its tasks.
   ['FENCED_MEMBER_EPOCH', false, 'COORDINATOR_LOAD_IN_PROGRESS'],
   ['FENCED_MEMBER_EPOCH', true, 'FENCED_MEMBER_EPOCH'],
-])('maps %s (tasks reported: %s) to %s', async (error, reportsTasks, code) => {
-  next = error;
-  const fields = reportsTasks ? { activeTasks: tasks(0), standbyTasks: [], warmupTasks: [] } : {};
-  expect(await heartbeat(new StreamsMembers(), fields)).toMatchObject({
-    errorCode: v1.ErrorCode[code],
-    activeTasks: null,
-  });
-});
+])(
+  'StreamsGroupHeartbeat maps the coordinator error %s (client reported its tasks: %s) to %s',
+  async (error, reportsTasks, code) => {
+    next = error;
+    const fields = reportsTasks ? { activeTasks: tasks(0), standbyTasks: [], warmupTasks: [] } : {};
+    expect(await heartbeat(new StreamsMembers(), fields)).toMatchObject({
+      errorCode: v1.ErrorCode[code],
+      activeTasks: null,
+    });
+  },
+);

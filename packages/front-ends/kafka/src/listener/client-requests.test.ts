@@ -70,7 +70,7 @@ beforeEach(() => {
 const send = <Key extends RequestKey>(key: Key, request: MessageInput<Requests[Key]>, version?: number) =>
   sendRequestTo(CLIENT_HANDLERS, ports, key, request, version);
 
-test('InitProducerId forwards an existing producer ID and epoch, and reports fencing by version', async () => {
+test('InitProducerId forwards an existing producer ID and epoch, and returns the fencing error of the request’s version', async () => {
   responses = { initTransactions: { producerId: 7, producerEpoch: 3 } };
   const initialized = await send(KEYS.initProducerId, { transactionalId: 'till', transactionTimeoutMs: 9 });
   expect(initialized).toMatchObject({ errorCode: 0, producerId: 7, producerEpoch: 3 });
@@ -84,7 +84,7 @@ test('InitProducerId forwards an existing producer ID and epoch, and reports fen
   expect((await send(KEYS.initProducerId, late, 3)).errorCode).toBe(ErrorCode.INVALID_PRODUCER_EPOCH);
 });
 
-test('fences the producer of a transaction that has timed out', async () => {
+test('a producer whose transaction has timed out is fenced', async () => {
   responses = {
     endTransaction: rejection('INVALID_TXN_STATE'),
     commitOffsets: rejection('INVALID_TXN_STATE'),
@@ -106,7 +106,7 @@ test('fences the producer of a transaction that has timed out', async () => {
   ]);
 });
 
-test('commits offsets without a member ID if the generation is -1, as with manual assignment', async () => {
+test('OffsetCommit needs no member ID if the generation is -1, as with manual assignment', async () => {
   responses = { commitOffsets: { results: [{}] } };
   const topics = [{ name: 'paid', partitions: [{ partitionIndex: 0, committedOffset: 5, committedMetadata: null }] }];
   const commit = (memberId: string) =>

@@ -8,7 +8,7 @@ function withLengthPrefix(frame: Buffer): Buffer {
   return Buffer.concat([length, frame]);
 }
 
-test('reassembles requests however the network splits them', () => {
+test('reassembles Kafka requests from TCP chunks that are split at arbitrary points', () => {
   const random = new SeededRandom(7);
   for (let round = 0; round < 200; round++) {
     const sent = Array.from({ length: 1 + random.below(6) }, (_, index) => Buffer.alloc(random.below(40), index + 1));

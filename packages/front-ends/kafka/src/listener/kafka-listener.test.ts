@@ -138,7 +138,7 @@ async function pass(ms: number): Promise<void> {
   time.advance(ms);
 }
 
-test('holds a Kafka connection briefly while the node starts, and closes it if startup takes longer', async () => {
+test('a Kafka connection waits briefly while the node starts, and is closed if startup takes longer', async () => {
   const serve = await listenEarly();
   const connectEarly = async () => {
     const pending = new Client().sendRequest({ ...API.apiVersions, version: 0 });
@@ -170,7 +170,7 @@ test('SaslHandshake lists the enabled mechanisms, and must succeed before SaslAu
   expect(await client.isServed()).toBe(false);
 });
 
-test('delays the response to a failed authentication, and then closes the connection', async () => {
+test('the Kafka listener delays the response to a failed authentication, and then closes the connection', async () => {
   await listen();
   const client = new Client();
   await client.sendRequest(API.saslHandshake, (body) => body.string('PLAIN'));
@@ -182,7 +182,7 @@ test('delays the response to a failed authentication, and then closes the connec
   expect(await client.closed).toBe('closed');
 });
 
-test('limits the request size and the lifetime of an unauthenticated connection', async () => {
+test('the Kafka listener limits the request size and the lifetime of an unauthenticated connection', async () => {
   await listen();
   const large = new Client();
   await large.sendRequest({ ...API.apiVersions, version: 0 });
@@ -196,7 +196,7 @@ test('limits the request size and the lifetime of an unauthenticated connection'
   expect(await known.isServed()).toBe(true);
 });
 
-test('closes a connection within five seconds after its credentials are revoked', async () => {
+test('the Kafka listener closes a connection within five seconds after its credentials are revoked', async () => {
   await listen();
   const client = new Client();
   await client.logIn('ann');
@@ -205,7 +205,7 @@ test('closes a connection within five seconds after its credentials are revoked'
   expect(await client.closed).toBe('closed');
 });
 
-test('requires reauthentication before the session expires, and as the same user', async () => {
+test('the Kafka listener requires reauthentication as the same user before the SASL session expires', async () => {
   await listen({ maxReauthMs: 60_000 });
   const [client, old] = [new Client(), new Client()];
   expect(await client.logIn('ann')).toEqual([0, 60_000]);
@@ -230,7 +230,7 @@ test.each([
   [false, '0.0.0.0', ['local address']],
   [true, '0.0.0.0', ['full access', 'local address']],
 ])(
-  'warns about a listener that is exposed to the network (no authentication: %j, host %s)',
+  'warns about a Kafka listener that is exposed to the network (no authentication: %j, host %s)',
   async (isOpen, host, expected) => {
     // The port is already in use, so the test never actually listens on the network.
     const occupyingServer = createServer().listen(0, '127.0.0.1');

@@ -70,7 +70,7 @@ test.each(RECORDED)('decodes and encodes $side $key v$version exactly as Kafka d
   expect(writeAny(side, key, version, message).toString('hex')).toBe(bytes.toString('hex'));
 });
 
-test('round-trips every version of every message with default values', () => {
+test('round-trips every version of every Kafka message with default values', () => {
   for (const { key, versions } of MESSAGES) {
     for (let version = versions[0]; version <= versions[1]; version++) {
       for (const side of ['request', 'response']) {
@@ -83,7 +83,7 @@ test('round-trips every version of every message with default values', () => {
   }
 });
 
-test('decodes a field that a version lacks as its default', () => {
+test('a field that is absent from a message version decodes to its default value', () => {
   const written = writeRequest(3, 0, new KafkaWriter(), { topics: [{ name: 'a' }], allowAutoTopicCreation: false });
   expect(readRequest(3, 0, new KafkaReader(written.build()))).toEqual({
     topics: [{ name: 'a', topicId: '' }],
@@ -93,7 +93,7 @@ test('decodes a field that a version lacks as its default', () => {
   });
 });
 
-test('decodes records without copying them', () => {
+test('the message codec decodes a records field without copying its bytes', () => {
   const records = Buffer.alloc(1000, 7);
   const topicData = [{ name: 'a', partitionData: [{ records }] }];
   const bytes = writeRequest(0, 3, new KafkaWriter(), { topicData }).build();
@@ -102,7 +102,7 @@ test('decodes records without copying them', () => {
   expect(read?.buffer).toBe(bytes.buffer);
 });
 
-test('rejects a null in a non-nullable field, an unsupported version, and an integer above 2^53', () => {
+test('the message codec rejects a null in a non-nullable field, an unsupported version, and an integer above 2^53', () => {
   expect(() => readRequest(3, 0, new KafkaReader(Buffer.from('ffffffff', 'hex')))).toThrow(/topics must not be null/);
   expect(() => readRequest(3, 14, new KafkaReader(Buffer.alloc(4)))).toThrow(/Metadata version 14 is not supported/);
   const renewal = Buffer.from('00000000' + '7ffffffffffff000', 'hex');
@@ -118,7 +118,7 @@ function sizeOf(value: unknown): number {
 /** A structure takes at least one byte, and has at most this many values. */
 const MAX_VALUES_OF_BYTE = 40;
 
-test('decodes random bytes to an error or to a message of proportional size', () => {
+test('decoding random bytes either fails or yields a message whose size is proportional to the input', () => {
   const random = new SeededRandom(1);
   for (let round = 0; round < runs(10_000); round++) {
     const recorded = RECORDED[random.below(RECORDED.length)];

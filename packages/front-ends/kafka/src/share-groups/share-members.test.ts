@@ -4,7 +4,7 @@ import { ShareMembers } from './share-members.js';
 
 const UNKNOWN_MEMBER_ID = 25;
 
-test('returns the heartbeat interval to a share group member, and expires it after the session timeout', async () => {
+test('ShareGroupHeartbeat returns the heartbeat interval, and a silent member expires after the session timeout', async () => {
   const time = new VirtualTime();
   const members = new ShareMembers(time, { heartbeatIntervalMs: 1_000, sessionTimeoutMs: 10_000 });
   // The channel is never used for a member without topics.

@@ -130,7 +130,7 @@ test('ShareFetch returns records with delivery counts, and forwards each acknowl
   expect(received).toEqual(['start jobs', 'ACCEPT 5', 'RELEASE 6', 'REJECT 7', 'RENEW 9', 'ACCEPT 200,201']);
 });
 
-test('checks the share session epoch, and closes a session on request or with its connection', async () => {
+test('share requests need the right share session epoch, and the session closes on request or with its connection', async () => {
   const at = sessions();
   expect((await fetch(at, 1)).code).toBe(122);
   await fetch(at, 0);
@@ -143,7 +143,7 @@ test('checks the share session epoch, and closes a session on request or with it
   expect(received.slice(3)).toEqual(['start jobs', 'cancel']);
 });
 
-test('accepts acknowledgements on another connection, but not from another user', async () => {
+test('a share session accepts acknowledgements on another connection, but not from another user', async () => {
   const [at, other] = [sessions(), sessions()];
   await fetch(at, 0);
   expect((await sessions('User:bob').acknowledge(request(1, [[1, 2, 1]]))).errorCode).toBe(122);
@@ -155,7 +155,7 @@ test('accepts acknowledgements on another connection, but not from another user'
   expect(received).toEqual(['start jobs', 'ACCEPT 1,2', 'end']);
 });
 
-test('requests records only for the partitions in the share session', async () => {
+test('ShareFetch requests records only for the partitions in the share session', async () => {
   const at = sessions();
   await fetch(at, 0);
   expect(wanted).toEqual(['jobs 1']);
@@ -168,7 +168,7 @@ test('requests records only for the partitions in the share session', async () =
   expect(wanted).toEqual(['jobs 1', 'jobs 2']);
 });
 
-test('repeats a fatal ShareFetch error in the member’s heartbeat, where clients treat it as fatal', async () => {
+test('a fatal ShareFetch error is repeated in the member’s heartbeat response, where clients treat it as fatal', async () => {
   const heartbeat = async (epoch: number) => {
     const identity = { groupId: 'g', memberId: 'm', memberEpoch: epoch, rackId: null };
     return (await members.heartbeat(channel, { ...identity, subscribedTopicNames: ['jobs'] })).errorCode ?? 0;
@@ -179,7 +179,7 @@ test('repeats a fatal ShareFetch error in the member’s heartbeat, where client
   expect(await heartbeat(1)).toBe(v1.ErrorCode.GROUP_AUTHORIZATION_FAILED);
 });
 
-test('rejects an invalid acknowledgement batch', async () => {
+test('a share session rejects an invalid acknowledgement batch', async () => {
   for (const batch of [
     [5, 4, 1],
     [0, 20_000, 1],
@@ -190,7 +190,7 @@ test('rejects an invalid acknowledgement batch', async () => {
   }
 });
 
-test('keeps consuming one topic after another topic in the session is deleted', async () => {
+test('a share session keeps delivering one topic after another of its topics is deleted', async () => {
   topics = [jobs, others];
   const at = sessions();
   const batch = { firstOffset: 1, lastOffset: 1, acknowledgeTypes: [1] };
@@ -208,7 +208,7 @@ test('keeps consuming one topic after another topic in the session is deleted', 
   expect(received).toEqual(['start jobs,others', 'ACCEPT 1', 'ACCEPT 1', 'end', 'start jobs']);
 });
 
-test('sends concurrent acknowledgements for several partitions over one stream', async () => {
+test('a share session sends concurrent acknowledgements for several partitions over one gRPC stream', async () => {
   const at = sessions();
   await at.fetch({
     ...request(0, []),

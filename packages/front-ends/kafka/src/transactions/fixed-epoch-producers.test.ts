@@ -60,7 +60,7 @@ test('a pipelined batch is not written if the batch before it has failed', async
   expect(sent).toEqual([]);
 });
 
-test('neither a batch nor a commit joins a transaction that was opened after it arrived', async () => {
+test('a batch or commit is rejected if the open transaction began after the request arrived', async () => {
   const { write, sent, commit, endTransaction } = setUp(1_001, 5_000);
   expect(await write(7)).toMatchObject({ errorName: 'COORDINATOR_NOT_AVAILABLE' });
   await expect(commit()).rejects.toMatchObject({ errorName: 'COORDINATOR_NOT_AVAILABLE' });

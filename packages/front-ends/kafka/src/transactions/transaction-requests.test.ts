@@ -69,7 +69,7 @@ async function commit({ open, began }: { readonly open: number; readonly began: 
   };
 }
 
-test('TxnOffsetCommit looks up the current epoch and retries when its epoch is stale', async () => {
+test('TxnOffsetCommit looks up the current producer epoch and retries if the epoch it used is stale', async () => {
   expect(await commit({ open: 3, began: 0 })).toMatchObject({ received: [0, 3], codes: [0] });
 });
 

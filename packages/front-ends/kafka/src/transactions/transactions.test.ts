@@ -15,7 +15,7 @@ const service = {
 const fenced = /another producer/i;
 const learning = { commit: true, learns: true };
 
-test('a client that receives a new epoch after each transaction can continue at any gateway', async () => {
+test('a producer that receives a new epoch after each transaction can continue at any gateway', async () => {
   const [one, other] = [new KafkaTransactions(), new KafkaTransactions()];
   await one.init(service, 'pay', 1_000);
   expect(await one.end(service, 'pay', one.get('pay', 8, 0), learning)).toMatchObject({ clientId: 8, clientEpoch: 1 });
@@ -28,7 +28,7 @@ test('a client that receives a new epoch after each transaction can continue at 
   expect(await one.end(service, 'pay', one.get('pay', 8, 9), learning)).toMatchObject({ clientId: 8, clientEpoch: 0 });
 });
 
-test('a client with a fixed epoch is mapped to the coordinator’s current epoch', async () => {
+test('a producer that keeps one epoch across transactions is mapped to the coordinator’s current epoch', async () => {
   const transactions = new KafkaTransactions();
   await transactions.init(service, 'pay', 1_000);
   const result = await transactions.end(service, 'pay', transactions.get('pay', 8, 0), { commit: true, learns: false });
@@ -94,9 +94,12 @@ describe('checking a producer with the coordinator', () => {
       0,
       'CONCURRENT_TRANSACTIONS',
     ],
-  ] as const)('returns the expected error code for %s', async (_, found, producerEpoch, expected) => {
-    expect(v1.ErrorCode[await codeOf(found, producerEpoch)]).toBe(expected);
-  });
+  ] as const)(
+    'verifying a producer with the transaction coordinator returns the expected error code for %s',
+    async (_, found, producerEpoch, expected) => {
+      expect(v1.ErrorCode[await codeOf(found, producerEpoch)]).toBe(expected);
+    },
+  );
 });
 
 test('rejects an abort of a transaction that has already committed', async () => {

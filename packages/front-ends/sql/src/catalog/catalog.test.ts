@@ -52,7 +52,7 @@ async function runQuery(
   }
 }
 
-test('exposes the primary key of a table through its index, as drivers expect', async () => {
+test('the SQL catalog exposes a table’s primary key as an index, as PostgreSQL drivers expect', async () => {
   const byIndex = `SELECT a.attname, k.place, k.name FROM (
       SELECT i.indrelid, (information_schema._pg_expandarray(i.indkey)).n AS place, c.relname AS name,
         information_schema._pg_expandarray(i.indkey) AS pair
@@ -84,7 +84,7 @@ test('exposes the primary key of a table through its index, as drivers expect', 
   ]);
 });
 
-test('quotes identifiers where necessary, and parses them back', async () => {
+test('SQL identifiers are quoted where necessary, and parse back to the same names', async () => {
   expect(
     await runQuery(`SELECT quote_ident('web-logs'), format('%I.%s', 'A', 'b'), (parse_ident('public."A.b"'))[2]`),
   ).toEqual([['"web-logs"', '"A".b', 'A.b']]);
@@ -97,7 +97,7 @@ test('quotes identifiers where necessary, and parses them back', async () => {
   expect(await runQuery(inPath)).toEqual([['Prices'], ['orders']]);
 });
 
-test('supports correlated and recursive WITH queries', async () => {
+test('catalog queries support correlated subqueries and recursive WITH queries', async () => {
   const types = `SELECT t.typname, (WITH RECURSIVE up (oid, depth) AS (
         SELECT b.typelem, 0 FROM pg_type b WHERE b.oid = t.oid
         UNION ALL SELECT b.typelem, up.depth + 1 FROM pg_type b, up WHERE up.oid = b.oid AND b.typelem <> 0)
@@ -118,7 +118,7 @@ test('exposes settings and keywords as catalog tables', async () => {
   ).toEqual([[5]]);
 });
 
-test('treats a date as a whole day, and infers the unit of a numeric timestamp from its magnitude', async () => {
+test('SQL treats a date as a whole day, and infers the unit of a numeric timestamp from its magnitude', async () => {
   const day = Date.UTC(2024, 0, 31);
   expect(
     await runQuery("SELECT '2024-01-31 10:00'::date, '2024-01-31 10:00'::timestamp::date, now()::date = current_date"),
@@ -126,7 +126,7 @@ test('treats a date as a whole day, and infers the unit of a numeric timestamp f
   expect(await runQuery('SELECT 1706659200::timestamp, 1706659200000::timestamp')).toEqual([[day, day]]);
 });
 
-test('evaluates constants the same way with and without FROM, at full precision', async () => {
+test('SQL constants evaluate to the same full-precision value with and without FROM', async () => {
   expect(
     await runQuery('SELECT 7.0/2, 7/2, greatest(1, NULL, 3), round(2.345, 2), round(-2.5), 9007199254740993'),
   ).toEqual([[3.5, 3, 3, 2.35, -3, 9007199254740993n]]);
@@ -152,7 +152,7 @@ const WORDS = (
   'WITH AS VALUES SET TO SHOW FETCH DECLARE CURSOR FOR BEGIN IS NULL DISTINCT regclass'
 ).split(' ');
 
-test('runs a random token sequence or rejects it with a BarnabasError', async () => {
+test('a query of random SQL tokens either runs or fails with a BarnabasError', async () => {
   const random = new SeededRandom(5);
   let requested = 0;
   for (let round = 0; round < runs(2_000); round++) {
@@ -165,7 +165,7 @@ test('runs a random token sequence or rejects it with a BarnabasError', async ()
   expect(requested).toBeGreaterThan(runs(5, 0));
 });
 
-test('a catalog query cannot monopolize the process', async () => {
+test('an excessively expensive catalog query is rejected instead of blocking the process', async () => {
   const many = Array.from({ length: 12 }, (_, index) => `pg_type t${index}`).join(', ');
   const slow = [
     `SELECT count(*) FROM ${many}`,

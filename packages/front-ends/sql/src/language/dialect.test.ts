@@ -50,7 +50,7 @@ test('groups time series with the SQL that Grafana generates for $__timeGroup', 
   ]).toEqual([11, NOW - 3_600_000]);
 });
 
-test('computes intervals in milliseconds, and months by the calendar', async () => {
+test('SQL interval arithmetic uses milliseconds, but follows the calendar for months', async () => {
   const recent = async (than: string): Promise<unknown> =>
     (await run(`SELECT count(*) FROM clicks WHERE at > now() - ${than}`))[0]?.[0];
   const intervals = ["interval '1 hour'", "INTERVAL '1' MINUTE", "'3h'::interval", "interval '00:01:00'"];
@@ -62,7 +62,7 @@ test('computes intervals in milliseconds, and months by the calendar', async () 
   expect(await evaluateSql("date '2026-01-02 13:00'")).toBe(day('2026-01-02'));
 });
 
-test('supports the predicate forms that drivers generate', async () => {
+test('supports the forms of SQL predicates that database drivers generate', async () => {
   const users = async (where: string): Promise<unknown> =>
     (await run(`SELECT user FROM clicks WHERE ${where}`)).map(([user]) => user);
   expect(await users("user ILIKE 'A%'")).toEqual(['Ann', 'ann']);
@@ -80,7 +80,7 @@ test('supports the predicate forms that drivers generate', async () => {
   expect(await run('SELECT count(*) FILTER (WHERE ok), sum(ms) FILTER (WHERE ms > 10) FROM clicks')).toEqual([[1, 50]]);
 });
 
-test('supports NULLS FIRST and NULLS LAST', async () => {
+test('ORDER BY supports NULLS FIRST and NULLS LAST', async () => {
   const order = async (by: string): Promise<unknown> =>
     (await run(`SELECT ok FROM clicks ORDER BY ${by}`)).map(([ok]) => ok);
   expect([await order('ok'), await order('ok NULLS FIRST')]).toEqual([
@@ -125,7 +125,7 @@ test.each([
   ['CREATE TABLE a AS SELECT user FROM clicks WHERE at > now()', 'column 54', 'rowtime'],
   ['SELECT user FROM clicks LIMIT 1 OFFSET 1 EMIT CHANGES', 'the end', 'not supported with EMIT'],
   ['WITH RECURSIVE a AS (SELECT 1 FROM a) SELECT * FROM a', 'column 16', 'a query that does not read a'],
-])('explains the error in %s', async (sql, place, reason) => {
+])('the error for the invalid query %s gives the position and the reason', async (sql, place, reason) => {
   let error: unknown;
   try {
     await run(sql);

@@ -78,7 +78,7 @@ test.each([
     WINDOW HOPPING (SIZE 70 MILLISECONDS, ADVANCE BY 30 MILLISECONDS, GRACE PERIOD 40 MILLISECONDS) GROUP BY team`,
   'SELECT team, min(place), count(*) FROM facts GROUP BY team',
   'SELECT team, window_start, count(*) FROM facts WINDOW SESSION (20 MILLISECONDS) GROUP BY team',
-])('a query gives the same result for rows in batches as for single rows: %s', (sql) => {
+])('a query gives the same result whether it processes rows in batches or one by one: %s', (sql) => {
   fc.assert(
     fc.property(fc.array(fact, { maxLength: 60 }), (facts) => {
       const [unbatched, batched] = [new PersistentTable(sql, false), new PersistentTable(sql, true)];
@@ -96,7 +96,7 @@ test.each([
   );
 });
 
-test('skips and reports a row that has no GROUP BY value', () => {
+test('a query skips and reports a row that has no GROUP BY value', () => {
   const table = new PersistentTable('SELECT team, count(*) FROM facts GROUP BY team', true);
   for (const team of ['a', null, null]) table.add({ team }, 0);
   table.commit();
@@ -105,7 +105,7 @@ test('skips and reports a row that has no GROUP BY value', () => {
   expect(table.leftOut[0]).toContain('key (team) is NULL');
 });
 
-test('updates a GROUP BY result once for all rows since the last commit', () => {
+test('a GROUP BY query updates a GROUP BY result once for all rows since the last commit', () => {
   const table = new PersistentTable('SELECT team, sum(whole), max(whole) FROM facts GROUP BY team', true);
   for (let whole = 1; whole <= 100; whole++) table.add({ team: whole % 2 === 0 ? 'even' : 'odd', whole }, 0);
   table.commit();

@@ -93,7 +93,7 @@ async function rowsOf(sql: string, log = new Log(300)): Promise<unknown[]> {
   return rows;
 }
 
-test('streams rows while reading the log, and pauses for a slow reader', async () => {
+test('a query streams rows while reading the log, and pauses for a slow reader', async () => {
   const log = new Log(Number.POSITIVE_INFINITY);
   const query = openQuery('SELECT n * 2 AS n FROM numbers WHERE n >= 1000', log, 100_000);
   const rows = query.rows();
@@ -112,7 +112,7 @@ test('streams rows while reading the log, and pauses for a slow reader', async (
   expect(log.cancelled).toBe(1);
 });
 
-test('enforces the memory limit when sorting', async () => {
+test('ORDER BY and UNION fail when they exceed the memory limit sql.query.max.bytes', async () => {
   const rows = openQuery('SELECT n FROM numbers ORDER BY n', new Log(10_000), 100_000).rows();
   await expect(rows.next()).rejects.toThrow('sql.query.max.bytes');
   const distinct = openQuery('SELECT n FROM numbers UNION SELECT n FROM numbers', new Log(10_000), 100_000);
@@ -141,7 +141,7 @@ test('a UNION runs its queries one after another', async () => {
   await expect(rowsOf(`${smallQuery} UNION ${smallQuery} ORDER BY 2`)).rejects.toThrow('between 1 and 1');
 });
 
-test('WITH names queries, and OFFSET skips the first rows', async () => {
+test('WITH defines named subqueries, and OFFSET skips the first rows', async () => {
   const named = 'WITH few AS (SELECT n FROM numbers WHERE n < 5), big AS (SELECT n FROM few WHERE n > 1)';
   expect(await rowsOf(`${named} SELECT n FROM big`)).toEqual([2, 3, 4]);
   expect(await rowsOf(`${named} SELECT n FROM big UNION ALL SELECT n FROM few LIMIT 4 OFFSET 1`)).toEqual([3, 4, 0, 1]);

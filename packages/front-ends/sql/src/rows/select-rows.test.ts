@@ -90,7 +90,7 @@ test('supports arbitrary join conditions and self-joins', async () => {
   ]);
 });
 
-test('joins two streams within a time window, regardless of arrival order', async () => {
+test('a query joins two streams within a time window, regardless of arrival order', async () => {
   const pairs = (within: string) =>
     run(`SELECT total, paid FROM orders o JOIN payments p WITHIN ${within} ON o.customer = p.customer ORDER BY 1`);
   const both = [
@@ -143,7 +143,7 @@ test('evaluates a recursive query until it produces no more rows', async () => {
   await expect(run(endless, 100_000)).rejects.toThrow('sql.query.max.bytes');
 });
 
-test('evaluates window functions', async () => {
+test('evaluates SQL window functions (OVER)', async () => {
   const sql = `SELECT total, row_number() OVER (ORDER BY total DESC), sum(total) OVER (PARTITION BY customer ORDER BY total),
       lag(total) OVER (ORDER BY total) FROM orders ORDER BY total`;
   expect(await run(sql)).toEqual([
@@ -178,13 +178,13 @@ test('SELECT without FROM returns one row, and VALUES returns its rows', async (
   expect(await run('SELECT n FROM generate_series(1, 10, 4) n')).toEqual([[1], [5], [9]]);
 });
 
-test('a sort with LIMIT keeps only the rows that it needs', async () => {
+test('ORDER BY with LIMIT keeps only the rows that it needs in memory', async () => {
   const largeQuery = 'SELECT n FROM generate_series(1, 50000) n';
   expect(await run(`${largeQuery} ORDER BY n DESC LIMIT 2`, 200_000)).toEqual([[50_000], [49_999]]);
   await expect(run(`${largeQuery} ORDER BY n DESC`, 200_000)).rejects.toThrow('sql.query.max.bytes');
 });
 
-test('set operations compare results row by row', async () => {
+test('EXCEPT, INTERSECT and UNION compare whole rows', async () => {
   const all = 'SELECT customer FROM orders';
   expect(await run(`${all} EXCEPT SELECT id FROM customers WHERE id = 1 ORDER BY 1`)).toEqual([[2], [null]]);
   expect(await run(`${all} INTERSECT SELECT id FROM customers ORDER BY 1`)).toEqual([[1], [2]]);
@@ -192,13 +192,13 @@ test('set operations compare results row by row', async () => {
   expect(await run(`SELECT 3 UNION ${all} INTERSECT SELECT 1`)).toEqual([[3], [1]]);
 });
 
-test('compares arrays that contain NULL, and does not equate them with NULL', async () => {
+test('SQL comparisons handle arrays that contain NULL, and do not treat such an array as NULL', async () => {
   expect(await run("SELECT nullif(ARRAY[NULL, 'a'], NULL), ARRAY[NULL, 1] = ARRAY[NULL, 1]")).toEqual([
     [[null, 'a'], true],
   ]);
 });
 
-test('aggregates ignore values that are not numbers, even if such a value comes first', async () => {
+test('numeric aggregates ignore values that are not numbers, even if such a value comes first', async () => {
   const aggregatesOf = (column: string) =>
     ['avg', 'sum', 'min', 'max', 'var_pop'].map((name) => `${name}(${column})`).join(', ');
   expect(await run(`SELECT ${aggregatesOf('rating')} FROM inns`)).toEqual([[4.5, 9, 4, 5, 0.25]]);

@@ -23,7 +23,7 @@ function failureOf(promise: Promise<unknown>): Promise<BarnabasError> {
   return harness.run(caught);
 }
 
-test('creates, lists, describes, expands and deletes topics', async () => {
+test('the admin client creates, lists, describes, expands and deletes topics', async () => {
   const admin = start();
   const created = await harness.run(
     admin.createTopics([{ name: 'b', partitions: 3, configs: { 'retention.ms': '5' } }, { name: 'a' }]),
@@ -42,7 +42,7 @@ test('creates, lists, describes, expands and deletes topics', async () => {
   expect(await harness.run(admin.describeTopics([]))).toEqual([]);
 });
 
-test('validateOnly does not change any topic', async () => {
+test('admin calls with validateOnly do not change any topic', async () => {
   const admin = start();
   await harness.run(admin.createTopics([{ name: 't' }], { validateOnly: true }));
   expect(await harness.run(admin.listTopics())).toEqual([]);
@@ -51,7 +51,7 @@ test('validateOnly does not change any topic', async () => {
   );
 });
 
-test('throws a single failure as is, and a PartialFailureError with all results for several topics', async () => {
+test('an admin call throws the error itself for one topic, and a PartialFailureError with all results for several', async () => {
   const admin = start({ topics: { t: 1 } });
   const singleFailure = await failureOf(admin.createTopics([{ name: 't' }]));
   expect(singleFailure.errorName).toBe('TOPIC_ALREADY_EXISTS');
@@ -73,7 +73,7 @@ test('PartialFailureError reports identical errors once, with a count', () => {
   expect(new PartialFailureError(first, different).message).toMatch(/reason 4; and 3 more$/);
 });
 
-test('describes and alters configurations', async () => {
+test('the admin client describes and alters configurations', async () => {
   const admin = start({ topics: { t: 1 } });
   const resource = { type: 'topic', name: 't' } as const;
   const alter = (ops: Parameters<Admin['incrementalAlterConfigs']>[0][0]['ops']): Promise<void> =>
@@ -100,14 +100,14 @@ test('describes and alters configurations', async () => {
   );
 });
 
-test('describes the cluster', async () => {
+test('the admin client describes the cluster', async () => {
   const description = await harness.run(start().describeCluster());
   expect(description).toMatchObject({ clusterId: 'fake-cluster', controllerId: 1 });
   expect(description.brokers.map(({ address }) => address)).toEqual(['broker-1.fake:7700', 'broker-2.fake:7700']);
   expect(description.controllers).toEqual([{ id: 1, address: 'controller-1.fake:7800' }]);
 });
 
-test('lists earliest, latest and timestamp offsets, and deletes records', async () => {
+test('the admin client lists earliest, latest and timestamp offsets, and deletes records', async () => {
   const admin = start({ topics: { t: 2 } });
   const producer = harness.client.producer({ lingerMs: 0 });
   const sent = [30, 10, 20].map((timestamp) => producer.send({ topic: 't', partition: 0, value: 'v', timestamp }));
@@ -165,7 +165,7 @@ describe('replicas', () => {
     await harness.run(admin.createTopics([{ name: 't', partitions: 2, replicationFactor: 2 }]));
   };
 
-  test('starts, lists and cancels a reassignment, and shows it in metadata', async () => {
+  test('the admin client starts, lists and cancels a reassignment, which also appears in topic metadata', async () => {
     const admin = start({ brokers: 3 });
     await spread(admin);
     const move = (replicas: readonly number[] | null) =>
@@ -225,7 +225,7 @@ describe('replicas', () => {
   });
 });
 
-test('unregisters a broker only after it is decommissioned and stopped', async () => {
+test('a broker can be unregistered only after it is decommissioned and stopped', async () => {
   const admin = start({ topics: { t: 4 } });
   expect(await harness.run(admin.decommissionBroker(2))).toEqual({ remainingPartitions: 2, stuck: [] });
   expect((await harness.run(admin.describeCluster())).brokers).toMatchObject([
@@ -244,7 +244,7 @@ test('unregisters a broker only after it is decommissioned and stopped', async (
   expect((await harness.run(admin.describeCluster())).brokers).toMatchObject([{ decommissioning: false }]);
 });
 
-test('describes the quorum, adds a voter, transfers leadership and removes a voter', async () => {
+test('the admin client describes the controller quorum, adds a voter, transfers leadership and removes a voter', async () => {
   const admin = start();
   const { quorum } = harness.cluster;
   quorum.observers = [fakeController(2, { lag: 3 }), fakeController(3, { directoryId: 'new' })];
@@ -270,7 +270,7 @@ test('describes the quorum, adds a voter, transfers leadership and removes a vot
   expect(quorum.voters.map(({ id }) => id)).toEqual([1, 2]);
 });
 
-test('describes features and updates them atomically', async () => {
+test('the admin client describes feature levels and updates them atomically', async () => {
   const admin = start();
   const { features } = harness.cluster.quorum;
   features.set('metadata.version', { level: 1, minSupported: 1, maxSupported: 3 });

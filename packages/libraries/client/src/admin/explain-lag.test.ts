@@ -13,9 +13,12 @@ test.each([
   ['Stable', 2, ratesOf(7, 0, 0), 'bad', 'consumers are not committing'],
   ['Stable', 2, ratesOf(30_000, 150, 50), 'info', 'catching up, about 5 minutes left'],
   ['Stable', 2, ratesOf(5_000, 0.5, 1_200), 'warn', 'consuming 30 per minute, producing 1,200 per second'],
-] as const)('rates a group in state %s with %i members and %j as %s: %s', (state, members, given, kind, text) => {
-  expect(paceVerdict(state, members, given)).toEqual({ kind, text });
-});
+] as const)(
+  'a group in state %s with %i members and the rates %j gets the lag verdict %s: %s',
+  (state, members, given, kind, text) => {
+    expect(paceVerdict(state, members, given)).toEqual({ kind, text });
+  },
+);
 
 const member = (clientId: string, epoch = 2): GroupMemberDescription => ({
   memberId: clientId,

@@ -61,7 +61,7 @@ async function join(groupId: string): Promise<Membership> {
 describe.each(['brokers', 'gateway'] as const)('group administration through the %s', (bootstrap) => {
   const options: HarnessOptions = bootstrap === 'gateway' ? { bootstrap, client: { route: 'bootstrap' } } : {};
 
-  test('reports no groups if __consumer_offsets does not exist, and does not create the topic', async () => {
+  test('listing groups returns none if __consumer_offsets does not exist, and does not create that topic', async () => {
     const admin = await start(options);
     expect(await harness.run(admin.listGroups())).toEqual([]);
     expect((await failureOf(admin.describeGroups(['none']))).errorName).toBe('GROUP_ID_NOT_FOUND');
@@ -104,7 +104,7 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
     expect(failure.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  test('removes the named members or all members of a group, and running members rejoin', async () => {
+  test('the admin client removes the named members or all members of a group, and running members rejoin', async () => {
     const admin = await start(options);
     const membership = await join('g');
     const group = harness.cluster.groups.group('g');
@@ -125,7 +125,7 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
     await harness.run(membership.leave(1_000));
   });
 
-  test('describes a group with active members, but does not alter its offsets or delete it', async () => {
+  test('a group with active members can be described, but not deleted or have its offsets altered', async () => {
     const admin = await start(options);
     const membership = await join('g');
     const [group] = await harness.run(admin.describeGroups(['g']));
@@ -154,7 +154,7 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
 });
 
 describe('group lag', () => {
-  test('reports lag as a record count and as the age of the first unconsumed record', async () => {
+  test('reports group lag as a record count and as the age of the first unconsumed record', async () => {
     const admin = await start();
     await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1), positionAt(1, 0)]));
     await harness.run(admin.alterGroupOffsets('done', [positionAt(0, 4)]));
@@ -170,7 +170,7 @@ describe('group lag', () => {
     expect(done?.partitions).toMatchObject([{ lag: 0, lagMs: 0 }]);
   });
 
-  test('counts lag from the log start offset, and reports 0 if the commit is beyond the log end', async () => {
+  test('group lag is counted from the log start offset at the earliest, and is 0 if the commit is beyond the log end', async () => {
     const admin = await start();
     await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 0), positionAt(1, 9)]));
     harness.cluster.partition('t', 0).deleteRecordsBefore(3);
@@ -179,7 +179,7 @@ describe('group lag', () => {
     expect(group?.partitions[0]?.lagMs).toBeLessThan(3_000);
   });
 
-  test('reports the owner of each partition, even if no offset is committed', async () => {
+  test('group lag includes the member that owns each partition, even if no offset is committed', async () => {
     const admin = await start();
     const membership = await join('g');
     const [group] = await harness.run(admin.groupLag(['g']));
@@ -198,7 +198,7 @@ describe('group lag', () => {
     await harness.run(membership.leave(1_000));
   });
 
-  test('reports unknown lag only for the partitions that have no leader', async () => {
+  test('group lag is unknown only for the partitions that have no leader', async () => {
     const admin = await start();
     await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1), positionAt(1, 0)]));
     harness.cluster.moveLeader('t', 1, -1);
@@ -213,7 +213,7 @@ describe('group lag', () => {
   });
 });
 
-test('finds the new coordinator after the coordinator moves', async () => {
+test('a group admin call finds the new coordinator after the coordinator moves', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   const [before] = await harness.run(admin.describeGroups(['g']));
@@ -229,7 +229,7 @@ test('finds the new coordinator after the coordinator moves', async () => {
   expect(await harness.run(admin.listGroups())).toMatchObject([{ groupId: 'g', coordinatorId: to }]);
 });
 
-test('retries while the coordinator is loading', async () => {
+test('a group admin call retries while the coordinator is loading', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   for (const method of ['ListGroups', 'DescribeGroups', 'FetchOffsets']) {
@@ -239,7 +239,7 @@ test('retries while the coordinator is loading', async () => {
   expect(await harness.run(admin.groupLag(['g']))).toMatchObject([{ partitions: [{ lag: 3 }] }]);
 });
 
-test('reports COORDINATOR_LOAD_IN_PROGRESS instead of a timeout if the coordinator keeps loading', async () => {
+test('a group admin call reports COORDINATOR_LOAD_IN_PROGRESS instead of a timeout if the coordinator keeps loading', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   const { time } = harness.environment;
@@ -255,7 +255,7 @@ test('reports COORDINATOR_LOAD_IN_PROGRESS instead of a timeout if the coordinat
   expect(requestedAtMs - startedMs).toBeLessThan(700);
 });
 
-test('a retried deletion succeeds if the first response was lost', async () => {
+test('a retried group deletion succeeds if the first response was lost', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   harness.cluster.intercept(times(1, onMethod('DeleteGroups', { kind: 'disconnect-after' })));
@@ -263,7 +263,7 @@ test('a retried deletion succeeds if the first response was lost', async () => {
   expect((await failureOf(admin.deleteGroups(['g']))).errorName).toBe('GROUP_ID_NOT_FOUND');
 });
 
-test('reports a separate result for each group when some groups fail', async () => {
+test('an admin call on several groups reports a separate result for each when some fail', async () => {
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   const failure = await failureOf(admin.deleteGroups(['none', 'g']));

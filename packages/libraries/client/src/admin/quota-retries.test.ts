@@ -29,7 +29,7 @@ function server(environment: ReturnType<typeof testEnvironment>) {
   return { requests, send };
 }
 
-test('retries only the throttled topics, after the throttle time', async () => {
+test('the admin client retries only the topics that a quota throttled, after the throttle time', async () => {
   const environment = testEnvironment();
   const { requests, send } = server(environment);
   const results = await runUntil(
@@ -44,9 +44,12 @@ test('retries only the throttled topics, after the throttle time', async () => {
 test.each([
   [{ timeoutMs: 1_500 }, [undefined, undefined, 'refused']],
   [{ timeoutMs: 60_000, retryOnQuotaViolation: false }, [undefined, 'refused', 'refused']],
-])('does not retry a quota violation past the timeout, or if retries are disabled: %j', async (options, expected) => {
-  const environment = testEnvironment();
-  const { send } = server(environment);
-  const results = await runUntil(environment, withQuotaRetries(['a', 'b', 'c'], send, { environment, ...options }));
-  expect(results.map(({ error }) => error && 'refused')).toEqual(expected);
-});
+])(
+  'the admin client does not retry a quota violation past the timeout, or if retries are disabled: %j',
+  async (options, expected) => {
+    const environment = testEnvironment();
+    const { send } = server(environment);
+    const results = await runUntil(environment, withQuotaRetries(['a', 'b', 'c'], send, { environment, ...options }));
+    expect(results.map(({ error }) => error && 'refused')).toEqual(expected);
+  },
+);

@@ -8,14 +8,14 @@ beforeEach(() => {
 });
 afterEach(() => harness.close());
 
-test('waits for the internal topic of a coordinator to appear in metadata', async () => {
+test('a coordinator lookup waits for the coordinator’s internal topic to appear in metadata', async () => {
   const topic = coordinatorTopic(harness.client.router, '__late', 10_000);
   await harness.pass(2_000);
   harness.cluster.createTopic('__late', 2);
   expect((await harness.run(topic)).partitions).toHaveLength(2);
 });
 
-test('reports an unavailable coordinator, not a missing topic', async () => {
+test('a missing internal topic is reported as an unavailable coordinator, not as an unknown topic', async () => {
   await expect(harness.run(coordinatorTopic(harness.client.router, '__never', 2_000))).rejects.toMatchObject({
     errorName: 'COORDINATOR_NOT_AVAILABLE',
   });

@@ -52,7 +52,7 @@ async function waitUntilWatched(): Promise<void> {
   await settle();
 }
 
-test('caches a requested topic and receives its updates', async () => {
+test('the metadata cache stores a requested topic and receives its updates', async () => {
   start({ brokers: 2, topics: { t: 2, other: 1 } });
   expect(cache.topic('t')).toBeUndefined();
   expect((await ensure('t')).partitions.map(({ leader }) => leader)).toEqual([1, 2]);
@@ -76,7 +76,7 @@ test('caches a requested topic and receives its updates', async () => {
   stop();
 });
 
-test('learns of every topic without a request when it watches all topics', async () => {
+test('a metadata cache that watches all topics learns of each topic without requesting it', async () => {
   start({ topics: { a: 1, b: 1 } }, 'all');
   await settle();
   expect([...cache.topics.keys()]).toEqual(['a', 'b']);
@@ -86,7 +86,7 @@ test('learns of every topic without a request when it watches all topics', async
   expect(cache.topic('c')).toBeDefined();
 });
 
-test('resumes the metadata watch on another node when its node stops', async () => {
+test('the metadata cache resumes its watch on another node when the watched node stops', async () => {
   start({ brokers: 3, topics: { t: 1 } });
   await ensure('t');
   await waitUntilWatched();
@@ -98,7 +98,7 @@ test('resumes the metadata watch on another node when its node stops', async () 
   expect(cache.broker(1)?.fenced).toBe(true);
 });
 
-test('without a watch, refreshes metadata on request and after metadata.max.age.ms', async () => {
+test('without a metadata watch, the cache refreshes on request and after metadata.max.age.ms', async () => {
   start({ topics: { t: 1 }, brokers: 2 }, 'asked', { metadataMaxAgeMs: 10_000 });
   cluster.intercept(onMethod('WatchMetadata', { kind: 'error', error: 'UNSUPPORTED_VERSION' }));
   await ensure('t');
@@ -170,7 +170,7 @@ test('rejects metadata from a node of another cluster', async () => {
   expect(cache.topic('t')).toBeDefined();
 });
 
-test('ensureTopic fails at its timeout, or immediately after a non-retriable error', async () => {
+test('waiting for a topic’s metadata (ensureTopic) fails at the timeout, or immediately after a non-retriable error', async () => {
   start({});
   const startedMs = environment.time.monotonic();
   await expect(ensure('none', 1_000)).rejects.toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
@@ -180,7 +180,7 @@ test('ensureTopic fails at its timeout, or immediately after a non-retriable err
   await expect(rejected).rejects.toBeInstanceOf(BarnabasError);
 });
 
-test('ensureTopic succeeds although some nodes are down', async () => {
+test('waiting for a topic’s metadata (ensureTopic) succeeds although some nodes are down', async () => {
   start({ brokers: 3, topics: { t: 1 } });
   cluster.stopBroker(1);
   cluster.stopBroker(2);

@@ -38,21 +38,21 @@ async function produceAndConsume(): Promise<void> {
   for (const _ of partitions) expect((await harness.run(iterator.next())).done).toBe(false);
 }
 
-test('sends requests directly to the leaders even if the bootstrap address is a gateway', async () => {
+test('the client sends requests directly to the leaders even if the bootstrap address is a gateway', async () => {
   start({ bootstrap: 'gateway' });
   const nodes = nodesOf('ProduceStream', 'Fetch', 'ListOffsets');
   await produceAndConsume();
   expect(nodes).toEqual(new Set([1, 2]));
 });
 
-test('sends all requests through the gateway when route is bootstrap', async () => {
+test('the client sends all requests through the gateway when the route option is "bootstrap"', async () => {
   start({ bootstrap: 'gateway', client: { route: 'bootstrap' } });
   const nodes = nodesOf('ProduceStream', 'Fetch', 'ListOffsets', 'GetMetadata', 'InitProducerId');
   await produceAndConsume();
   expect(nodes).toEqual(new Set([GATEWAY_ID]));
 });
 
-test('falls back to the gateway for unreachable brokers, and logs a warning', async () => {
+test('the client falls back to the gateway for unreachable brokers, and logs a warning', async () => {
   const warnings: string[] = [];
   const logger: Logger = { ...silentLogger, warn: (message) => warnings.push(message), child: () => logger };
   harness = new Harness({ brokers: 2, topics: { t: 2 } });
@@ -75,7 +75,7 @@ test('falls back to the gateway for unreachable brokers, and logs a warning', as
   await harness.run(client.close());
 });
 
-test('waits for an unreachable leader if the bootstrap node is a broker, which does not forward', async () => {
+test('the client waits for an unreachable leader if it bootstrapped from a broker, since brokers do not forward', async () => {
   start({ brokers: 2, topics: { t: 2 } });
   harness.cluster.setReachable(2, false);
   const producer = harness.client.producer({ lingerMs: 0 });
@@ -91,7 +91,7 @@ test('waits for an unreachable leader if the bootstrap node is a broker, which d
   expect(nodes.has(2)).toBe(true);
 });
 
-test('detects an unresponsive broker within the connection timeout, not the request timeout', async () => {
+test('the client detects an unresponsive broker within the connection timeout, not the request timeout', async () => {
   start({ brokers: 1, client: { socketConnectionSetupTimeoutMs: 50 }, bootstrap: 'gateway' });
   harness.cluster.intercept((request) =>
     request.nodeId === 1 && request.method === 'GetMetadata' ? { kind: 'drop' } : undefined,
@@ -117,7 +117,7 @@ describe('requests to partition leaders', () => {
     );
   }
 
-  test('splits a request by partition leader, and returns the results in request order', async () => {
+  test('the client splits a request by partition leader, and returns the results in request order', async () => {
     start();
     const entries = [1, 0, 1].map((partition) => ({ topic: 't', partition }));
     expect(await offsetsOf(entries)).toMatchObject([
@@ -127,7 +127,7 @@ describe('requests to partition leaders', () => {
     ]);
   });
 
-  test('reports a separate error for each entry of a request', async () => {
+  test('a request for several partitions reports a separate error for each partition', async () => {
     start();
     const entries = [
       { topic: 't', partition: 0 },
@@ -140,7 +140,7 @@ describe('requests to partition leaders', () => {
     expect((noTopic as BarnabasError).errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  test('follows a leader change while metadata is stale', async () => {
+  test('a request follows a leader change while the client’s metadata is stale', async () => {
     start();
     const admin = harness.client.admin();
     const question = { topic: 't', partition: 0, spec: 'latest' } as const;
@@ -153,7 +153,7 @@ describe('requests to partition leaders', () => {
     expect((await harness.run(pendingOffsets))[0]?.offset).toBe(0);
   });
 
-  test('sends the current leader epoch, and retries after UNKNOWN_LEADER_EPOCH', async () => {
+  test('the client sends the current leader epoch, and retries after UNKNOWN_LEADER_EPOCH', async () => {
     start();
     harness.cluster.moveLeader('t', 0, 2);
     const epochs: (number | undefined)[] = [];
@@ -167,7 +167,7 @@ describe('requests to partition leaders', () => {
     expect(epochs).toEqual([1, 1]);
   });
 
-  test('fails a request at its timeout, without a further attempt', async () => {
+  test('a request to a partition leader fails at its timeout, without a further attempt', async () => {
     start();
     const { clock } = harness.environment;
     let requestedAtMs = 0;
@@ -184,7 +184,7 @@ describe('requests to partition leaders', () => {
     expect(requestedAtMs - startedMs).toBeLessThan(700);
   });
 
-  test('reports a persistent storage error after five attempts, well before the timeout', async () => {
+  test('a request fails with a persistent storage error after five attempts, well before the timeout', async () => {
     start();
     let requested = 0;
     let isCorrupt = true;

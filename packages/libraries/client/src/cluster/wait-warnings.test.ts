@@ -45,7 +45,7 @@ describe('warnings about a missing topic', () => {
     ]);
   });
 
-  test('warns of a missing topic once, and again after a minute', async () => {
+  test('the client warns of a missing topic once, and again after a minute', async () => {
     const producer = begin().producer({ maxBlockMs: 200_000 });
     void producer.send({ topic: 'gone', value: 'v' }).catch(ignore);
     await harness.pass(55_000);
@@ -95,7 +95,7 @@ test('the producer and the admin client warn of a partition without a leader', a
   ).toEqual(['Records for t-0 are waiting to be written', 'The leader of t-0 is not responding']);
 });
 
-test('logs no warning for a problem that clears within seconds', async () => {
+test('the client logs no warning for a problem that clears within seconds', async () => {
   const client = begin();
   const producer = client.producer();
   await harness.run(producer.send({ topic: 't', partition: 0, value: 'v' }));

@@ -23,7 +23,7 @@ test('poll returns up to max.poll.records, and the next poll marks them as proce
   expect(done).toBe(10);
 });
 
-test('poll returns no records at its timeout, and immediately on wakeup or close', async () => {
+test('poll returns no records when its timeout expires, and returns immediately on wakeup or close', async () => {
   start();
   const firstConsumer = consumer();
   firstConsumer.subscribe('t');
@@ -66,7 +66,7 @@ test.each([Number.NaN, -1, undefined as never])('poll rejects a timeout of %s', 
   expect(await harness.run(firstConsumer.poll(0))).toEqual([]);
 });
 
-test('poll returns the records before an error, and the next poll throws it', async () => {
+test('poll returns the records that precede an error, and the next poll throws the error', async () => {
   start();
   append(0, 3);
   const firstConsumer = consumer();

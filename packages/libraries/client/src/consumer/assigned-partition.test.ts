@@ -2,7 +2,7 @@ import { AssignedPartition } from './assigned-partition.js';
 
 const partition = () => new AssignedPartition({ topic: 't', partition: 0 }, 5);
 
-test('does not start a partition that was revoked before it started', () => {
+test('a consumer does not start fetching a partition that was revoked before it started', () => {
   const assigned = partition();
   assigned.suspend();
   assigned.relinquish();
@@ -11,7 +11,7 @@ test('does not start a partition that was revoked before it started', () => {
   expect(assigned.nextPrerequisite).toBeUndefined();
 });
 
-test('delivers no records from a partition until it has started', () => {
+test('a consumer delivers no records from an assigned partition until the partition has been started', () => {
   const assigned = partition();
   assigned.suspend();
   expect(assigned.nextPrerequisite).toBeUndefined();

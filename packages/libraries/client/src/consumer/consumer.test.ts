@@ -19,7 +19,7 @@ import {
 afterEach(() => harness.close());
 
 describe('consuming records', () => {
-  test('delivers records in order, with all of their fields', async () => {
+  test('a consumer delivers records in order, with all of their fields', async () => {
     const consumer = start();
     const producer = harness.client.producer();
     const sent = producer.send({ topic: 't', key: 'k', value: 'v', headers: { h: 'x', n: null }, timestamp: 7 });
@@ -43,7 +43,7 @@ describe('consuming records', () => {
   });
 
   test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)(
-    'decodes batches with compression %s',
+    'a consumer decodes batches with compression %s',
     async (compression) => {
       const consumer = start();
       append(100, { compression });
@@ -53,7 +53,7 @@ describe('consuming records', () => {
     },
   );
 
-  test('delivers records that are appended after the consumer has started', async () => {
+  test('a consumer delivers records that are appended after it has started', async () => {
     const consumer = start();
     await harness.run(consumer.assign([from('latest')]));
     const taking = take(consumer, 3);
@@ -63,7 +63,7 @@ describe('consuming records', () => {
     expect(offsets(await harness.run(taking))).toEqual([0, 1, 2]);
   });
 
-  test('consumes several partitions from several brokers, each in order', async () => {
+  test('a consumer reads several partitions from several brokers, each in order', async () => {
     const consumer = start({}, { brokers: 3, topics: { t: 6 } });
     for (const partition of range(0, 6)) appendBatches(10, 10, partition);
     await harness.run(consumer.assign(range(0, 6).map((partition) => from('earliest', partition))));
@@ -73,7 +73,7 @@ describe('consuming records', () => {
     }
   });
 
-  test('keeps the position when the loop exits in the middle of a batch', async () => {
+  test('a consumer keeps its position when the consume loop exits in the middle of a batch', async () => {
     const consumer = start();
     append(10);
     append(10);
@@ -86,7 +86,7 @@ describe('consuming records', () => {
     expect(consumer.position(T0)).toBe(20);
   });
 
-  test('exposes the header fields of a batch, and decodes its records on iteration', async () => {
+  test('a consumed batch exposes its header fields, and decodes its records on iteration', async () => {
     const consumer = start();
     append(10, { compression: 'gzip', timestamp: 500 });
     await harness.run(consumer.assign([from({ offset: 3 })]));
@@ -105,7 +105,7 @@ describe('consuming records', () => {
     expect(readBatchHeader(batch?.bytes as Buffer).recordCount).toBe(10);
   });
 
-  test('skips control batches and advances the position past them', async () => {
+  test('a consumer skips control batches and advances its position past them', async () => {
     const consumer = start();
     append(2);
     const marker = { outcome: 'commit', coordinatorEpoch: 0, producerId: 5, producerEpoch: 0, timestamp: 1 } as const;
@@ -115,7 +115,7 @@ describe('consuming records', () => {
     expect(offsets(await harness.run(take(consumer, 4)))).toEqual([0, 1, 3, 4]);
   });
 
-  test('rejects a second concurrent consume loop', async () => {
+  test('a consumer rejects a second concurrent consume loop', async () => {
     const consumer = start();
     append(2);
     await harness.run(consumer.assign([from('earliest')]));
@@ -127,7 +127,7 @@ describe('consuming records', () => {
     expect(await isPending(take(consumer, 1))).toBe(true);
   });
 
-  test('close ends the consume loop and rejects later calls', async () => {
+  test('closing a consumer ends the consume loop and rejects later calls', async () => {
     const consumer = start();
     await harness.run(consumer.assign([from('earliest')]));
     const taking = take(consumer, 1);
@@ -138,7 +138,7 @@ describe('consuming records', () => {
     expect((await failureOf(consumer.assign([]))).errorName).toBe('INVALID_REQUEST');
   });
 
-  test('passes consumed records to interceptors, and ignores an interceptor that throws', async () => {
+  test('a consumer passes consumed records to interceptors, and ignores an interceptor that throws', async () => {
     const consumer = start({
       interceptors: [
         { onConsume: (records) => records.filter(({ offset }) => offset % 2 === 0) },
@@ -158,7 +158,7 @@ describe('consuming records', () => {
 });
 
 describe('consumer memory', () => {
-  test('limits prefetched data to fetch.max.bytes plus one message per broker', async () => {
+  test('a consumer limits prefetched data to fetch.max.bytes plus one message per broker', async () => {
     const [fetchMaxBytes, maxPartitionFetchBytes] = [20_000, 2_000];
     const consumer = start({ fetchMaxBytes, maxPartitionFetchBytes }, { brokers: 2, topics: { t: 4 } });
     for (const partition of range(0, 4)) appendBatches(200, 20, partition);

@@ -73,7 +73,7 @@ async function run(seed: number): Promise<void> {
   expect(seen).toEqual(expected.map((count) => Array.from({ length: count }, (_, offset) => offset)));
 }
 
-test('delivers every record once and in order under random faults', async () => {
+test('a consumer delivers every record once and in order under random faults', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 1, max: 1_000_000 }), (seed) => run(seed)),
     { numRuns: 40 },

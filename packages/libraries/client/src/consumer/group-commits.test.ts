@@ -18,7 +18,7 @@ import {
 afterEach(() => harness.close());
 
 describe('auto-commit', () => {
-  test('auto-commits only the records that the loop has finished processing', async () => {
+  test('auto-commit includes only the records that the consume loop has finished processing', async () => {
     start();
     append(0, 5);
     const blocker = gate();
@@ -57,7 +57,7 @@ describe('auto-commit', () => {
     expect([0, 1, 2, 3].map(committed)).toEqual([3, 3, 3, 3]);
   });
 
-  test('commits nothing when auto-commit is disabled', async () => {
+  test('a consumer commits nothing when auto-commit is disabled', async () => {
     start();
     append(0, 5);
     const reader = new Reader(consumer({ enableAutoCommit: false }));
@@ -68,7 +68,7 @@ describe('auto-commit', () => {
   });
 });
 
-test('notifies interceptors of successful commits, but not of rejected ones', async () => {
+test('a consumer notifies interceptors of successful commits, but not of rejected ones', async () => {
   start();
   append(0, 5);
   const intercepted: string[] = [];
@@ -100,7 +100,7 @@ test('notifies interceptors of successful commits, but not of rejected ones', as
 });
 
 describe('manual commits', () => {
-  test('does not redeliver a record that was committed before processing (at most once)', async () => {
+  test('a consumer does not redeliver a record that was committed before processing (at most once)', async () => {
     start();
     append(0, 5);
     const firstConsumer = consumer({ enableAutoCommit: false });
@@ -115,7 +115,7 @@ describe('manual commits', () => {
     expect(texts(secondReader.records)).toEqual(['0/3', '0/4']);
   });
 
-  test('commits explicit offsets with their metadata, including lower offsets', async () => {
+  test('a consumer commits explicit offsets with their metadata, even offsets below the previous commit', async () => {
     start();
     append(0, 5);
     const firstConsumer = consumer({ enableAutoCommit: false });
@@ -144,7 +144,7 @@ describe('manual commits', () => {
     });
   });
 
-  test('commits a lower offset after a backward seek, also with auto-commit', async () => {
+  test('a consumer commits a lower offset after a backward seek, also with auto-commit', async () => {
     start();
     append(0, 5);
     const firstConsumer = consumer();
@@ -201,7 +201,7 @@ describe('manual commits', () => {
     await harness.run(firstConsumer.close());
   });
 
-  test('coalesces the commits that are requested while another commit is in flight', async () => {
+  test('a consumer coalesces the commits that are requested while another commit is in flight', async () => {
     start();
     append(0, 100);
     const firstConsumer = consumer({ enableAutoCommit: false });
@@ -219,7 +219,7 @@ describe('manual commits', () => {
     expect([committed(0), requests]).toEqual([100, 2]);
   });
 
-  test('commits manually assigned partitions without joining, and the next consumer resumes there', async () => {
+  test('a consumer with manually assigned partitions commits without joining the group, and the next consumer resumes there', async () => {
     start();
     append(1, 5);
     const firstConsumer = consumer();
@@ -249,7 +249,7 @@ describe('manual commits', () => {
   });
 });
 
-test('does not treat a commit callback that throws as a failed commit', async () => {
+test('a commit callback that throws does not make the commit count as failed', async () => {
   start();
   const warn = jest.spyOn(harness.environment.logger, 'warn');
   const firstConsumer = consumer();
@@ -266,7 +266,7 @@ test('does not treat a commit callback that throws as a failed commit', async ()
 });
 
 describe('commit without arguments', () => {
-  test('rejects a commit after max.poll.interval.ms has cost the consumer its partitions', async () => {
+  test('commit() fails after the consumer has lost its partitions by exceeding max.poll.interval.ms', async () => {
     start();
     append(0, 3);
     const firstConsumer = consumer({ enableAutoCommit: false, maxPollIntervalMs: 10_000 });
@@ -289,7 +289,7 @@ describe('commit without arguments', () => {
     expect(committed(0)).toBe(3);
   });
 
-  test('does not commit a partition that the application has unassigned', async () => {
+  test('commit() skips a partition that the application has unassigned', async () => {
     start();
     append(0, 3);
     const firstConsumer = consumer({ enableAutoCommit: false });
@@ -302,7 +302,7 @@ describe('commit without arguments', () => {
 });
 
 describe('leader epochs of positions', () => {
-  test('commits the leader epoch, and uses it on resume to detect log truncation (KIP-320)', async () => {
+  test('a consumer commits the leader epoch, and uses it on resume to detect log truncation (KIP-320)', async () => {
     start();
     const log = harness.cluster.partition('t', 0);
     append(0, 3);

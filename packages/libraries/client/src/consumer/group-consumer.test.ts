@@ -22,7 +22,7 @@ import {
 afterEach(() => harness.close());
 
 describe('partition assignment', () => {
-  test('delivers each record to one member in partition order, and a new member resumes from the commit', async () => {
+  test('a group delivers each record to one member in partition order, and a new member resumes from the committed offset', async () => {
     start();
     appendToAll(50);
     const firstReader = new Reader(consumer());
@@ -72,7 +72,7 @@ describe('partition assignment', () => {
     await reader.ended;
   });
 
-  test('a rejected pattern fails the loop, and the next loop uses the previous subscription', async () => {
+  test('a rejected subscription pattern fails the consume loop, and the next loop uses the previous subscription', async () => {
     start();
     append(0, 1);
     const firstConsumer = consumer();
@@ -90,7 +90,7 @@ describe('partition assignment', () => {
     await harness.run(firstConsumer.close());
   });
 
-  test('does not restore the previous subscription if a pattern is rejected during unsubscribe', async () => {
+  test('a consumer does not restore the previous subscription if a pattern is rejected during unsubscribe', async () => {
     start();
     const firstConsumer = consumer();
     const { open, whenOpen } = gate();
@@ -107,7 +107,7 @@ describe('partition assignment', () => {
     await reader.ended;
   });
 
-  test('does not join the group until the application requests records', async () => {
+  test('a consumer does not join the group until the application requests records', async () => {
     start();
     const firstConsumer = consumer();
     firstConsumer.subscribe(['t']);
@@ -163,7 +163,7 @@ describe('partition assignment', () => {
     await until(() => reader.consumer.groupMetadata().memberEpoch > before);
   });
 
-  test('consumes a partition that was assigned before it appeared in broker metadata', async () => {
+  test('a consumer reads a partition that was assigned to it before the partition appeared in broker metadata', async () => {
     start();
     appendToAll(1);
     const reader = new Reader(consumer());
@@ -179,7 +179,7 @@ describe('partition assignment', () => {
     expect(texts(reader.records.slice(4))).toEqual(['4/0', '4/1']);
   });
 
-  test('consumes a topic that was assigned long before it appeared in broker metadata', async () => {
+  test('a consumer reads a topic that was assigned to it long before the topic appeared in broker metadata', async () => {
     start({ topics: { other: 1 } });
     const firstConsumer = consumer({ defaultApiTimeoutMs: 2_000 });
     firstConsumer.subscribe(/.*/);
@@ -196,7 +196,7 @@ describe('partition assignment', () => {
     await harness.run(firstConsumer.close());
   });
 
-  test('resumes a partition when its leader returns after a long outage', async () => {
+  test('a consumer resumes a partition whose leader returns after a long outage', async () => {
     start();
     appendToAll(1);
     const stop = harness.cluster.intercept(onMethod('ListOffsets', { kind: 'error', error: 'LEADER_NOT_AVAILABLE' }));
@@ -225,7 +225,7 @@ describe('partition assignment', () => {
 });
 
 describe('partition revocation', () => {
-  test('revocation stops delivery and waits for the current record, the listener and the commit', async () => {
+  test('revoking a partition stops delivery, and waits for the current record, the rebalance listener and the commit', async () => {
     start();
     // The model keeps partitions 0 and 1 where they are and moves the others.
     append(3, 10);
@@ -266,7 +266,7 @@ describe('partition revocation', () => {
     expect(committed(3)).toBe(3);
   });
 
-  test('releases a revoked partition after the grace period, and signals its stuck handler', async () => {
+  test('a consumer releases a revoked partition after the grace period, and signals the stuck record handler to abort', async () => {
     start();
     append(0, 1);
     const firstConsumer = consumer({ maxPollIntervalMs: 20_000, enableAutoCommit: false });
@@ -308,7 +308,7 @@ describe('a process that stalls for a session timeout', () => {
     return { one: reader, deliverResponses: responses.open };
   }
 
-  test('after a stall, delivers no buffered batch of a partition that it has lost', async () => {
+  test('a consumer that stalled for a session timeout delivers no buffered batch of a partition that it has lost', async () => {
     const { one, deliverResponses } = await afterStall();
     expect(one.records).toHaveLength(5);
     group().remove(one.consumer.groupMetadata().memberId);
@@ -320,7 +320,7 @@ describe('a process that stalls for a session timeout', () => {
     expect(committed(0)).toBe(50);
   });
 
-  test('after a stall, resumes from its position if it is still a member', async () => {
+  test('a consumer that stalled for a session timeout resumes from its position if it is still a group member', async () => {
     const { one, deliverResponses } = await afterStall();
     deliverResponses();
     await until(() => one.records.length === 50);
@@ -330,7 +330,7 @@ describe('a process that stalls for a session timeout', () => {
 });
 
 describe('lost membership', () => {
-  test('drops all partitions without committing and rejoins after losing its membership', async () => {
+  test('a consumer that loses its group membership drops all partitions without committing, and rejoins', async () => {
     start();
     append(0, 10);
     const blocker = gate();
@@ -347,7 +347,7 @@ describe('lost membership', () => {
     expect(texts(reader.records).slice(4)).toEqual(Array.from({ length: 10 }, (_, offset) => `0/${offset}`));
   });
 
-  test('calls onLost and then onAssigned again if the membership is lost during onAssigned', async () => {
+  test('a consumer calls onLost and then onAssigned again if it loses its membership during onAssigned', async () => {
     start();
     append(0, 3);
     const blocker = gate();
@@ -373,7 +373,7 @@ describe('lost membership', () => {
     expect([reader.failure, eventCount]).toEqual([undefined, ['assigned', 'lost', 'assigned']]);
   });
 
-  test('a fatal group error fails the loop, and a new subscription can rejoin', async () => {
+  test('a fatal group error fails the consume loop, and subscribing again rejoins the group', async () => {
     start();
     harness.cluster.intercept(
       times(1, onMethod('ConsumerGroupHeartbeat', { kind: 'error', error: 'GROUP_AUTHORIZATION_FAILED' })),
@@ -389,7 +389,7 @@ describe('lost membership', () => {
 });
 
 describe('application behavior', () => {
-  test('keeps sending heartbeats while the application processes records slowly', async () => {
+  test('a consumer keeps sending heartbeats while the application processes records slowly', async () => {
     start();
     append(0, 1);
     const heartbeats: number[] = [];
@@ -408,7 +408,7 @@ describe('application behavior', () => {
     expect(reader.events).toEqual(['+ 0123']);
   });
 
-  test('commits and leaves the group after max.poll.interval.ms, and rejoins on the next poll', async () => {
+  test('a consumer commits and leaves the group after max.poll.interval.ms, and rejoins on the next poll', async () => {
     start();
     append(0, 5);
     const blocker = gate();
@@ -427,7 +427,7 @@ describe('application behavior', () => {
     expect(group().members.size).toBe(1);
   });
 
-  test('does not count time spent waiting for records toward max.poll.interval.ms', async () => {
+  test('time spent waiting for records does not count toward max.poll.interval.ms', async () => {
     start();
     const reader = new Reader(consumer({ maxPollIntervalMs: 5_000 }));
     await until(() => reader.consumer.assignment().length === 4);
@@ -451,7 +451,7 @@ describe('application behavior', () => {
     await until(() => restarted.records.length === 3);
   });
 
-  test('commits processed records even if onRevoked throws', async () => {
+  test('a consumer commits processed records even if onRevoked throws', async () => {
     start();
     append(0, 3);
     const firstConsumer = consumer({ autoCommitIntervalMs: 1_000_000 });
@@ -485,7 +485,7 @@ describe('application behavior', () => {
 describe('failed lookup of the start position', () => {
   const rejection = { kind: 'error', error: 'KAFKA_STORAGE_ERROR' } as const;
 
-  test('a failed start position lookup fails the loop, and the next loop retries it', async () => {
+  test('a failed start offset lookup fails the consume loop, and the next loop retries the lookup', async () => {
     start();
     append(0, 3);
     const stop = harness.cluster.intercept(onMethod('ListOffsets', rejection));
@@ -500,7 +500,7 @@ describe('failed lookup of the start position', () => {
     await until(() => restarted.records.length === 3);
   });
 
-  test('retries a failed start position lookup even if the partition was paused in the meantime', async () => {
+  test('a consumer retries a failed start position lookup even if the partition was paused in the meantime', async () => {
     start();
     append(0, 3);
     const stop = harness.cluster.intercept(onMethod('ListOffsets', { kind: 'error', error: 'NOT_LEADER_OR_FOLLOWER' }));
@@ -516,7 +516,7 @@ describe('failed lookup of the start position', () => {
 });
 
 describe('option validation', () => {
-  test('fails the loop if there is no committed offset and auto.offset.reset is none', async () => {
+  test('fails the consume loop if there is no committed offset and auto.offset.reset is none', async () => {
     start();
     append(0, 3);
     const reader = new Reader(consumer({ autoOffsetReset: 'none' }));
@@ -549,7 +549,7 @@ describe('option validation', () => {
     expect([reader.records.length, reader.failure]).toEqual([1, expect.objectContaining(nothing)]);
   });
 
-  test('rejects group calls without a group id, invalid subscriptions, and assign after subscribe', async () => {
+  test('a consumer rejects group calls without a group id, invalid subscriptions, and assign after subscribe', async () => {
     start();
     const standalone = harness.client.consumer();
     for (const call of [
@@ -580,7 +580,7 @@ describe('option validation', () => {
   });
 });
 
-test('commits processed records and leaves the group when closed during a loop', async () => {
+test('a consumer that is closed during a consume loop commits the processed records and leaves the group', async () => {
   start();
   append(0, 5);
   const firstConsumer = consumer();
@@ -592,7 +592,7 @@ test('commits processed records and leaves the group when closed during a loop',
   expect([reader.records.length, committed(0)]).toEqual([3, 2]);
 });
 
-test('wakeup ends an idle or busy loop, and close then commits all delivered records', async () => {
+test('wakeup ends an idle or busy consume loop, and close then commits all delivered records', async () => {
   start();
   const firstConsumer = consumer();
   const idle = new Reader(firstConsumer);
@@ -609,7 +609,7 @@ test('wakeup ends an idle or busy loop, and close then commits all delivered rec
   expect(committed(0)).toBe(3);
 });
 
-test('wakeup ends the current run, or the next run if none is active', async () => {
+test('wakeup ends the current consumer.run(), or the next one if none is active', async () => {
   start();
   append(0, 5);
   const firstConsumer = consumer();
@@ -627,7 +627,7 @@ test('wakeup ends the current run, or the next run if none is active', async () 
   expect([seen, committed(0)]).toEqual([[0, 1, 2], 3]);
 });
 
-test('allows onRevoked to commit during close', async () => {
+test('the onRevoked callback can commit while the consumer is closing', async () => {
   start();
   append(0, 5);
   const firstConsumer = consumer({ enableAutoCommit: false });
@@ -639,7 +639,7 @@ test('allows onRevoked to commit during close', async () => {
   await expect(firstConsumer.commit()).rejects.toThrow('consumer is closed');
 });
 
-test('close returns within its timeout', async () => {
+test('closing a group consumer returns within the close timeout', async () => {
   start();
   const reader = new Reader(consumer());
   await until(() => reader.consumer.assignment().length === 4);
@@ -651,7 +651,7 @@ test('close returns within its timeout', async () => {
   expect(time.monotonic() - startedMs).toBeLessThan(2_500);
 });
 
-test('sends the rack, assignor, instance id, rebalance timeout and subscription when it joins', async () => {
+test('a consumer sends its rack, assignor, instance id, rebalance timeout and subscription when it joins a group', async () => {
   start();
   const seen: v1.ConsumerGroupHeartbeatRequest[] = [];
   harness.cluster.intercept(({ method, message }) => {

@@ -67,7 +67,7 @@ function run(reader: Consumer, options: RunOptions): { readonly ended: Promise<u
   };
 }
 
-test('handles each partition sequentially, and different partitions concurrently', async () => {
+test('consumer.run() handles each partition sequentially, and different partitions concurrently', async () => {
   start(3);
   for (let partition = 0; partition < 3; partition++) append(partition, 3);
   const handlers = new Handlers();
@@ -94,7 +94,7 @@ test('handles each partition sequentially, and different partitions concurrently
   expect(handlers.maxConcurrent).toBe(2);
 });
 
-test('handles each key sequentially and different keys concurrently, and commits without gaps', async () => {
+test('consumer.run() handles each key sequentially and different keys concurrently, and commits without gaps', async () => {
   start(1);
   append(0, 6, ['a', 'b']);
   const handlers = new Handlers();
@@ -125,7 +125,7 @@ test('handles each key sequentially and different keys concurrently, and commits
   expect([await ended, committed(0)]).toEqual([undefined, 6]);
 });
 
-test('records without a key do not wait for other records', async () => {
+test('when records are ordered by key, records without a key do not wait for other records', async () => {
   start(1);
   append(0, 4);
   const handlers = new Handlers();
@@ -137,7 +137,7 @@ test('records without a key do not wait for other records', async () => {
   handlers.end('0/3');
 });
 
-test('a failed handler ends the run after the others finish, and the next run redelivers its record', async () => {
+test('a failed handler ends consumer.run() once other handlers finish, and the next run redelivers its record', async () => {
   start(2);
   append(0, 4);
   append(1, 4);
@@ -166,7 +166,7 @@ test('a failed handler ends the run after the others finish, and the next run re
   expect([await secondRun.ended, committed(0), committed(1)]).toEqual([undefined, 4, 4]);
 });
 
-test('aborting a run waits for running handlers, and leaves the other records unconsumed', async () => {
+test('aborting consumer.run() waits for running handlers, and leaves the remaining records unconsumed', async () => {
   start(1);
   append(0, 4);
   const handlers = new Handlers();
@@ -183,7 +183,7 @@ test('aborting a run waits for running handlers, and leaves the other records un
   expect((value as ConsumerRecord).offset).toBe(1);
 });
 
-test('passes whole batches to eachBatch', async () => {
+test('consumer.run() passes whole batches to the eachBatch handler', async () => {
   start(1);
   append(0, 3);
   append(0, 2);
@@ -195,7 +195,7 @@ test('passes whole batches to eachBatch', async () => {
   expect([sizes, committed(0)]).toEqual([[3, 2], 5]);
 });
 
-test('a slow partition does not block other partitions', async () => {
+test('a slow handler for one partition does not block other partitions', async () => {
   start(2);
   append(0, 1);
   const handlers = new Handlers();
@@ -213,7 +213,7 @@ test('a slow partition does not block other partitions', async () => {
   handlers.end('0/0');
 });
 
-test('keeps the queued records of a paused partition, and handles them after resume', async () => {
+test('consumer.run() keeps the queued records of a paused partition, and handles them after resume', async () => {
   start(1);
   append(0, 4);
   const handlers = new Handlers();
@@ -250,7 +250,7 @@ test('a seek discards queued records and waits for running handlers', async () =
   handlers.end('0/3');
 });
 
-test('leaves the group if one handler exceeds max.poll.interval.ms, even if others make progress', async () => {
+test('a consumer leaves the group if one handler exceeds max.poll.interval.ms, even if others make progress', async () => {
   start(2);
   append(0, 1);
   append(1, 1);
@@ -275,7 +275,7 @@ test('leaves the group if one handler exceeds max.poll.interval.ms, even if othe
   }
 });
 
-test('a handler that never returns causes only one rejoin, and the other handlers continue', async () => {
+test('a handler that never returns causes only one group rejoin, and the other handlers continue', async () => {
   start(2);
   append(0, 1);
   const handlers = new Handlers();
@@ -307,7 +307,7 @@ test('a handler that never returns causes only one rejoin, and the other handler
   expect([joined.size, committed(0), committed(1)]).toEqual([members, 1, 1]);
 });
 
-test('close stops waiting for a handler early enough to commit and leave the group', async () => {
+test('closing a consumer stops waiting for a handler early enough to commit and leave the group', async () => {
   start(2);
   append(0, 1);
   append(1, 1);
@@ -346,7 +346,7 @@ test('consumer.run() rejects invalid or contradictory options', async () => {
   }
 });
 
-test('the committable offset is the first one whose handler has not finished', () => {
+test('with concurrent handlers, the offset to commit is that of the first record whose handler has not finished', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1e9 }), (seed) => {
       const random = new SeededRandom(seed);

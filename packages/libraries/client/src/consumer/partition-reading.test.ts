@@ -17,7 +17,7 @@ import {
 
 afterEach(() => harness.close());
 
-test('reports a corrupt batch without delivering it, and a seek skips it', async () => {
+test('a consumer reports a corrupt batch without delivering it, and can seek past it', async () => {
   const consumer = start();
   append(2);
   const builder = new BatchBuilder({ maxBytes: 1_000 });
@@ -37,7 +37,7 @@ test('reports a corrupt batch without delivering it, and a seek skips it', async
   expect(offsets(await harness.run(take(consumer, 2)))).toEqual([3, 4]);
 });
 
-test('refetches a batch that was corrupted in transit', async () => {
+test('a consumer refetches a batch that was corrupted in transit', async () => {
   const consumer = start();
   append(3);
   const partition = harness.cluster.partition('t', 0);
@@ -55,7 +55,7 @@ test('refetches a batch that was corrupted in transit', async () => {
   expect(fetches).toBe(3);
 });
 
-test('does not detect corruption when check.crcs is disabled', async () => {
+test('a consumer does not detect corruption when check.crcs is disabled', async () => {
   const consumer = start({ checkCrcs: false });
   const builder = new BatchBuilder({ maxBytes: 1_000 });
   builder.tryAppend({ key: null, value: Buffer.from('damaged'), headers: [], timestamp: 1 });
@@ -66,14 +66,14 @@ test('does not detect corruption when check.crcs is disabled', async () => {
   expect(await harness.run(take(consumer, 1))).toHaveLength(1);
 });
 
-test('rejects a batch whose decompressed size exceeds the limit', async () => {
+test('a consumer rejects a batch whose decompressed size exceeds the limit', async () => {
   const consumer = start({ maxDecompressedBytes: 1_000 });
   append(1_000, { compression: 'zstd' });
   await harness.run(consumer.assign([from('earliest')]));
   expect((await harness.run(failureOf(take(consumer, 1)))).errorName).toBe('MESSAGE_TOO_LARGE');
 });
 
-test('keeps consuming after a leader change while metadata is stale', async () => {
+test('a consumer keeps reading after a leader change while its metadata is stale', async () => {
   const consumer = start({}, { brokers: 2 });
   appendBatches(3, 10);
   await harness.run(consumer.assign([from('earliest')]));
@@ -87,7 +87,7 @@ test('keeps consuming after a leader change while metadata is stale', async () =
   expect(offsets([...first, ...(await harness.run(taking))])).toEqual(range(0, 40));
 });
 
-test('fails the loop if the consumer is not authorized to read the topic', async () => {
+test('fails the consume loop if the consumer is not authorized to read the topic', async () => {
   const consumer = start();
   append(1);
   await harness.run(consumer.assign([from('earliest')]));
@@ -98,7 +98,7 @@ test('fails the loop if the consumer is not authorized to read the topic', async
   expect(await harness.run(take(consumer, 1))).toHaveLength(1);
 });
 
-test('fails the loop when access to a topic is revoked, and resumes when it is restored', async () => {
+test('the consume loop fails when access to a topic is revoked, and consuming resumes when access is restored', async () => {
   const consumer = start();
   append(1);
   await harness.run(consumer.assign([from('earliest')]));

@@ -17,7 +17,7 @@ import {
 
 afterEach(() => harness.close());
 
-test('resets a position that retention has deleted, after delivering the prefetched records', async () => {
+test('a consumer whose position was deleted by retention delivers its prefetched records, then resets the position', async () => {
   const consumer = start({ autoOffsetReset: 'earliest' });
   append(10);
   await harness.run(consumer.assign([from({ offset: 2 })]));
@@ -41,7 +41,7 @@ test.each<[string, Parameters<typeof start>[0], number, number]>([
   expect(offsets(await readLoop)).toEqual([expected]);
 });
 
-test('fails on an out-of-range position if auto.offset.reset is none, and resumes after a seek', async () => {
+test('a consumer fails on an out-of-range position if auto.offset.reset is none, and resumes after a seek', async () => {
   const consumer = start({ autoOffsetReset: 'none' });
   append(10);
   await harness.run(consumer.assign([from({ offset: 50 })]));
@@ -66,13 +66,13 @@ describe('log truncation after an unclean election', () => {
     append(5);
   }
 
-  test('rewinds to the offset where the log diverged after an unclean election', async () => {
+  test('a consumer rewinds to the offset where the log diverged after an unclean election', async () => {
     const consumer = start({}, { brokers: 2 });
     await readThenTruncate(consumer, 6);
     expect(offsets(await harness.run(take(consumer, 5)))).toEqual([2, 3, 4, 5, 6]);
   });
 
-  test('fails with the divergent offset if auto.offset.reset is none', async () => {
+  test('after log truncation, a consumer fails with the divergent offset if auto.offset.reset is none', async () => {
     const consumer = start({ autoOffsetReset: 'none' }, { brokers: 2 });
     await readThenTruncate(consumer, 6);
     const failure = await harness.run(failureOf(take(consumer, 1)));
@@ -82,7 +82,7 @@ describe('log truncation after an unclean election', () => {
     expect(offsets(await harness.run(take(consumer, 5)))).toEqual([2, 3, 4, 5, 6]);
   });
 
-  test('detects log truncation on resume if it happened while the partition was paused', async () => {
+  test('a consumer that resumes a paused partition detects log truncation that happened during the pause', async () => {
     const consumer = start({}, { brokers: 2 });
     appendBatches(3, 2);
     await harness.run(consumer.assign([from('earliest')]));
@@ -98,7 +98,7 @@ describe('log truncation after an unclean election', () => {
   test.each<[string, HarnessOptions]>([
     ['directly', {}],
     ['through a gateway', { bootstrap: 'gateway', client: { route: 'bootstrap' } }],
-  ])('does not reset the position because of a stale leader with a shorter log (%s)', async (_name, options) => {
+  ])('a stale leader with a shorter log does not make the consumer reset its position (%s)', async (_name, options) => {
     const consumer = start({}, { brokers: 2, ...options });
     harness.cluster.moveLeader('t', 0, 2);
     append(4);
@@ -141,7 +141,7 @@ describe('log truncation after an unclean election', () => {
     expect(offsets(await harness.run(take(consumer, 2)))).toEqual([0, 1]);
   });
 
-  test('keeps its position when the new leader has all records', async () => {
+  test('a consumer keeps its position after a leader change if the new leader has all records', async () => {
     const consumer = start({}, { brokers: 2 });
     append(4);
     await harness.run(consumer.assign([from('earliest')]));

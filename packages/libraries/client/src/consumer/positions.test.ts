@@ -26,7 +26,7 @@ test.each<[string, Assignment['position'], number]>([
   ['a timestamp before the first record', { timestamp: 1 }, 3],
   ['a timestamp after the last record', { timestamp: 9_999 }, 10],
   ['auto.offset.reset if no position is given', undefined, 10],
-])('starts an assigned partition from %s', async (_, position, expected) => {
+])('a consumer starts an assigned partition from %s', async (_, position, expected) => {
   const consumer = start();
   append(10);
   harness.cluster.partition('t', 0).deleteRecordsBefore(3);
@@ -36,7 +36,7 @@ test.each<[string, Assignment['position'], number]>([
   expect((await harness.run(take(consumer, 1)))[0]?.offset).toBe(expected);
 });
 
-test('auto.offset.reset by_duration starts at the records of that age', async () => {
+test('auto.offset.reset=by_duration starts the consumer at the first record within the given duration', async () => {
   const consumer = start({ autoOffsetReset: 'by_duration:P0DT0M2.5S' });
   append(10);
   harness.environment.time.advance(3_505 - harness.environment.time.now());
@@ -48,12 +48,12 @@ test('auto.offset.reset by_duration starts at the records of that age', async ()
   expect(resetPosition('by_duration:P1DT2H', 93_600_500)).toEqual({ timestamp: 500 });
 });
 
-test('fails without a start position if auto.offset.reset is none', async () => {
+test('a consumer without a start position fails if auto.offset.reset is none', async () => {
   const consumer = start({ autoOffsetReset: 'none' });
   expect((await failureOf(consumer.assign([from(undefined)]))).errorName).toBe('INVALID_REQUEST');
 });
 
-test('rejects an invalid assignment and keeps the previous one', async () => {
+test('a consumer rejects an invalid assignment and keeps the previous one', async () => {
   const consumer = start({ defaultApiTimeoutMs: 2_000 });
   append(1);
   await harness.run(consumer.assign([from('earliest')]));
@@ -72,7 +72,7 @@ test('rejects an invalid assignment and keeps the previous one', async () => {
   expect(await harness.run(take(consumer, 1))).toHaveLength(1);
 });
 
-test('seek takes effect in the middle of a batch and of a loop', async () => {
+test('seek takes effect in the middle of a batch, while the consume loop is running', async () => {
   const consumer = start();
   append(10);
   append(10);
@@ -106,7 +106,7 @@ test('a seek with a pending offset lookup survives a pause, and a later seek rep
   expect(consumer.position(T0)).toBe(2);
 });
 
-test('seekToBeginning and seekToEnd move to the log start and the log end', async () => {
+test('seekToBeginning and seekToEnd move the position to the log start and the log end', async () => {
   const consumer = start();
   append(10);
   await harness.run(consumer.assign([from({ offset: 5 })]));
@@ -116,7 +116,7 @@ test('seekToBeginning and seekToEnd move to the log start and the log end', asyn
   expect(consumer.position(T0)).toBe(10);
 });
 
-test('looks up start, end and timestamp offsets of unassigned partitions', async () => {
+test('a consumer looks up start, end and timestamp offsets of unassigned partitions', async () => {
   const consumer = start();
   append(10);
   harness.cluster.partition('t', 0).deleteRecordsBefore(2);
@@ -152,7 +152,7 @@ test('currentLag returns the number of records after the position', async () => 
   expect(consumer.currentLag(T0)).toBe(6);
 });
 
-test('pause also withholds prefetched records, and resume continues without a gap', async () => {
+test('pausing a partition also withholds its prefetched records, while other partitions are still delivered', async () => {
   const consumer = start({}, { topics: { t: 2 } });
   appendBatches(5, 10, 0);
   appendBatches(5, 10, 1);
@@ -166,7 +166,7 @@ test('pause also withholds prefetched records, and resume continues without a ga
   expect(await isPending(take(consumer, 1).then((records) => expect(records).toEqual([])))).toBe(true);
 });
 
-test('resume continues without a gap', async () => {
+test('resuming a paused partition continues at the next record, without a gap', async () => {
   const consumer = start();
   appendBatches(5, 10);
   await harness.run(consumer.assign([from('earliest')]));
@@ -177,7 +177,7 @@ test('resume continues without a gap', async () => {
   expect(offsets(await harness.run(take(consumer, 35)))).toEqual(range(15, 50));
 });
 
-test('a second assign replaces the assignment and drops prefetched records', async () => {
+test('a second call to assign replaces the assignment and drops prefetched records', async () => {
   const consumer = start({}, { topics: { t: 2 } });
   append(10, { partition: 0 });
   append(10, { partition: 1 });

@@ -4,7 +4,7 @@ import { append, committed, consumer, harness, pass, Reader, start, until } from
 
 afterEach(() => harness.close());
 
-test('consumes a recreated topic once from its start, ignoring the offsets of the deleted topic', async () => {
+test('a consumer reads a recreated topic once from its start, ignoring the offsets of the deleted topic', async () => {
   start();
   append(0, 5);
   const reader = new Reader(consumer({ autoCommitIntervalMs: 100 }));
@@ -30,7 +30,7 @@ test.each([
   [undefined, 3],
   ['latest', 1],
 ] as const)(
-  'a group that consumed the deleted topic starts the new one at auto.offset.reset (%s)',
+  'a group that consumed a deleted topic starts the recreated topic at auto.offset.reset (%s)',
   async (reset, count) => {
     start();
     append(0, 5);
@@ -54,7 +54,7 @@ test.each([
   },
 );
 
-test('does not apply offsets of a deleted topic to its replacement while a broker has stale metadata', async () => {
+test('offsets of a deleted topic are not applied to the recreated topic while a broker has stale metadata', async () => {
   start();
   append(0, 5);
   const old = harness.cluster.partition('t', 0);

@@ -27,7 +27,7 @@ function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
   return harness.run(loop());
 }
 
-test('a second consume loop redelivers the last record of the first, unless it was committed', async () => {
+test('a second consume loop redelivers the last record of the first loop, unless that record was committed', async () => {
   const consumer = member();
   expect(offsetsOf(await take(consumer, 3))).toEqual([0, 1, 2]);
   expect(offsetsOf(await take(consumer, 2))).toEqual([2, 3]);
@@ -35,7 +35,7 @@ test('a second consume loop redelivers the last record of the first, unless it w
   expect(offsetsOf(await take(consumer, 1))).toEqual([4]);
 });
 
-test('batches are bounded by count and time, and an unfinished one is neither committed nor skipped', async () => {
+test('recordBatches limits batches by count and time, and an unfinished batch is neither committed nor skipped', async () => {
   const consumer = member();
   const batches = () => consumer.recordBatches({ maxRecords: 3, maxWaitMs: 500 });
   expect((await take(batches(), 2)).map(offsetsOf)).toEqual([
@@ -49,7 +49,7 @@ test('batches are bounded by count and time, and an unfinished one is neither co
   expect(committed(0)).toBe(6);
 });
 
-test('does not commit a batch that is still filling, and delivers it on wakeup', async () => {
+test('a batch of records that is still being collected is not committed, and is delivered on wakeup', async () => {
   const consumer = member();
   const batches = consumer.recordBatches({ maxRecords: 100, maxWaitMs: 100_000 });
   const next = batches.next();
@@ -62,14 +62,14 @@ test('does not commit a batch that is still filling, and delivers it on wakeup',
   expect(committed(0)).toBe(7);
 });
 
-test('commitRecord commits up to and including the record, and never moves backward', async () => {
+test('commitRecord commits up to and including the given record, and never lowers the committed offset', async () => {
   const consumer = member({ enableAutoCommit: false });
   const records = await take(consumer, 5);
   for (const record of records.slice(1, 4).reverse()) await harness.run(consumer.commitRecord(record));
   expect(committed(0)).toBe(4);
 });
 
-test('rejects a generator function as a handler', async () => {
+test('rejects a generator function as a record handler', async () => {
   const consumer = member();
   const eachRecord = function* () {} as unknown as () => void;
   await expect(harness.run(consumer.run({ eachRecord }))).rejects.toThrow(/returned a generator/);
@@ -77,7 +77,7 @@ test('rejects a generator function as a handler', async () => {
   expect(committed(0) ?? 0).toBe(0);
 });
 
-test('applies the filter in the client, with a warning, if the node ignores it', async () => {
+test('a consumer applies its record filter locally, with a warning, if the server ignores the filter', async () => {
   const producer = harness.client.producer();
   await harness.run(Promise.all(['a', 'b'].map((key) => producer.send({ topic: 't', partition: 0, key, value: key }))));
   const warn = jest.spyOn(harness.environment.logger, 'warn');

@@ -49,21 +49,24 @@ const CASES: readonly [string, () => Promise<Consumer>][] = [
   ],
 ];
 
-test.each(CASES)('consumes the other %s partitions and reports the one without a leader', async (_, start) => {
-  const consumer = await start();
-  expect(await harness.run(take(consumer, 2))).toEqual([0, 1]);
-  // In a group, a new loop would repeat the uncommitted record before the break.
-  if (consumer.subscription().topics.length > 0) await harness.run(consumer.commit());
-  const next = take(consumer, 1);
-  await harness.pass(30_000);
-  expect(warnings()).toEqual([expect.stringContaining('Cannot read t-2 ')]);
-  harness.cluster.moveLeader('t', 2, 1);
-  expect(await harness.run(next)).toEqual([2]);
-  await harness.pass(200_000);
-  expect(warnings()).toHaveLength(1);
-});
+test.each(CASES)(
+  'a consumer reports a partition without a leader, and still reads the other %s partitions',
+  async (_, start) => {
+    const consumer = await start();
+    expect(await harness.run(take(consumer, 2))).toEqual([0, 1]);
+    // In a group, a new loop would repeat the uncommitted record before the break.
+    if (consumer.subscription().topics.length > 0) await harness.run(consumer.commit());
+    const next = take(consumer, 1);
+    await harness.pass(30_000);
+    expect(warnings()).toEqual([expect.stringContaining('Cannot read t-2 ')]);
+    harness.cluster.moveLeader('t', 2, 1);
+    expect(await harness.run(next)).toEqual([2]);
+    await harness.pass(200_000);
+    expect(warnings()).toHaveLength(1);
+  },
+);
 
-test('reports a partition that loses its leader while it is being consumed', async () => {
+test('a consumer reports a partition that loses its leader while being consumed', async () => {
   harness.cluster.moveLeader('t', 2, 3);
   const consumer = harness.client.consumer({ autoOffsetReset: 'earliest' });
   await harness.run(consumer.assign(ALL));
@@ -77,7 +80,7 @@ test('reports a partition that loses its leader while it is being consumed', asy
   expect(await harness.run(next)).toEqual([2]);
 });
 
-test('completes a seek to the log end once the offset lookup becomes possible', async () => {
+test('a seek to the end of an unavailable partition completes once the offset lookup succeeds', async () => {
   const consumer = harness.client.consumer();
   await harness.run(consumer.assign(ALL));
   await harness.run(consumer.seekToBeginning());

@@ -41,7 +41,7 @@ test('an idle fetch stream that holds the flow-control window does not starve ot
   }
 });
 
-test('exceeds the flow-control window by at most one message per stream and starves no stream, in any event order', () => {
+test('fetch streams exceed the flow-control window by at most one message each, and none starves, in any event order', () => {
   const message = 300;
   const action = fc.record({
     stream: fc.nat(3),

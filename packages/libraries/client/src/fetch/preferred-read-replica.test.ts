@@ -28,7 +28,7 @@ async function begin(): Promise<[Consumer, string[]]> {
   return [consumer, requested];
 }
 
-test('fetches from the preferred read replica that the leader returns', async () => {
+test('a consumer fetches from the preferred read replica that the leader returns', async () => {
   const [consumer, requested] = await begin();
   append(2);
   expect(offsets(await harness.run(take(consumer, 2)))).toEqual([2, 3]);
@@ -36,7 +36,7 @@ test('fetches from the preferred read replica that the leader returns', async ()
 });
 
 test.each<ErrorName>(['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR'])(
-  'falls back to the leader when the read replica returns %s, and retries the replica later',
+  'a consumer falls back to the leader when the read replica returns %s, and retries the replica later',
   async (error) => {
     const consumer = start({ clientRack: 'here', autoOffsetReset: 'none' }, { brokers: 2 });
     harness.cluster.partition('t', 0).readers.set('here', 2);
@@ -57,7 +57,7 @@ test.each<ErrorName>(['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'NOT_LEADER
   },
 );
 
-test('asks the leader for a read replica again after a leader change, or after five minutes', async () => {
+test('a consumer asks the leader for a read replica again after a leader change, or after five minutes', async () => {
   const [consumer, requested] = await begin();
   expect(requested.at(-1)).toBe('2 here');
   const taken = take(consumer, 2);

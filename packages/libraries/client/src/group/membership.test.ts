@@ -91,7 +91,7 @@ function requests(method: string): v1.ConsumerGroupHeartbeatRequest[] {
   return seen;
 }
 
-test('a single member receives all partitions, with their committed offsets', async () => {
+test('the only member of a group receives all partitions, with their committed offsets', async () => {
   start();
   const application = new Application();
   await until(() => application.owned.size === 4);
@@ -113,7 +113,7 @@ test('a single member receives all partitions, with their committed offsets', as
   await leave(next);
 });
 
-test('rebalances within 200 ms when a member joins or leaves, with few heartbeats', async () => {
+test('a group rebalances within 200 ms when a member joins or leaves, with few heartbeats', async () => {
   start();
   const firstApplication = new Application();
   await until(() => firstApplication.owned.size === 4);
@@ -132,7 +132,7 @@ test('rebalances within 200 ms when a member joins or leaves, with few heartbeat
   await leave(firstApplication);
 });
 
-test('moves a partition to another member only after it is released', async () => {
+test('a partition moves to another member only after its previous owner has released it', async () => {
   start();
   const firstApplication = new Application();
   await until(() => firstApplication.owned.size === 4);
@@ -150,7 +150,7 @@ test('moves a partition to another member only after it is released', async () =
   await leave(firstApplication, secondApplication);
 });
 
-test('a removed member loses all partitions and rejoins', async () => {
+test('a member that is removed from the group loses all partitions and rejoins', async () => {
   start();
   const application = new Application();
   await until(() => application.owned.size === 4);
@@ -160,23 +160,26 @@ test('a removed member loses all partitions and rejoins', async () => {
   await leave(application);
 });
 
-test.each([true, false])('keeps the assignment when the coordinator moves (leader hint: %s)', async (namesLeaders) => {
-  start({ namesLeaders });
-  const application = new Application();
-  await until(() => application.owned.size === 4);
-  for (let partition = 0; partition < 4; partition++) {
-    const { leader } = harness.cluster.partition('__consumer_offsets', partition);
-    harness.cluster.moveLeader('__consumer_offsets', partition, leader === 1 ? 2 : 1);
-  }
-  const heartbeats = requests('ConsumerGroupHeartbeat');
-  await harness.run(application.membership.commit([{ topic: 't', partition: 0, offset: 1 }]));
-  await until(() => heartbeats.length >= 2);
-  expect(harness.cluster.groups.committed('g', 't')).toBe(1);
-  expect(application.events).toHaveLength(2);
-  await leave(application);
-});
+test.each([true, false])(
+  'a member keeps its assignment when the coordinator moves (leader hint: %s)',
+  async (namesLeaders) => {
+    start({ namesLeaders });
+    const application = new Application();
+    await until(() => application.owned.size === 4);
+    for (let partition = 0; partition < 4; partition++) {
+      const { leader } = harness.cluster.partition('__consumer_offsets', partition);
+      harness.cluster.moveLeader('__consumer_offsets', partition, leader === 1 ? 2 : 1);
+    }
+    const heartbeats = requests('ConsumerGroupHeartbeat');
+    await harness.run(application.membership.commit([{ topic: 't', partition: 0, offset: 1 }]));
+    await until(() => heartbeats.length >= 2);
+    expect(harness.cluster.groups.committed('g', 't')).toBe(1);
+    expect(application.events).toHaveLength(2);
+    await leave(application);
+  },
+);
 
-test('waits for a failed coordinator to return', async () => {
+test('a member waits for a failed coordinator to return', async () => {
   start();
   const application = new Application();
   await until(() => application.owned.size === 4);
@@ -192,7 +195,7 @@ test('waits for a failed coordinator to return', async () => {
   await leave(application);
 });
 
-test('abandons a request to an unreachable coordinator once it has been replaced', async () => {
+test('a member abandons a request to an unreachable coordinator once a new coordinator has taken over', async () => {
   start();
   const application = new Application();
   await until(() => application.owned.size === 4);
@@ -214,7 +217,7 @@ test('abandons a request to an unreachable coordinator once it has been replaced
 });
 
 describe('commits', () => {
-  test('sends commits in the order in which they were requested', async () => {
+  test('a member sends offset commits in the order in which they were requested', async () => {
     start();
     const application = new Application();
     await until(() => application.owned.size === 4);
@@ -234,7 +237,7 @@ describe('commits', () => {
     await leave(application);
   });
 
-  test('retries the commit only for a partition that the coordinator does not know yet', async () => {
+  test('a member retries an offset commit only for the partition that the coordinator does not know yet', async () => {
     start();
     const application = new Application();
     await until(() => application.owned.size === 4);
@@ -260,7 +263,7 @@ describe('commits', () => {
     await leave(application);
   });
 
-  test('reports the last error for a partition whose commit fails until the timeout, and commits the others', async () => {
+  test('a partition whose commit fails until the timeout reports its last error, and the other partitions are committed', async () => {
     start();
     const application = new Application();
     await until(() => application.owned.size === 4);
@@ -281,7 +284,7 @@ describe('commits', () => {
   });
 
   test.each([false, true])(
-    'fails a commit for a deleted topic immediately, with an explanation (recreated: %s)',
+    'an offset commit for a deleted topic fails immediately, with an explanation (recreated: %s)',
     async (isRecreated) => {
       start({ topics: { t: 4, other: 1 } });
       const application = new Application({ topics: ['t', 'other'] });
@@ -308,7 +311,7 @@ describe('commits', () => {
     },
   );
 
-  test('retries a commit with the member epoch at which it was requested', async () => {
+  test('a retried offset commit uses the member epoch at which the commit was requested', async () => {
     start();
     const firstApplication = new Application();
     await until(() => firstApplication.owned.size === 4);
@@ -332,7 +335,7 @@ describe('commits', () => {
     await leave(firstApplication, secondApplication);
   });
 
-  test('retries the commit of an assigned partition that is not in the client metadata yet', async () => {
+  test('a member retries the commit of an assigned partition that is not in the client metadata yet', async () => {
     start();
     const application = new Application();
     await until(() => application.owned.size === 4);
@@ -353,7 +356,7 @@ describe('commits', () => {
     await leave(application);
   });
 
-  test('stops retrying a commit when the membership is lost', async () => {
+  test('a member stops retrying an offset commit when it loses its membership', async () => {
     start();
     const application = new Application();
     await until(() => application.owned.size === 4);
@@ -371,7 +374,7 @@ describe('commits', () => {
     await leave(application);
   });
 
-  test('does not send commits from a lost membership after rejoining', async () => {
+  test('a member that has rejoined does not send the offset commits of its lost membership', async () => {
     start();
     const application = new Application();
     await until(() => application.owned.size === 4);
@@ -395,7 +398,7 @@ describe('commits', () => {
   });
 });
 
-test('does not report a partition that is revoked before its committed offset was fetched', async () => {
+test('a partition that is revoked before its committed offset is fetched is never reported as assigned', async () => {
   start();
   const { cluster } = harness;
   let release: () => void = () => undefined;
@@ -416,7 +419,7 @@ test('does not report a partition that is revoked before its committed offset wa
   await leave(firstApplication, secondApplication);
 });
 
-test('resumes a membership after its node fails, without moving partitions', async () => {
+test('a group membership can be resumed after its node fails, without moving partitions', async () => {
   start();
   const firstApplication = new Application({ isResumable: true });
   const other = new Application();
@@ -461,7 +464,7 @@ test('a static member that stops and returns keeps its partitions', async () => 
   await leave(restarted, other);
 });
 
-test('reports a fatal group error once', async () => {
+test('a member reports a fatal group error once', async () => {
   start();
   harness.cluster.intercept(({ method }) =>
     method === 'ConsumerGroupHeartbeat' ? { kind: 'error', error: 'GROUP_AUTHORIZATION_FAILED' } : undefined,
@@ -472,7 +475,7 @@ test('reports a fatal group error once', async () => {
   expect(application.events).toEqual([]);
 });
 
-test('leave returns within its timeout', async () => {
+test('leaving a group returns within the given timeout', async () => {
   start();
   const application = new Application();
   await until(() => application.owned.size === 4);

@@ -20,7 +20,7 @@ const options = Object.entries({
 );
 
 test.each(options)(
-  'documents the default and the Kafka name of the %s option %s',
+  'the documentation gives the default and the Kafka name of the %s option %s',
   (section, name, { kafka, default: value }) => {
     const rows = list.filter((line) => line.startsWith(`${section}|${name}|`)).map((line) => line.split('|'));
     expect(rows).toHaveLength(1);

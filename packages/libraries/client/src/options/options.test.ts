@@ -76,7 +76,7 @@ const KAFKA_OPTIONS = {
 test.each([
   ['producer', PRODUCER_OPTIONS, resolveProducerOptions],
   ['consumer', CONSUMER_OPTIONS, resolveConsumerOptions],
-] as const)('supports every option of Kafka’s %s, or rejects it with a remedy', (owner, table, resolve) => {
+] as const)('every option of Kafka’s %s is either supported or rejected with a remedy', (owner, table, resolve) => {
   const names = new Set(Object.values(table).map(({ kafka }: { readonly kafka?: string }) => kafka));
   const missing = KAFKA_OPTIONS[owner].split(/\s+/).filter((name) => !names.has(name));
   expect(missing).toContain('client.dns.lookup');
@@ -100,19 +100,19 @@ test.each([
   [{ enableIdempotence: true, maxInFlight: 6 }, 'maxInFlight must be at most 5 when enableIdempotence is set, not 6'],
   [{ enableIdempotence: true, retries: 0 }, 'retries must be greater than 0 when enableIdempotence is set, not 0'],
   [{ compressionType: 'lz4', compressionLevel: 3 }, 'lz4 does not support a compression level'],
-])('rejects the producer options %j', (options, message) => {
+])('rejects the invalid producer options %j', (options, message) => {
   const error = thrownBy(() => resolveProducerOptions(options as never));
   expect(error.errorName).toBe('INVALID_CONFIG');
   expect(error.message).toContain(message);
 });
 
-test('enables idempotence by default, unless other options conflict with it', () => {
+test('a producer enables idempotence by default, unless other options conflict with it', () => {
   expect(resolveProducerOptions({ acks: 1 }).enableIdempotence).toBe(false);
   expect(resolveProducerOptions({ maxInFlight: 6 }).enableIdempotence).toBe(false);
   expect(resolveProducerOptions({ enableIdempotence: false }).enableIdempotence).toBe(false);
 });
 
-test('raises the default delivery timeout to cover the linger time and the request timeout', () => {
+test('a producer raises the default delivery timeout to cover the linger time and the request timeout', () => {
   expect(resolveProducerOptions({ requestTimeoutMs: 200_000 }).deliveryTimeoutMs).toBe(200_005);
 });
 
@@ -121,7 +121,7 @@ test('every option except the Barnabas-specific ones has a Kafka name', () => {
   expect(without.map(([name]) => name)).toEqual(['compressionLevel']);
 });
 
-test('accepts bootstrap addresses as an array or a comma-separated string', () => {
+test('the client accepts bootstrap addresses as an array or a comma-separated string', () => {
   const bootstrap = (value: unknown): unknown => resolveClientOptions({ bootstrap: value } as never).bootstrap;
   expect(bootstrap('a:1, b:2')).toEqual(['a:1', 'b:2']);
   expect(bootstrap(['a:1', '[::1]:2'])).toEqual(['a:1', '[::1]:2']);
@@ -131,7 +131,7 @@ test('accepts bootstrap addresses as an array or a comma-separated string', () =
   }
 });
 
-test('rejects connection options that are passed together with a connector', () => {
+test('the client rejects connection options if it is also given a ready-made connector (transport)', () => {
   const error = thrownBy(() => resolveClientOptions({ connector: {} as never, interceptors: [{} as never] }));
   expect(error.message).toContain('Pass them to the connector');
 });

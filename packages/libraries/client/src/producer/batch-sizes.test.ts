@@ -24,7 +24,7 @@ describe('batches queued after other batches of their partition', () => {
   const send = (producer: Producer, count: number) =>
     harness.run(Promise.all(Array.from({ length: count }, () => producer.send({ topic: 't', value: VALUE }))));
 
-  test('queued batches grow up to 16 times batch.size and keep their order', async () => {
+  test('queued producer batches grow up to 16 times batch.size and keep their order', async () => {
     const producer = start({ batchSize: 500 });
     await send(producer, 1);
     const seen = watchBatches(harness.cluster);
@@ -39,7 +39,7 @@ describe('batches queued after other batches of their partition', () => {
     expect(new Set(storedHeaders().map(({ recordCount }) => recordCount))).toEqual(new Set([2]));
   });
 
-  test('queued batches stay within batch.size after a leader rejects one as too large', async () => {
+  test('queued batches stay within batch.size after a leader rejects a batch as too large', async () => {
     const producer = start({ batchSize: 500 });
     await send(producer, 1);
     harness.cluster.intercept(refuseEntries(1, 'MESSAGE_TOO_LARGE'));
@@ -55,27 +55,30 @@ describe('size limits of topics and nodes', () => {
   test.each([
     ['idempotent', {}],
     ['not idempotent', { acks: 1 }],
-  ] as const)('sends smaller requests to a node whose limit is below max.request.size (%s)', async (_, options) => {
-    const producer = start({ ...options, batchSize: 1_000, maxRequestSize: 20_000 }, { topics: { t: 8 } });
-    await harness.run(producer.partitionsFor('t'));
-    harness.cluster.intercept(({ method, message }) => {
-      if (method !== 'ProduceStream') return undefined;
-      const { entries = [] } = (message as v1.ProduceStreamRequest).request ?? {};
-      const sizes = entries.map(({ payload }) => (payload?.$case === 'batch' ? payload.batch.length : 0));
-      const bytes = sizes.reduce((sum, size) => sum + size, 0);
-      return bytes > 3_000 ? { kind: 'error', error: 'RECORD_LIST_TOO_LARGE' } : undefined;
-    });
-    const sent = Array.from({ length: 80 }, (__, index) =>
-      producer.send({ topic: 't', partition: index % 8, value: `${index}`.padEnd(900) }),
-    );
-    await harness.run(Promise.all(sent));
-    for (let partition = 0; partition < 8; partition++) {
-      const values = harness.cluster.records('t', partition).map(({ value }) => Number(Buffer.from(value ?? '')));
-      expect(values).toEqual(countTo(10).map((at) => at * 8 + partition));
-    }
-  });
+  ] as const)(
+    'a producer sends smaller requests to a node whose limit is below max.request.size (%s)',
+    async (_, options) => {
+      const producer = start({ ...options, batchSize: 1_000, maxRequestSize: 20_000 }, { topics: { t: 8 } });
+      await harness.run(producer.partitionsFor('t'));
+      harness.cluster.intercept(({ method, message }) => {
+        if (method !== 'ProduceStream') return undefined;
+        const { entries = [] } = (message as v1.ProduceStreamRequest).request ?? {};
+        const sizes = entries.map(({ payload }) => (payload?.$case === 'batch' ? payload.batch.length : 0));
+        const bytes = sizes.reduce((sum, size) => sum + size, 0);
+        return bytes > 3_000 ? { kind: 'error', error: 'RECORD_LIST_TOO_LARGE' } : undefined;
+      });
+      const sent = Array.from({ length: 80 }, (__, index) =>
+        producer.send({ topic: 't', partition: index % 8, value: `${index}`.padEnd(900) }),
+      );
+      await harness.run(Promise.all(sent));
+      for (let partition = 0; partition < 8; partition++) {
+        const values = harness.cluster.records('t', partition).map(({ value }) => Number(Buffer.from(value ?? '')));
+        expect(values).toEqual(countTo(10).map((at) => at * 8 + partition));
+      }
+    },
+  );
 
-  test('splits a batch that exceeds the topic limit, without reordering or duplicates', async () => {
+  test('a producer splits a batch that exceeds the topic’s size limit, without reordering or duplicates', async () => {
     const producer = start({ batchSize: 16_384 }, { maxMessageBytes: 1_000 });
     const sent = Array.from({ length: 100 }, (_, index) =>
       producer.send({ topic: 't', key: `${index}`, value: Buffer.alloc(100, index), timestamp: 1_000 + index }),
@@ -98,7 +101,7 @@ describe('size limits of topics and nodes', () => {
     expect(producer.writable).toBe(true);
   });
 
-  test('requests stay within max.request.size', async () => {
+  test('produce requests stay within max.request.size', async () => {
     const producer = start({ batchSize: 1_000, maxRequestSize: 3_000, acks: 1 });
     let largest = 0;
     harness.cluster.intercept(({ method, message }) => {

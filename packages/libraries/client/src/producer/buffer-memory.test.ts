@@ -2,7 +2,7 @@ import { BufferMemory } from './buffer-memory.js';
 
 const KIB = 1024;
 
-test('a batch buffer starts small and grows on demand, regardless of batch.size', () => {
+test('a producer batch buffer starts small and grows on demand, regardless of batch.size', () => {
   const memory = new BufferMemory(200 * KIB, 100 * KIB);
   const small = memory.take() as Buffer;
   expect(small.length).toBe(16 * KIB);
@@ -12,7 +12,7 @@ test('a batch buffer starts small and grows on demand, regardless of batch.size'
   expect(memory.take()?.length).toBe(16 * KIB);
 });
 
-test('allocated buffers never exceed the total buffer memory', () => {
+test('allocated batch buffers never exceed buffer.memory in total', () => {
   const memory = new BufferMemory(48 * KIB, 48 * KIB);
   const [first, second] = [memory.take() as Buffer, memory.take() as Buffer];
   expect(memory.exchange(first, 40 * KIB)).toBeUndefined();
@@ -22,7 +22,7 @@ test('allocated buffers never exceed the total buffer memory', () => {
   expect(memory.take()).toBeUndefined();
 });
 
-test('rejects an allocation that is larger than the total buffer memory', () => {
+test('rejects a buffer allocation that is larger than buffer.memory', () => {
   const memory = new BufferMemory(16 * KIB, 16 * KIB);
   expect(() => memory.exchange(memory.take() as Buffer, 17 * KIB)).toThrow('buffer.memory (16384 bytes)');
 });

@@ -12,7 +12,7 @@ afterEach(() => harness.close());
 const event = { topic: 't', partition: 0, key: 'a', value: 'v' };
 
 test.each(['disconnect-after', 'drop-answer'] as const)(
-  'a retried conditional append does not conflict with itself (%s)',
+  'the retry of a conditional append does not conflict with its own first attempt (%s)',
   async (kind) => {
     const producer = harness.client.producer({ requestTimeoutMs: 1_000 });
     await harness.run(producer.send(event));
@@ -23,7 +23,7 @@ test.each(['disconnect-after', 'drop-answer'] as const)(
   },
 );
 
-test('reuses the producer id of a rejected append, and uses separate ids for concurrent appends', async () => {
+test('conditional appends reuse the producer id of a rejected append, and use separate ids when concurrent', async () => {
   const producer = harness.client.producer();
   const first = producer.send(event, { expectedLastOffset: 7 }).catch((error: BarnabasError) => error.errorName);
   expect(await harness.run(first)).toBe('APPEND_CONFLICT');
@@ -43,7 +43,7 @@ test.each([
   ['neither a partition nor a key', [{ topic: 't', value: 'v' }], { expectedEndOffset: 0 }],
   ['a key condition on a keyless record', [{ topic: 't', partition: 0, value: 'v' }], { expectedLastOffset: 0 }],
   ['a fractional offset', [event], { expectedEndOffset: 0.5 }],
-])('rejects a conditional append with %s before sending', async (_name, records, condition) => {
+])('a producer rejects a conditional append with %s before sending it', async (_name, records, condition) => {
   const appending = harness.client.producer().append(records, condition);
   const error = await harness.run(appending.catch((thrown: BarnabasError) => thrown.errorName));
   expect(error).toBe('INVALID_REQUEST');

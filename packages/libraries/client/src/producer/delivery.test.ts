@@ -57,7 +57,7 @@ describe('retries', () => {
     'UNKNOWN_TOPIC_OR_PARTITION',
     'KAFKA_STORAGE_ERROR',
     'REQUEST_TIMED_OUT',
-  ])('writes every record once and in order after %s', async (error) => {
+  ])('a producer writes every record once and in order after %s', async (error) => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(refuseEntries(3, error));
@@ -66,7 +66,7 @@ describe('retries', () => {
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
   });
 
-  test('resends the batches pipelined after a failed one in order, with the same sequence numbers', async () => {
+  test('a producer resends the batches that followed a failed batch in order, with the same sequence numbers', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     const gate = deferred<void>();
@@ -91,7 +91,7 @@ describe('retries', () => {
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5]);
   });
 
-  test('closes the stream and resends the batch when a response times out', async () => {
+  test('a producer closes its stream and resends the batch when a produce response times out', async () => {
     const producer = start({ requestTimeoutMs: 1_000 });
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'drop-answer' })));
@@ -99,7 +99,7 @@ describe('retries', () => {
     expect(storedValues()).toEqual(numbers(4));
   });
 
-  test('follows a leader change even while metadata is stale', async () => {
+  test('a producer follows a leader change even while its metadata is stale', async () => {
     const producer = start({}, { brokers: 3, namesLeaders: false });
     await harness.run(sendBatches(producer, 1));
     harness.cluster.freezeMetadata();
@@ -112,7 +112,7 @@ describe('retries', () => {
     expect(storedValues()).toEqual(numbers(6));
   });
 
-  test('follows the leader hint in an error immediately, without a metadata refresh', async () => {
+  test('a producer follows the leader hint in an error response immediately, without a metadata refresh', async () => {
     const producer = start({}, { brokers: 3 });
     await harness.run(sendBatches(producer, 1));
     harness.cluster.freezeMetadata();
@@ -125,7 +125,7 @@ describe('retries', () => {
     harness.cluster.thawMetadata();
   });
 
-  test('stops waiting for an unresponsive leader once it has been replaced', async () => {
+  test('a producer stops waiting for an unresponsive leader once a new leader is elected', async () => {
     const producer = start({}, { brokers: 2 });
     await harness.run(sendBatches(producer, 1));
     // The leader stalls: it has appended only some of the batches, and does not respond.
@@ -144,7 +144,7 @@ describe('retries', () => {
     expect(harness.environment.clock.monotonic() - startedMs).toBeLessThan(1_000);
   });
 
-  test('ignores a late response from an abandoned leader', async () => {
+  test('a producer ignores a late response from a former leader', async () => {
     const producer = start({}, { brokers: 2 });
     await harness.run(sendBatches(producer, 1));
     const gate = deferred<void>();
@@ -162,7 +162,7 @@ describe('retries', () => {
     expect(storedValues()).toEqual(numbers(4));
   });
 
-  test('does not send a non-idempotent batch to a new leader before the old leader responds', async () => {
+  test('a producer does not send a non-idempotent batch to a new leader before the old leader responds', async () => {
     const producer = start({ enableIdempotence: false, requestTimeoutMs: 5_000 }, { brokers: 2 });
     await harness.run(sendBatches(producer, 1));
     const gate = deferred<void>();
@@ -182,7 +182,7 @@ describe('retries', () => {
     expect(storedValues()).toEqual(numbers(2));
   });
 
-  test('reconnects to a broker that restarts', async () => {
+  test('a producer reconnects to a broker that restarts', async () => {
     const producer = start({}, { brokers: 2 });
     await harness.run(sendBatches(producer, 1));
     harness.cluster.stopBroker(1);
@@ -213,7 +213,7 @@ describe('retries', () => {
     expect(storedValues()).toEqual(numbers(6));
   });
 
-  test('the retries option limits the number of attempts', async () => {
+  test('the producer’s retries option limits the number of send attempts', async () => {
     const producer = start({ retries: 2 });
     await harness.run(sendBatches(producer, 1));
     const seen = watchBatches(harness.cluster);
@@ -222,7 +222,7 @@ describe('retries', () => {
     expect(seen).toHaveLength(3);
   });
 
-  test('increases the backoff between attempts', async () => {
+  test('a producer increases the backoff between retries', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     const at: number[] = [];
@@ -245,17 +245,20 @@ describe('without idempotence', () => {
   test.each<[string, ProducerOptions]>([
     ['acks 1', { acks: 1, maxInFlight: 5 }],
     ['acks all', { enableIdempotence: false, maxInFlight: 10 }],
-  ])('with %s and no idempotence, keeps the order with one in-flight request per partition', async (_, options) => {
-    const producer = start(options);
-    await harness.run(sendBatches(producer, 1));
-    const seen = watchBatches(harness.cluster);
-    harness.cluster.intercept(refuseEntries(2, 'NOT_ENOUGH_REPLICAS'));
-    await harness.run(sendBatches(producer, 20, 1));
-    expect(storedValues()).toEqual(numbers(21));
-    expect(seen.every(({ producerId }) => producerId === -1)).toBe(true);
-  });
+  ])(
+    'with %s and no idempotence, a producer keeps record order with one in-flight request per partition',
+    async (_, options) => {
+      const producer = start(options);
+      await harness.run(sendBatches(producer, 1));
+      const seen = watchBatches(harness.cluster);
+      harness.cluster.intercept(refuseEntries(2, 'NOT_ENOUGH_REPLICAS'));
+      await harness.run(sendBatches(producer, 20, 1));
+      expect(storedValues()).toEqual(numbers(21));
+      expect(seen.every(({ producerId }) => producerId === -1)).toBe(true);
+    },
+  );
 
-  test('sends the records that accumulate during an in-flight request in the next request', async () => {
+  test('a non-idempotent producer sends the records that accumulate during one request in the next request', async () => {
     const producer = start({ acks: 1, batchSize: 100 });
     await harness.run(sendBatches(producer, 1));
     const gate = deferred<void>();
@@ -284,7 +287,7 @@ describe('without idempotence', () => {
 });
 
 describe('sequence numbers', () => {
-  test('sequence numbers continue across batches and stay the same on a retry', async () => {
+  test('a producer’s sequence numbers continue across batches and stay the same on a retry', async () => {
     const producer = start();
     const seen = watchBatches(harness.cluster);
     harness.cluster.intercept(refuseEntries(1, 'NOT_ENOUGH_REPLICAS'));
@@ -296,7 +299,7 @@ describe('sequence numbers', () => {
     expect(new Set(seen.map(({ producerId }) => producerId)).size).toBe(1);
   });
 
-  test('keeps at most five batches per partition in flight', async () => {
+  test('a producer keeps at most five batches per partition in flight', async () => {
     const producer = start({ maxInFlight: 5 });
     await harness.run(sendBatches(producer, 1));
     const seen = watchBatches(harness.cluster);
@@ -310,7 +313,7 @@ describe('sequence numbers', () => {
     expect(storedValues()).toEqual(numbers(21));
   });
 
-  test('bumps the producer epoch when the leader has lost records', async () => {
+  test('a producer bumps its epoch when the leader has lost records', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 5));
     harness.cluster.partition('t', 0).truncateTo(2);
@@ -327,7 +330,7 @@ describe('sequence numbers', () => {
     ]);
   });
 
-  test('bumps the producer epoch when the leader has lost the producer state', async () => {
+  test('a producer bumps its epoch when the leader has lost the producer state', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 3));
     harness.cluster.partition('t', 0).forgetProducers();
@@ -335,7 +338,7 @@ describe('sequence numbers', () => {
     expect(storedValues()).toEqual(numbers(6));
   });
 
-  test('fails a possibly written batch when the leader has lost the producer state', async () => {
+  test('a batch that may have been written fails when the leader has lost the producer state', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 3));
     const partition = harness.cluster.partition('t', 0);
@@ -349,7 +352,7 @@ describe('sequence numbers', () => {
   });
 
   test.each<ErrorName>(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH'])(
-    'does not renumber a possibly written batch after %s',
+    'a batch that may have been written keeps its sequence numbers after %s',
     async (error) => {
       const producer = start();
       await harness.run(sendBatches(producer, 3));
@@ -368,7 +371,7 @@ describe('sequence numbers', () => {
     },
   );
 
-  test('sends the current leader epoch with each batch', async () => {
+  test('a producer sends the current leader epoch with each batch', async () => {
     const producer = start({}, { brokers: 2 });
     const epochs: unknown[] = [];
     harness.cluster.intercept(({ method, message }) => {
@@ -385,7 +388,7 @@ describe('sequence numbers', () => {
     expect(epochs).toEqual([0, 0, 1]);
   });
 
-  test('gets a new producer id when another producer has bumped its epoch', async () => {
+  test('a producer gets a new producer id when another producer has bumped its epoch', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 2));
     const [{ producerId } = { producerId: -1 }] = storedHeaders();
@@ -395,7 +398,7 @@ describe('sequence numbers', () => {
     expect(new Set(storedHeaders().map((header) => header.producerId)).size).toBe(2);
   });
 
-  test('treats DUPLICATE_SEQUENCE_NUMBER as success with an unknown offset', async () => {
+  test('a producer treats DUPLICATE_SEQUENCE_NUMBER as success with an unknown offset', async () => {
     const producer = start();
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(refuseEntries(1, 'DUPLICATE_SEQUENCE_NUMBER'));
@@ -403,7 +406,7 @@ describe('sequence numbers', () => {
     expect(result?.offset).toBe(-1);
   });
 
-  test('sends nothing before it has a producer id, and fails records if it cannot get one', async () => {
+  test('an idempotent producer sends nothing before it has a producer id, and fails records if it cannot get one', async () => {
     const producer = start({ deliveryTimeoutMs: 2_000, requestTimeoutMs: 1_000 });
     const stop = harness.cluster.intercept(
       onMethod('InitProducerId', { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' }),
@@ -415,7 +418,7 @@ describe('sequence numbers', () => {
     expect(storedValues()).toEqual(['0']);
   });
 
-  test('keeps separate sequence numbers for each partition', async () => {
+  test('a producer keeps separate sequence numbers for each partition', async () => {
     const producer = start({}, { topics: { t: 2 } });
     const send = (partition: number, value: string) => producer.send({ topic: 't', partition, value });
     await harness.run(Promise.all([send(0, '0'), send(1, '0')]));
@@ -430,7 +433,7 @@ describe('sequence numbers', () => {
 });
 
 describe('batches rejected because of individual records', () => {
-  test('retries a batch that was corrupted in transit a limited number of times', async () => {
+  test('a producer makes a limited number of retries for a batch that was corrupted in transit', async () => {
     const producer = start();
     const stop = harness.cluster.intercept(refuseEntries(2, 'CORRUPT_MESSAGE'));
     await harness.run(sendBatches(producer, 4));
@@ -443,7 +446,7 @@ describe('batches rejected because of individual records', () => {
     expect(harness.environment.time.monotonic() - startedMs).toBeLessThan(5_000);
   });
 
-  test('fails only the corrupt batch of a non-idempotent request', async () => {
+  test('only the corrupt batch of a non-idempotent produce request fails', async () => {
     const producer = start({ acks: 1, batchSize: 100 });
     await harness.run(producer.send({ topic: 't', value: 'first' }));
     harness.cluster.intercept(({ method, message }) => {
@@ -464,7 +467,7 @@ describe('batches rejected because of individual records', () => {
     expect(storedValues()).toEqual(['first', padText('a'), padText('b')]);
   });
 
-  test('fails only the oversized record of a batch', async () => {
+  test('only the oversized record of a batch fails', async () => {
     const producer = start({}, { maxMessageBytes: 1_000 });
     const outcomes = ['a', 'large', 'b'].map((value) =>
       producer.send({ topic: 't', value: value === 'large' ? Buffer.alloc(2_000) : value }).then(
@@ -479,31 +482,34 @@ describe('batches rejected because of individual records', () => {
   test.each([
     ['INVALID_RECORD', 'all'],
     ['INVALID_TIMESTAMP', 1],
-  ] as const)('fails only the record that the topic rejects with %s (acks %s)', async (error, acks) => {
-    const producer = start({ acks });
-    const isBad = ({ payload }: v1.ProduceEntry): boolean =>
-      payload?.$case === 'batch' && decodeRecords(payload.batch).some(({ value }) => value?.length === 3);
-    harness.cluster.intercept(({ method }) =>
-      method === 'ProduceStream'
-        ? { kind: 'entries', error: (entry) => (isBad(entry) ? error : undefined) }
-        : undefined,
-    );
-    const sent = ['a', 'b', 'bad', 'c', 'd', 'e'];
-    const outcomes = sent.map((value) =>
-      producer.send({ topic: 't', value }).then(
-        () => 'sent',
-        (failure: BarnabasError) => failure.errorName,
-      ),
-    );
-    expect(await harness.run(Promise.all(outcomes))).toEqual(sent.map((value) => (value === 'bad' ? error : 'sent')));
-    expect(storedValues()).toEqual(['a', 'b', 'c', 'd', 'e']);
-  });
+  ] as const)(
+    'only the record that the topic rejects with %s fails, not its whole batch (acks %s)',
+    async (error, acks) => {
+      const producer = start({ acks });
+      const isBad = ({ payload }: v1.ProduceEntry): boolean =>
+        payload?.$case === 'batch' && decodeRecords(payload.batch).some(({ value }) => value?.length === 3);
+      harness.cluster.intercept(({ method }) =>
+        method === 'ProduceStream'
+          ? { kind: 'entries', error: (entry) => (isBad(entry) ? error : undefined) }
+          : undefined,
+      );
+      const sent = ['a', 'b', 'bad', 'c', 'd', 'e'];
+      const outcomes = sent.map((value) =>
+        producer.send({ topic: 't', value }).then(
+          () => 'sent',
+          (failure: BarnabasError) => failure.errorName,
+        ),
+      );
+      expect(await harness.run(Promise.all(outcomes))).toEqual(sent.map((value) => (value === 'bad' ? error : 'sent')));
+      expect(storedValues()).toEqual(['a', 'b', 'c', 'd', 'e']);
+    },
+  );
 });
 
 describe('delivery.timeout.ms', () => {
   const shortTimeouts: ProducerOptions = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 };
 
-  test('fails a record that no leader accepts within delivery.timeout.ms', async () => {
+  test('a record fails if no leader accepts it within delivery.timeout.ms', async () => {
     const producer = start(shortTimeouts);
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(refuseEntries(1_000, 'NOT_ENOUGH_REPLICAS'));
@@ -515,7 +521,7 @@ describe('delivery.timeout.ms', () => {
     expect(elapsedMs).toBeLessThan(3_100);
   });
 
-  test('reports that an expired record was never sent', async () => {
+  test('the delivery timeout error says so if the record was never sent', async () => {
     const producer = start(shortTimeouts);
     await harness.run(sendBatches(producer, 1));
     harness.cluster.stopBroker(1);
@@ -525,7 +531,7 @@ describe('delivery.timeout.ms', () => {
     expect(failure.message).toContain('leader was unreachable');
   });
 
-  test('writes later batches exactly once after a batch with an unknown outcome', async () => {
+  test('a producer writes later batches exactly once after a batch with an unknown outcome', async () => {
     for (const kind of ['drop', 'drop-answer'] as const) {
       const producer = start(shortTimeouts);
       await harness.run(sendBatches(producer, 1));
@@ -542,7 +548,7 @@ describe('delivery.timeout.ms', () => {
 });
 
 describe('requests for many partitions', () => {
-  it('completes the batches in a partial response without waiting for the final response', async () => {
+  it('a producer completes the batches in a partial produce response without waiting for the final response', async () => {
     const producer = start({}, { topics: { t: 3 } });
     const gate = deferred<void>();
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'answer-in-parts', until: gate.promise })));
@@ -562,7 +568,7 @@ describe('requests for many partitions', () => {
     expect([storedValues(1), storedValues(2)]).toEqual([['a'], ['a']]);
   });
 
-  it('splits a request for many partitions into several concurrent requests', async () => {
+  it('a producer splits a request for many partitions into several concurrent requests', async () => {
     const producer = start({}, { topics: { t: 300 } });
     await producer.send({ topic: 't', partition: 0, value: 'first' });
     const gate = deferred<void>();

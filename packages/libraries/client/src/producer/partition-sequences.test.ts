@@ -30,7 +30,7 @@ function createSequences(producerEpoch = 0) {
   return { ids, sequences: new PartitionSequences(ids as unknown as ProducerIds) };
 }
 
-test('assigns consecutive sequence numbers', () => {
+test('a partition’s batches get consecutive sequence numbers', () => {
   const { sequences } = createSequences();
   expect(sequences.assign(3)).toEqual({ producerId: 7, producerEpoch: 0, baseSequence: 0 });
   expect(sequences.assign(1).baseSequence).toBe(3);
@@ -44,7 +44,7 @@ test('wraps sequence numbers to 0 after 2^31 - 1', () => {
   expect(sequenceAfter(state, 5).baseSequence).toBe(3);
 });
 
-test('assigns no sequence numbers before it has a producer id', () => {
+test('batches get no sequence numbers until the producer has a producer id', () => {
   const { ids, sequences } = createSequences();
   ids.current = undefined;
   expect(sequences.isBlocked).toBe(true);
@@ -55,7 +55,7 @@ test('assigns no sequence numbers before it has a producer id', () => {
   expect(sequences.assign(1).producerId).toBe(8);
 });
 
-test('assigns no sequence numbers after a failure until it is known what the leader has written', () => {
+test('after a failure, batches get no sequence numbers until the producer knows what the leader has written', () => {
   const { sequences } = createSequences();
   sequences.assign(2);
   sequences.assign(2);
@@ -69,7 +69,7 @@ test('assigns no sequence numbers after a failure until it is known what the lea
   expect(sequences.assign(1)).toEqual({ producerId: 7, producerEpoch: 0, baseSequence: 4 });
 });
 
-test('starts a new epoch after a failure if no batches remain to be resent', () => {
+test('a partition starts a new producer epoch after a failure if no batches remain to be resent', () => {
   const { sequences } = createSequences();
   sequences.assign(2);
   sequences.failed();
@@ -94,7 +94,7 @@ test('restarting sequence numbers waits until no batch is in flight, then renumb
 test.each<[string, number, 'next-epoch' | 'new-id']>([
   ['its epoch is fenced', 0, 'new-id'],
   ['its epoch reaches the maximum', 32_767, 'next-epoch'],
-])('requests a new producer id after %s', (_, epoch, restartMode) => {
+])('a partition requests a new producer id after %s', (_, epoch, restartMode) => {
   const { ids, sequences } = createSequences(epoch);
   sequences.assign(1);
   sequences.restart(restartMode);

@@ -65,7 +65,7 @@ describe('sending', () => {
     ]);
   });
 
-  test('preserves bytes, nulls, repeated headers and the send timestamp', async () => {
+  test('send preserves bytes, nulls, repeated headers and the send timestamp of a record', async () => {
     const producer = start();
     const headers = [
       { key: 'h', value: 'a' },
@@ -79,7 +79,7 @@ describe('sending', () => {
     expect(timestamp).toBeGreaterThanOrEqual(harness.environment.time.epochMs);
   });
 
-  test('batches records within linger.ms, and sends a full batch immediately', async () => {
+  test('a producer batches records within linger.ms, and sends a full batch immediately', async () => {
     const producer = start({ lingerMs: 1_000, batchSize: 500 });
     const produced = count('ProduceStream');
     const first = sendAll(producer, 3);
@@ -98,7 +98,7 @@ describe('sending', () => {
     await harness.run(Promise.all(extraSends));
   });
 
-  test('fails a send to a missing topic after max.block.ms, and not earlier', async () => {
+  test('a send to a missing topic fails after max.block.ms, and not earlier', async () => {
     const producer = start({ maxBlockMs: 1_000 });
     const failure = failureOf(producer.send({ topic: 'none', value: 'v' }));
     let isSettled = false;
@@ -113,7 +113,7 @@ describe('sending', () => {
     expect((await harness.run(failure)).errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  test('writes waiting records in order once their topic is created', async () => {
+  test('records that wait for a missing topic are written in order once the topic is created', async () => {
     const producer = start();
     const sent = Promise.all(numbers(5).map((value) => producer.send({ topic: 'late', value })));
     await settle();
@@ -122,7 +122,7 @@ describe('sending', () => {
     expect(storedValues('late')).toEqual(numbers(5));
   });
 
-  test('auto-creates the topic on the first send if the cluster allows it', async () => {
+  test('a producer auto-creates a topic on the first send if the cluster allows it', async () => {
     const producer = start({}, { autoCreateTopics: true });
     await harness.run(producer.send({ topic: 'fresh', value: 'v' }));
     expect(storedValues('fresh')).toEqual(['v']);
@@ -165,7 +165,7 @@ describe('sending', () => {
     },
   );
 
-  test('returns no offset with acks 0', async () => {
+  test('send returns no offset with acks 0', async () => {
     const producer = start({ acks: 0 });
     const results = await harness.run(sendAll(producer, 3));
     expect(results.map(({ offset }) => offset)).toEqual([-1, -1, -1]);
@@ -188,7 +188,7 @@ describe('sending', () => {
     expect(storedValues()).toEqual(['0']);
   });
 
-  test('with acks 0, resends in order the records that a broken connection dropped', async () => {
+  test('with acks 0, a producer resends in order the records that a broken connection dropped', async () => {
     const producer = start({ acks: 0, lingerMs: 0 });
     harness.cluster.intercept(times(2, onMethod('ProduceStream', { kind: 'disconnect' })));
     const sent = sendAll(producer, 3);
@@ -197,7 +197,7 @@ describe('sending', () => {
     expect(storedValues()).toEqual(numbers(3));
   });
 
-  test('sends the configured acks value in the request', async () => {
+  test('a produce request carries the configured acks value', async () => {
     for (const [acks, wire] of [
       ['all', v1.Acks.ALL],
       [1, v1.Acks.LEADER],
@@ -216,7 +216,7 @@ describe('sending', () => {
 });
 
 describe('partitioning', () => {
-  test('partitions by key hash as Kafka does, unless an explicit partition or a partitioner is given', async () => {
+  test('a producer partitions by key hash as Kafka does, unless an explicit partition or a partitioner is given', async () => {
     const producer = start({}, { topics: { t: 10 } });
     const keyed = await harness.run(producer.send({ topic: 't', key: 'foobar', value: 'v' }));
     expect(keyed.partition).toBe((-790332482 & 0x7fffffff) % 10);
@@ -242,7 +242,7 @@ describe('partitioning', () => {
     expect(await partitions()).toEqual([0, 2, 0, 2, 0, 2]);
   });
 
-  test('avoids a stalled partition for records without keys (partitioner.availability.timeout.ms)', async () => {
+  test('a producer avoids a stalled partition for records without keys (partitioner.availability.timeout.ms)', async () => {
     const options = { batchSize: 100, lingerMs: 0, partitionerAvailabilityTimeoutMs: 1_000 };
     const producer = start(options, { topics: { t: 2 }, brokers: 2 });
     await harness.run(producer.send({ topic: 't', value: 'first' }));
@@ -272,7 +272,7 @@ describe('partitioning', () => {
     expect(batches.length).toBeLessThan(2_000 / 9 + 10);
   });
 
-  test('uses partitions that are added to a topic', async () => {
+  test('a producer starts using partitions that are added to a topic', async () => {
     const producer = start({ batchSize: 100 });
     await harness.run(producer.send({ topic: 't', value: 'v' }));
     // The watch for a topic opens shortly after the first request for it.
@@ -286,7 +286,7 @@ describe('partitioning', () => {
 });
 
 describe('backpressure', () => {
-  test('when buffer.memory is full, send waits, writable is false, and drained resolves once memory is free', async () => {
+  test('when buffer.memory is full, send waits, producer.writable is false, and drained() resolves once memory is free', async () => {
     const producer = start({ batchSize: 1_000, bufferMemory: 3_000, lingerMs: 0 });
     const gate = deferred<void>();
     await harness.run(producer.send({ topic: 't', value: 'first' }));
@@ -313,7 +313,7 @@ describe('backpressure', () => {
       return sent;
     };
 
-    test('pauses a send loop every 1,024 records, without waiting for responses or ending the linger', async () => {
+    test('a loop that awaits producer.drained() yields every 1,024 records, without waiting for responses or ending linger.ms', async () => {
       const producer = start({ batchSize: 1_000_000, lingerMs: 60_000 });
       await harness.run(Promise.all([producer.send({ topic: 't', value: 'first' }), producer.flush()]));
       await producer.drained();
@@ -327,7 +327,7 @@ describe('backpressure', () => {
       expect(storedValues()).toHaveLength(1 + 3 * 1_024);
     });
 
-    test('pauses a send loop after about a thousand records per partition', async () => {
+    test('a loop that awaits producer.drained() yields after about a thousand records per partition', async () => {
       const producer = start({ batchSize: 1_000_000 }, { topics: { t: 3 } });
       await harness.run(
         Promise.all([0, 1, 2].map((partition) => producer.send({ topic: 't', value: 'v', partition }))),
@@ -337,7 +337,7 @@ describe('backpressure', () => {
       await harness.run(producer.flush());
     });
 
-    test('does not pause a send loop that never awaits drained', async () => {
+    test('a send loop that never awaits producer.drained() is not paused', async () => {
       const producer = start();
       await harness.run(producer.send({ topic: 't', value: 'first' }));
       expect(sendWhileWritable(producer)).toHaveLength(5_000);
@@ -353,7 +353,7 @@ describe('backpressure', () => {
     await harness.run(Promise.all(sent));
   });
 
-  test.each(['drained', 'send'])('ignores linger.ms while %s waits for memory', async (waiting) => {
+  test.each(['drained', 'send'])('a producer ignores linger.ms while %s waits for memory', async (waiting) => {
     const producer = start({ batchSize: 100_000, bufferMemory: 200_000, lingerMs: 60_000 }, { topics: { t: 40 } });
     const known = producer.send({ topic: 't', value: 'first' });
     await harness.run(Promise.all([known, producer.flush()]));
@@ -367,7 +367,7 @@ describe('backpressure', () => {
     await harness.run(Promise.all([...all, producer.flush()]));
   });
 
-  test('fails a record that waits max.block.ms for memory, but not records that are already batched', async () => {
+  test('a record that waits max.block.ms for buffer memory fails, but records that are already batched do not', async () => {
     const producer = start({ batchSize: 1_000, bufferMemory: 1_000, maxBlockMs: 500, lingerMs: 0 });
     const gate = deferred<void>();
     await harness.run(producer.send({ topic: 't', value: 'first' }));
@@ -384,7 +384,7 @@ describe('backpressure', () => {
     expect(storedValues()).toEqual(['first', 'kept']);
   });
 
-  test('keeps the order between records that wait for memory and later records', async () => {
+  test('records that wait for buffer memory are not overtaken by later records', async () => {
     const producer = start({ batchSize: 200, bufferMemory: 400, lingerMs: 0 });
     const sent: Promise<unknown>[] = [];
     for (let index = 0; index < 300; index++) {
@@ -395,7 +395,7 @@ describe('backpressure', () => {
     expect(storedValues()).toEqual(numbers(300));
   });
 
-  test('immediately rejects a record that is larger than buffer.memory', async () => {
+  test('send immediately rejects a record that is larger than buffer.memory', async () => {
     const producer = start({ batchSize: 100, bufferMemory: 2_000 });
     await harness.run(producer.send({ topic: 't', value: 'v' }));
     const failure = await failureOf(producer.send({ topic: 't', value: Buffer.alloc(3_000) }));
@@ -403,7 +403,7 @@ describe('backpressure', () => {
   });
 });
 
-test('metrics report record outcomes and buffer usage', async () => {
+test('producer metrics report record outcomes and buffer usage', async () => {
   const producer = start({ bufferMemory: 1_000_000 });
   const sent = sendAll(producer, 3);
   await harness.run(producer.partitionsFor('t'));
@@ -418,7 +418,7 @@ test('metrics report record outcomes and buffer usage', async () => {
 });
 
 describe('flush and close', () => {
-  test('flush sends lingering records and resolves when they complete', async () => {
+  test('flush sends the records that are waiting for linger.ms, and resolves when they are acknowledged', async () => {
     const producer = start({ lingerMs: 60_000 });
     const sent = sendAll(producer, 10);
     await harness.run(producer.flush());
@@ -443,7 +443,7 @@ describe('flush and close', () => {
     expect((await failure).errorName).toBe('TOPIC_AUTHORIZATION_FAILED');
   });
 
-  test('fails records immediately when access to their topic is revoked', async () => {
+  test('a producer fails records immediately when access to their topic is revoked', async () => {
     const producer = start({ lingerMs: 1_000 });
     await harness.run(producer.send({ topic: 't', value: 'before' }));
     const failures = Promise.all(['a', 'b'].map((value) => failureOf(producer.send({ topic: 't', value }))));
@@ -457,7 +457,7 @@ describe('flush and close', () => {
     expect(storedValues()).toEqual(['before', 'after']);
   });
 
-  test('close waits for pending records and rejects new ones', async () => {
+  test('closing a producer waits for pending records and rejects new ones', async () => {
     const producer = start({ lingerMs: 60_000 });
     const sent = sendAll(producer, 10);
     await harness.run(producer.close());
@@ -466,7 +466,7 @@ describe('flush and close', () => {
     expect((await failureOf(producer.send({ topic: 't', value: 'v' }))).errorName).toBe('INVALID_REQUEST');
   });
 
-  test('close stops waiting at its timeout', async () => {
+  test('closing a producer stops waiting for pending records when the close timeout expires', async () => {
     const producer = start({ lingerMs: 0 });
     await harness.run(producer.send({ topic: 't', value: 'first' }));
     harness.cluster.intercept(onMethod('ProduceStream', { kind: 'drop' }));
@@ -478,7 +478,7 @@ describe('flush and close', () => {
 });
 
 describe('interceptors', () => {
-  test('interceptors see every record and every outcome, and one that throws has no effect', async () => {
+  test('producer interceptors see every record and every outcome, and an interceptor that throws has no effect', async () => {
     const seen: unknown[] = [];
     const producer = start({
       interceptors: [

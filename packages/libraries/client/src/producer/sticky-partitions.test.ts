@@ -8,7 +8,7 @@ function topic(partitionCount: number, available = (_: number): boolean => true)
 const never = (): boolean => false;
 const always = (): boolean => true;
 
-test('stays on a partition for batch.size bytes, and then switches at a batch boundary', () => {
+test('the sticky partitioner stays on a partition for batch.size bytes, and then switches at a batch boundary', () => {
   const sticky = new StickyPartitions(topic(1000), {
     stickyBytes: 100,
     random: new SeededRandom(7),
@@ -22,7 +22,7 @@ test('stays on a partition for batch.size bytes, and then switches at a batch bo
   expect(sticky.choose(never)).not.toBe(first);
 });
 
-test('switches partitions at twice batch.size even in an open batch, or when a large batch is full', () => {
+test('the sticky partitioner switches partitions at twice batch.size even in an open batch, or when a large batch is full', () => {
   const options = { stickyBytes: 100, random: new SeededRandom(7), queueLength: undefined };
   const sticky = new StickyPartitions(topic(1000), options);
   const first = sticky.choose(never);
@@ -34,7 +34,7 @@ test('switches partitions at twice batch.size even in an open batch, or when a l
   expect(sticky.choose(always)).not.toBe(second);
 });
 
-test('prefers partitions with a leader, and uses any partition if none has one', () => {
+test('the sticky partitioner prefers partitions with a leader, and uses any partition if none has one', () => {
   const options = { stickyBytes: 1, random: new SeededRandom(7), queueLength: undefined };
   const some = new StickyPartitions(
     topic(10, (partition) => partition === 3),
@@ -48,7 +48,7 @@ test('prefers partitions with a leader, and uses any partition if none has one',
   expect(none.choose(never)).toBeLessThan(10);
 });
 
-test('spreads records evenly, and sends fewer to partitions with long queues', () => {
+test('the sticky partitioner spreads records evenly, and sends fewer to partitions with long queues', () => {
   const count = (queueLength: ((partition: number) => number) | undefined): number[] => {
     const sticky = new StickyPartitions(topic(2), { stickyBytes: 1, random: new SeededRandom(3), queueLength });
     const counts = [0, 0];
@@ -66,7 +66,7 @@ test('spreads records evenly, and sends fewer to partitions with long queues', (
   expect(loaded / 4_000).toBeCloseTo(1 / 11, 1);
 });
 
-test('stays on one partition during a transaction, and switches between transactions after batch.size bytes', () => {
+test('the sticky partitioner keeps one partition per transaction, and switches between transactions after batch.size bytes', () => {
   const options = { stickyBytes: 100, random: new SeededRandom(7), queueLength: undefined };
   const sticky = new StickyPartitions(topic(1000), options);
   sticky.transactionBegins();

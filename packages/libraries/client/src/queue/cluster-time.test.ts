@@ -17,7 +17,7 @@ function clientOf(reportsTime: boolean) {
   return { environment, right, time: new ClusterTime({ environment, callAnyNode }) };
 }
 
-test('computes delays from the clock of the node when the client clock is wrong', async () => {
+test('a queue computes delivery delays from the server’s clock when the client’s clock is wrong', async () => {
   const { environment, right, time } = clientOf(true);
   await time.ready(false);
   expect(time.now()).toBe(environment.clock.now());
@@ -26,7 +26,7 @@ test('computes delays from the clock of the node when the client clock is wrong'
   expect(time.now()).toBe(right());
 });
 
-test('uses the client clock if the node does not report its time', async () => {
+test('a queue computes delivery delays from the client’s clock if the server does not report its time', async () => {
   const { environment, time } = clientOf(false);
   await time.ready(true);
   expect(time.now()).toBe(environment.clock.now());

@@ -46,7 +46,7 @@ beforeEach(() => {
 });
 afterEach(() => harness.close());
 
-test('batches acknowledgements, and sends them immediately once no records are outstanding', async () => {
+test('a share consumer batches acknowledgements, and sends them immediately once no records are outstanding', async () => {
   const consumer = harness.client.queue('jobs').consumer();
   await harness.until(() => requests.length === 1);
   const records = [0, 1, 2].map((offset) => ({
@@ -94,7 +94,7 @@ test('when two deliveries of one record are acknowledged together, only one ackn
   await expect(accepts[1]).rejects.toMatchObject({ errorName: 'INVALID_RECORD_STATE' });
 });
 
-test("drains the stream before a proxy's size limit, and replaces it once its records are acknowledged", async () => {
+test('a share consumer drains its stream before a proxy’s size limit, and opens a new one once all records are acknowledged', async () => {
   const consumer = harness.client.queue('jobs').consumer();
   await harness.until(() => requests.length === 1);
   const records = [0, 1].map((offset) => ({

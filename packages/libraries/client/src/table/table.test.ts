@@ -53,7 +53,7 @@ test('two table views of one topic converge and report changes', async () => {
   expect(changes).toEqual(['a=1', 'a=null']);
 });
 
-test('applies all concurrent updates of a row, even after the row was deleted', async () => {
+test('a table applies all concurrent updates of a row, even after the row was deleted', async () => {
   const tables = [await open(), await open()];
   const [first] = tables as [Table];
   await harness.run(first.set('n', 'gone'));
@@ -65,7 +65,7 @@ test('applies all concurrent updates of a row, even after the row was deleted', 
   expect(await harness.run(first.update('n', () => undefined))).toBeUndefined();
 });
 
-test('reloads a table from the start after log truncation', async () => {
+test('a table reloads its topic from the start after log truncation', async () => {
   const table = await open();
   await harness.run(table.set('a', '1'));
   const { partition } = await harness.run(table.set('a', '2'));
@@ -75,7 +75,7 @@ test('reloads a table from the start after log truncation', async () => {
   await harness.until(() => String(table.get('a')) === '1');
 });
 
-test('waitFor fails on a timeout, an unknown partition or a closed table', async () => {
+test('table.waitFor() fails on a timeout, an unknown partition or a closed table', async () => {
   const table = await open(1_000);
   const outcome = (waiting: Promise<unknown>): Promise<string> =>
     waiting.then(

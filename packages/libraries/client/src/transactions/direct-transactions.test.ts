@@ -38,7 +38,7 @@ function transact(...values: string[]): Promise<void> {
   );
 }
 
-test('writes records that are sent and committed together as one batch, without calling the coordinator', async () => {
+test('records that are sent and committed together are written as one batch, without calling the coordinator', async () => {
   await transact('a', 'b');
   await transact('c');
   expect(requested).toEqual([]);
@@ -54,7 +54,7 @@ const sendToBothPartitions = async (open: Transaction) => {
   void open.send({ topic: 'other', value: 'b' });
 };
 
-test('uses the coordinator for a transaction on two partitions, but not for the next one on one partition', async () => {
+test('a transaction on two partitions uses the coordinator, and a following one on a single partition does not', async () => {
   await transact('before');
   await harness.run(producer.transaction(sendToBothPartitions));
   expect(requested).toEqual(['EndTransaction']);
@@ -73,7 +73,7 @@ test.each<[string, (open: Transaction) => Promise<unknown>, number]>([
   ],
   ['a conditional send', async (open) => void open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 2 }), 1],
 ])(
-  'with %s, commits through a marker sent to the leader, and continues the sequence numbers',
+  'with %s, a transaction commits through a marker sent to the leader, and sequence numbers continue',
   async (_, work, count) => {
     await transact('before');
     await harness.run(producer.transaction(async (open) => void (await work(open))));
@@ -150,7 +150,7 @@ describe('commit marker', () => {
     expect(requested).toEqual(['InitTransactions']);
   });
 
-  test('rejects the commit marker of an aborted transaction, and the next transaction succeeds', async () => {
+  test('the commit marker of an aborted transaction is rejected, and the next transaction succeeds', async () => {
     const { producerId = 0 } = readBatchHeader(harness.cluster.partition('out', 0).batches[0] as Buffer);
     const committed = commitAfter(() => harness.cluster.partition('out', 0).bumpProducerEpoch(producerId));
     await expect(committed).rejects.toMatchObject({ errorName: 'INVALID_TXN_STATE' });
@@ -159,7 +159,7 @@ describe('commit marker', () => {
     expect(requested).toEqual(['InitTransactions']);
   });
 
-  test('commits nothing if a batch before the marker was rejected', async () => {
+  test('a transaction commits nothing if a batch before its commit marker was rejected', async () => {
     harness.cluster.intercept(refuseEntries(1, 'TOPIC_AUTHORIZATION_FAILED'));
     const failed = producer.transaction(async (open) => {
       open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 1 }).catch(() => undefined);
@@ -171,7 +171,7 @@ describe('commit marker', () => {
   });
 });
 
-test('splits a transactional batch that the topic rejects as too large', async () => {
+test('a producer splits a transactional batch that the topic rejects as too large', async () => {
   harness.cluster.intercept(refuseEntries(1, 'MESSAGE_TOO_LARGE'));
   await transact('a', 'b');
   const kinds = batches.map(({ isTransactional, recordCount }) => [isTransactional, recordCount]);
@@ -183,7 +183,7 @@ test('splits a transactional batch that the topic rejects as too large', async (
   expect(requested).toEqual(['EndTransaction']);
 });
 
-test('aborts a transaction after a non-retriable error, and the next transaction succeeds', async () => {
+test('a transaction aborts after a non-retriable error, and the next transaction succeeds', async () => {
   harness.cluster.intercept(refuseEntries(1, 'TOPIC_AUTHORIZATION_FAILED'));
   await expect(transact('a')).rejects.toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
   expect(requested).toEqual(['EndTransaction']);
@@ -191,7 +191,7 @@ test('aborts a transaction after a non-retriable error, and the next transaction
   expect(batches.at(-1)).toMatchObject({ isTransactional: false, baseSequence: 0 });
 });
 
-test('after an ambiguous response, reports an unknown outcome and bumps the epoch before sending more', async () => {
+test('after an ambiguous response, a transactional producer reports an unknown outcome and bumps its epoch before sending more', async () => {
   const stop = harness.cluster.intercept(onMethod('ProduceStream', { kind: 'drop-answer' }));
   await expect(transact('a')).rejects.toThrow(/may or may not have been committed/);
   stop();
@@ -202,14 +202,14 @@ test('after an ambiguous response, reports an unknown outcome and bumps the epoc
   expect(batches.at(-1)?.producerEpoch).toBeGreaterThan(producerEpoch);
 });
 
-test('commits despite one lost response, because the leader deduplicates the batch', async () => {
+test('a transaction commits despite one lost response, because the leader deduplicates the batch', async () => {
   harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
   await transact('a');
   expect(harness.cluster.partition('out', 0).batches).toHaveLength(2);
   expect(requested).toEqual([]);
 });
 
-test('restarts sequence numbers after an idle period in which the producer state may have expired', async () => {
+test('a transactional producer restarts sequence numbers after an idle period in which the producer state may have expired', async () => {
   await transact('a');
   harness.environment.time.advance(600_001);
   await transact('b');

@@ -28,7 +28,7 @@ function sendMany(topic: string, count: number): Promise<(ErrorName | undefined)
 const reject = (error: ErrorName): Interception => ({ kind: 'entries', error: () => error });
 
 test.each<ErrorName>(['INVALID_TXN_STATE', 'PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH', 'TOPIC_AUTHORIZATION_FAILED'])(
-  'after %s, immediately fails the queued batches and the transaction',
+  'after %s, the transaction and its queued batches fail immediately',
   async (error) => {
     const { time } = harness.environment;
     await harness.run(producer.initTransactions());

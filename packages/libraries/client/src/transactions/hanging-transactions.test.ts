@@ -12,7 +12,7 @@ test.each<[string, number, TransactionState, number, boolean]>([
   ['does not report a transaction whose markers are being written', 5, 'PrepareAbort', 6, false],
   ['reports a transaction from an older producer epoch as hanging', 4, 'CompleteCommit', 5, true],
   ['reports a transaction that missed an earlier marker as hanging', 4, 'PrepareCommit', 6, true],
-])('%s', async (_, openEpoch, state, producerEpoch, isHanging) => {
+])('hanging transaction detection %s', async (_, openEpoch, state, producerEpoch, isHanging) => {
   const router = { environment: { clock: { now: () => NOW } } } as unknown as ClusterRouter;
   const admin = new TransactionAdmin(router, 1_000);
   const openProducer = {

@@ -56,7 +56,7 @@ function committed(): string {
   return seen.flatMap((batch) => decodeRecords(batch).map(({ value }) => String(value))).join('');
 }
 
-test('commits each record in exactly one transaction', async () => {
+test('a consume-transform-produce loop commits each record in exactly one transaction', async () => {
   await begin();
   expect(await harness.run(processAll())).toBe(3);
   expect(committed()).toBe('abc');
@@ -88,7 +88,7 @@ test.each<[string, Fault[]]>([
       { method: 'InitTransactions', interception: REJECTED, turns: 2 },
     ],
   ],
-])('skips no record and commits none twice when %s', async (_, faults) => {
+])('a consume-transform-produce loop skips no record and commits none twice when %s', async (_, faults) => {
   await begin();
   const stops = new Map<string, () => void>();
   await harness.run(

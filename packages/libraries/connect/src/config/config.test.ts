@@ -32,7 +32,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-test('reports every invalid key without revealing passwords', () => {
+test('connector config validation reports every invalid key without revealing passwords', () => {
   const keys = [
     key('a', 'int'),
     key('b', 'boolean'),
@@ -49,7 +49,7 @@ test('reports every invalid key without revealing passwords', () => {
   ]);
 });
 
-test('resolves secret references when a task runs, but stores and shows them unresolved', async () => {
+test('secret references in a connector config are resolved when a task runs, but stored and shown unresolved', async () => {
   const reference = `\${file:${path.join(folder, 'db.properties')}:password}`;
   const original = { url: `db://ann:${reference}@host`, password: reference, plain: 'x' };
   const resolved = await resolveSecrets(original);
@@ -70,7 +70,7 @@ test('resolves secret references when a task runs, but stores and shows them unr
   );
 });
 
-test('resolves secrets through the configured providers, and enforces their restrictions', async () => {
+test('secrets are resolved through the configured config providers, within each provider’s restrictions', async () => {
   const named = (more: object) =>
     providersOf({
       'config.providers': 'secrets,vault',
@@ -94,7 +94,7 @@ test.each([
   ['None', ['linger.ms', 'sasl.jaas.config']],
   ['org.apache.kafka.connect.connector.policy.PrincipalConnectorClientConfigOverridePolicy', ['linger.ms']],
   ['Allowlist', ['sasl.jaas.config']],
-])('the client override policy %s rejects %j', (name, rejected) => {
+])('the client override policy %s rejects overrides of %j', (name, rejected) => {
   const { overridePolicy } = workerSettings({
     'connector.client.config.override.policy': name,
     'connector.client.config.override.allowlist': 'acks,linger.ms',
@@ -105,7 +105,7 @@ test.each([
   expect(overrideProblem('tasks.max', overridePolicy)).toBeUndefined();
 });
 
-test('task clients apply worker keys, then connector overrides, and ignore Java-only keys', () => {
+test('a task’s clients use the worker’s settings, then the connector’s overrides, and ignore Java-only keys', () => {
   const worker = {
     'producer.acks': '1',
     'producer.linger.ms': '7',
@@ -123,7 +123,7 @@ test('task clients apply worker keys, then connector overrides, and ignore Java-
   expect(() => producerOptions({ 'producer.acks': 'some' }, {})).toThrow('producer.acks must be');
 });
 
-test('does not let a connector point its tasks at another cluster', () => {
+test('a connector cannot override its tasks’ clients to use another cluster', () => {
   const ownConfig = { 'bootstrap.servers': 'a:1', 'producer.bootstrap.servers': 'a:1' };
   expect(producerOptions(ownConfig, {})).toEqual({});
   expect(() => producerOptions({ ...ownConfig, 'producer.bootstrap.servers': 'b:1' }, {})).toThrow('cluster');
@@ -132,7 +132,7 @@ test('does not let a connector point its tasks at another cluster', () => {
   expect(checkKeys(overrideKeys(override), override)[0]?.errors).toEqual([expect.stringContaining('cluster')]);
 });
 
-test('validates client overrides before a task starts, and masks their passwords', () => {
+test('a connector’s client overrides are validated before a task starts, and their passwords are masked', () => {
   const config = {
     'producer.override.acks': 'some',
     'consumer.override.max.pol.records': '5',
@@ -146,7 +146,7 @@ test('validates client overrides before a task starts, and masks their passwords
   expect(withoutPasswords(keys, config)['producer.override.sasl.jaas.config']).toBe('[hidden]');
 });
 
-test('creates a topic with the settings of the first matching creation group, or the defaults', () => {
+test('a source connector’s topic gets the settings of the first matching topic creation group, or the defaults', () => {
   const config = {
     'topic.creation.groups': 'compacted,logs',
     'topic.creation.default.partitions': '3',
@@ -170,7 +170,7 @@ test('creates a topic with the settings of the first matching creation group, or
   expect(errors).toEqual([expect.stringContaining('logs.include'), expect.stringContaining('logs.partitions')]);
 });
 
-test('masks a password, and keeps the stored one when the masked configuration is resubmitted', () => {
+test('a connector’s password is masked, and the stored password is kept when the masked config is resubmitted', () => {
   const stored = { password: 'abc', name: 'n' };
   const displayed = withoutPasswords([key('password', 'password')], stored);
   expect(displayed).toEqual({ password: '[hidden]', name: 'n' });

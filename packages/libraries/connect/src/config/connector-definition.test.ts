@@ -23,6 +23,6 @@ test.each([
   [{ name: 'a', ...config, initial_state: 'STOPPED' }, 'initial_state is not a configuration key'],
   [{ name: 'a', config: { ...config, name: 'b' } }, "doesn't match"],
   [{ config }, 'name is missing'],
-])('rejects the connector request %j', (body, text) => {
+])('rejects the invalid connector request %j', (body, text) => {
   expect(() => toNewConnector(body)).toThrow(text);
 });

@@ -20,7 +20,7 @@ const FORMS: readonly (readonly [key: string, value: string])[] = [
   ['producer.override.sasl.jaas.config', '%s'],
 ];
 
-test.each(FORMS)('masks the secret embedded in %s: %s', (key, form) => {
+test.each(FORMS)('masks the secret in the config key %s with a value of the form %s', (key, form) => {
   fc.assert(
     fc.property(fc.stringMatching(/^Z[A-Za-z0-9._~%+=!*-]{5,30}$/), (secret) => {
       const config = { [key]: form.replace('%s', () => secret) };
@@ -38,7 +38,7 @@ test('masks a password that contains an unescaped @', () => {
   expect(withoutPasswords([], { url: 'amqp://shop:p@ss@mq/' })).toEqual({ url: `amqp://shop:${HIDDEN}@mq/` });
 });
 
-test('leaves values without secrets unchanged', () => {
+test('masking leaves config values without secrets unchanged', () => {
   const config = {
     query: "SELECT * FROM t WHERE token = 'a'",
     'http.url': 'https://example.org/a@b?page=2',

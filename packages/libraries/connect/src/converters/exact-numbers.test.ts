@@ -18,7 +18,7 @@ const withSchemas = new JsonConverter({ 'decimal.format': 'NUMERIC' });
 const toText = (bytes: Uint8Array | null) => Buffer.from(bytes ?? []).toString();
 
 test.each(['9007199254740993', '{"a":[12345678901234567.25,-1e400,-0]}', '0.1234567890123456789'])(
-  'round-trips %s unchanged as a value, a key or a header',
+  'converters round-trip %s unchanged as a value, a key or a header',
   (json) => {
     for (const converter of [schemalessConverter, simpleHeaderConverter]) {
       const { schema, value } = converter.fromBytes('t', Buffer.from(json));
@@ -43,7 +43,7 @@ test('round-trips NaN and infinity through the JSON converter', () => {
   }
 });
 
-test('rejects a value that its type would have to round', () => {
+test('a converter rejects a number that its schema type would have to round', () => {
   const large = 2n ** 53n + 1n;
   expect(() => doubleConverter.toBytes('t', undefined, large)).toThrow('9007199254740993');
   expect(() => integerConverter.toBytes('t', undefined, 1.5)).toThrow('1.5');
@@ -52,7 +52,7 @@ test('rejects a value that its type would have to round', () => {
   expect(avro.fromBytes('t', avro.toBytes('t', undefined, 2n ** 60n)).value).toBe(2 ** 60);
 });
 
-test('reads a float32 as its shortest decimal representation', () => {
+test('a converter reads a float32 as its shortest decimal representation', () => {
   const avro = new AvroConverter({ schema: '["null","float"]' }, 'value');
   for (const converter of [avro, floatConverter]) {
     for (const value of [0.1, -1.1, 3.4028235e38, 16777216]) {
@@ -61,7 +61,7 @@ test('reads a float32 as its shortest decimal representation', () => {
   }
 });
 
-test('preserves precision in Avro defaults and in configuration strings', () => {
+test('numbers keep their precision in Avro defaults and in configuration strings', () => {
   const field = '{"name":"id","type":"long","default":9007199254740993}';
   const avro = new AvroConverter({ schema: `{"type":"record","name":"R","fields":[${field}]}` }, 'value');
   expect(avro.fromBytes('t', avro.toBytes('t', undefined, {})).value).toEqual({ id: 9007199254740993n });

@@ -109,7 +109,7 @@ const value = {
 };
 
 test.each(['AvroConverter', 'JsonSchemaConverter', 'ProtobufConverter'])(
-  '%s round-trips a value that another worker reads',
+  'a value that %s writes on one worker is read back unchanged on another worker',
   async (name) => {
     const writer = make(name);
     const bytes = await settled(writer, (it) => it.toBytes('orders', order, value));
@@ -133,7 +133,7 @@ const small: Schema = {
   ],
 };
 
-test('writes the same bytes as Confluent’s converters', async () => {
+test('the schema registry converters write the same bytes as Confluent’s converters', async () => {
   const bytes = async (name: string) => settled(make(name), (it) => it.toBytes('t', small, { id: 1, name: 'ab' }));
   expect(Buffer.from((await bytes('AvroConverter')) ?? []).toString('hex')).toBe('0000000001' + '02' + '046162');
   expect(Buffer.from((await bytes('ProtobufConverter')) ?? []).toString('hex')).toBe(
@@ -161,7 +161,7 @@ test('writes the same bytes as Confluent’s converters', async () => {
   });
 });
 
-test('reads third-party schemas with unions, enums, references and nested messages', async () => {
+test('the schema registry converters read third-party schemas with unions, enums, references and nested messages', async () => {
   const colour = { type: 'enum', name: 'Colour', namespace: 'x', symbols: ['RED', 'BLUE'] };
   registered.push({ subject: 'colour', schema: JSON.stringify(colour) });
   const car = {
@@ -206,7 +206,7 @@ test('reads third-party schemas with unions, enums, references and nested messag
   expect(inner.value).toEqual({ part: { name: 'a' }, n: 7, z: 0 });
 });
 
-test('reads records with a third-party JSON schema', async () => {
+test('the JSON Schema converter reads records with a third-party schema', async () => {
   const schema = {
     $schema: 'http://json-schema.org/draft-07/schema#',
     type: 'object',
@@ -230,7 +230,7 @@ test('reads records with a third-party JSON schema', async () => {
   expect(await read(2)).toEqual({ value: { id: 1 } });
 });
 
-test('a schema given in the configuration needs no registry', () => {
+test('a converter whose schema is given in its configuration needs no schema registry', () => {
   const avro = make('AvroConverter', { schema: '{"type":"record","name":"S","fields":[{"name":"id","type":"long"}]}' });
   expect(avro.toBytes('t', undefined, { id: 1 })).toEqual(Buffer.from([2]));
   expect(avro.fromBytes('t', Buffer.from([2])).value).toEqual({ id: 1 });
@@ -243,7 +243,7 @@ test('a schema given in the configuration needs no registry', () => {
   expect(() => make('AvroConverter', {})).toThrow('schema.registry.url');
 });
 
-test('treats a rejected schema as a record error, but not a registry outage', async () => {
+test('a converter treats a rejected schema as a record error, but does not treat a registry outage as one', async () => {
   const config = { 'schema.registry.url': url, 'basic.auth.user.info': 'ann:secret', 'auto.register.schemas': 'false' };
   const converter = make('AvroConverter', config);
   await expect(settled(converter, (it) => it.toBytes('t', small, { id: 1, name: '' }))).rejects.toThrow(

@@ -9,6 +9,6 @@ test.each([
   expect([format.format(date), format.parse(text)]).toEqual([text, date]);
 });
 
-test('rejects an unknown month name', () => {
+test('date parsing rejects an unknown month name', () => {
   expect(() => new DateFormat('MMM yyyy').parse('Foo 2026')).toThrow('Unparseable');
 });

@@ -11,7 +11,7 @@ import { startRestServer } from './server.js';
 
 const basic = (user: string) => `Basic ${Buffer.from(user).toString('base64')}`;
 
-test('serves the REST API over TLS, and reloads a changed password file', async () => {
+test('a Connect worker serves its REST API over TLS, and reloads a changed password file', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-rest-'));
   const file = path.join(folder, 'users.properties');
   fs.writeFileSync(file, 'ann=secret\n');
@@ -57,7 +57,7 @@ test('serves the REST API over TLS, and reloads a changed password file', async 
   fs.rmSync(folder, { recursive: true });
 });
 
-test('rejects or warns of an insecure REST configuration', async () => {
+test('a Connect worker rejects or warns of an insecure REST configuration', async () => {
   await expect(accessOf({ 'rest.extension.classes': 'BasicAuthSecurityRestExtension' })).rejects.toThrow(
     'requires rest.basic.auth.file',
   );

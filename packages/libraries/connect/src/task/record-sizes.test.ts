@@ -1,7 +1,7 @@
 import type { BarnabasClient } from '@barnabas/client';
 import { RecordSizes } from './record-sizes';
 
-test('detects a source record that exceeds the topic’s size limit, and fetches the limit only once', async () => {
+test('a source task detects a record that exceeds the topic’s size limit, and fetches the limit only once', async () => {
   let requested = 0;
   const describeConfigs = () => {
     requested++;

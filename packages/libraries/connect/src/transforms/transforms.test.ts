@@ -69,7 +69,7 @@ function apply({ class: type, config, record: given }: Vector): unknown {
 }
 
 test.each(vectors.map((vector, index) => [`${index} ${vector.class.split('.').at(-1)}`, vector] as const))(
-  'matches the result of Kafka Connect for vector %s',
+  'a transform gives the same result as in Kafka Connect for test vector %s',
   (_, vector) => {
     // A tombstone has no fields to mask. It passes through here, whereas Kafka fails.
     if (vector.class.endsWith('MaskField$Value') && vector.record.value === null) return;
@@ -86,23 +86,26 @@ test.each([
   ['TimestampConverter$Value', { field: 'c', 'target.type': 'unix' }, { a: null, b: 'x' }],
   ['SetSchemaMetadata$Value', { 'schema.name': 'n' }, { a: null, b: 'x' }],
   ['ExtractField$Value', { field: 'a' }, null],
-])('%s keeps a null in a field with a default only if configured to', (name, own, expected) => {
-  const schema: Schema = {
-    type: 'struct',
-    fields: [
-      { name: 'a', schema: { type: 'string', optional: true, default: 'filled' } },
-      { name: 'b', schema: { type: 'string' } },
-    ],
-  };
-  const created = (more: object): unknown => {
-    const keys = Object.entries({ ...own, ...more }).map(([key, value]) => [`transforms.t.${key}`, String(value)]);
-    const type = `org.apache.kafka.connect.transforms.${name}`;
-    const transform = makeTransforms({ transforms: 't', 'transforms.t.type': type, ...Object.fromEntries(keys) });
-    return transform({ ...record('t', { a: null, b: 'x' }), valueSchema: schema })?.value;
-  };
-  expect(created({ 'replace.null.with.default': false })).toEqual(expected);
-  expect(created({})).toEqual(expected === null ? 'filled' : { ...expected, a: 'filled' });
-});
+])(
+  'the transform %s keeps a null in a field that has a default value only if configured to do so',
+  (name, own, expected) => {
+    const schema: Schema = {
+      type: 'struct',
+      fields: [
+        { name: 'a', schema: { type: 'string', optional: true, default: 'filled' } },
+        { name: 'b', schema: { type: 'string' } },
+      ],
+    };
+    const created = (more: object): unknown => {
+      const keys = Object.entries({ ...own, ...more }).map(([key, value]) => [`transforms.t.${key}`, String(value)]);
+      const type = `org.apache.kafka.connect.transforms.${name}`;
+      const transform = makeTransforms({ transforms: 't', 'transforms.t.type': type, ...Object.fromEntries(keys) });
+      return transform({ ...record('t', { a: null, b: 'x' }), valueSchema: schema })?.value;
+    };
+    expect(created({ 'replace.null.with.default': false })).toEqual(expected);
+    expect(created({})).toEqual(expected === null ? 'filled' : { ...expected, a: 'filled' });
+  },
+);
 
 test.each([
   ['a.b', ['a', 'b']],
@@ -124,7 +127,7 @@ test.each([
   ['(?<name>\\w+)-7', '${name}', 'orders'],
   ['(?i)ORDERS-7', 'a\\$1', 'a$1'],
   ['other', 'x', 'orders-7'],
-])('RegexRouter accepts Java syntax: %s to %s', (regex, replacement, expected) => {
+])('RegexRouter accepts the Java regular expression %s with the replacement %s', (regex, replacement, expected) => {
   const transform = makeTransforms({
     transforms: 'r',
     'transforms.r.type': 'org.apache.kafka.connect.transforms.RegexRouter',

@@ -5,7 +5,7 @@ import type { Owners } from './task-assignment.js';
 const numberedNames = (prefix: string, count: number) =>
   Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 
-test('balances tasks to within one per worker, and moves as few as possible', () => {
+test('task assignment balances workers to within one task, and moves as few tasks as possible', () => {
   const random = new SeededRandom(7);
   let owners: Owners = {};
   for (let round = 0; round < 300; round++) {
@@ -23,7 +23,7 @@ test('balances tasks to within one per worker, and moves as few as possible', ()
   }
 });
 
-test('moves only the tasks of a worker that has left', () => {
+test('when a worker leaves, only its tasks are reassigned', () => {
   const tasks = numberedNames('t', 9);
   const before = makePlan({}, ['a', 'b', 'c'], tasks);
   const after = makePlan(before, ['a', 'b'], tasks);

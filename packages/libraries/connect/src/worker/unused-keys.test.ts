@@ -2,7 +2,7 @@ import { allKeys } from '../config/all-keys.js';
 import { key } from '../config/keys.js';
 import { unusedKeys } from './validation.js';
 
-test('reports only the configuration keys that are never read', () => {
+test('the unused-key check reports only the configuration keys that are never read', () => {
   const connector = { type: 'sink', config: [key('url', 'string', '', 'high', '')], dynamicKeys: /^table\./ } as const;
   const config = {
     name: 'a',

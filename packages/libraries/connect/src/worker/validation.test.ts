@@ -22,7 +22,7 @@ async function validateConfig(config: ConnectorConfig, worker: ConnectorConfig =
   return { groups, of, names: configs.map(({ definition }) => definition.name) };
 }
 
-test('lists the keys of each transform and predicate in a separate group', async () => {
+test('config validation lists the keys of each transform and predicate in a separate group', async () => {
   const { groups, of, names } = await validateConfig({
     transforms: 'add',
     'transforms.add.type': INSERT,
@@ -38,7 +38,7 @@ test('lists the keys of each transform and predicate in a separate group', async
   expect(names).not.toContain('predicates.gone.negate');
 });
 
-test('reports a transform error once, on the offending key', async () => {
+test('config validation reports a transform error once, on the offending key', async () => {
   const { of, names } = await validateConfig({ transforms: 'a,b', 'transforms.a.type': 'Nothing' });
   expect(of('transforms.a.type')?.value.errors).toEqual([
     'Invalid value Nothing for configuration transforms.a.type: Class Nothing could not be found.',
@@ -65,7 +65,7 @@ describe('unsupported keys', () => {
     ['value.converter.bearer.auth.token', 't', 'basic.auth.user.info'],
     ['key.converter.basic.auth.credentials.source', 'SASL_INHERIT', 'basic.auth.user.info'],
     ['value.converter.rule.executors._default_.param.secret', 's', 'encryption'],
-  ])('rejects %s=%s with a remedy', async (name, value, remedy) => {
+  ])('config validation rejects the unsupported setting %s=%s with a remedy', async (name, value, remedy) => {
     expect(await errorsOf({ [name]: value })).toEqual([expect.stringMatching(`${name} is not supported.*${remedy}`)]);
   });
 
@@ -76,11 +76,11 @@ describe('unsupported keys', () => {
     ['table.branch', 'audit'],
     ['unknown', 'x'],
     ['value.converter.basic.auth.credentials.source', 'USER_INFO'],
-  ])('accepts %s=%s', async (name, value) => {
+  ])('config validation does not report %s=%s as unsupported', async (name, value) => {
     expect(await errorsOf({ [name]: value })).toEqual([]);
   });
 
-  test('omits the value of an unsupported key from the response, since it may be a credential', async () => {
+  test('config validation omits the value of an unsupported key from its response, since the value may be a credential', async () => {
     const response = JSON.stringify(validationOf('S', await reportsOf({ 'ssl.password': 'hunter2' })));
     expect(response).toContain('ssl.password is not supported');
     expect(response).not.toContain('hunter2');

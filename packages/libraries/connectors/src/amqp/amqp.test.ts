@@ -53,7 +53,7 @@ test('round-trips AMQP headers and properties through a topic', () => {
   expect(recordOf('jobs', message, sourceSettings({ 'record.key': 'none' }), {}).key).toBeUndefined();
 });
 
-test('after a crash, recognizes an already written message by its id', () => {
+test('after a crash, the AMQP source recognizes a redelivered message that it already wrote by the message id', () => {
   const deliveries = new Deliveries(['a', 'b'], 2);
   expect([deliveries.isStored('b', true), deliveries.isStored('b', false), deliveries.isStored('c', true)]).toEqual([
     ...[true, false, false],
@@ -67,7 +67,7 @@ test('distributes the AMQP queues among the connector’s tasks', async () => {
   expect(await amqpSource.taskConfigs(config, 5)).toHaveLength(2);
 });
 
-test('checks AMQP and broker limits before publishing a message', () => {
+test('the AMQP sink checks the limits of the protocol and of the AMQP broker before publishing a message', () => {
   const record: SinkRecord = {
     topic: 't'.repeat(249),
     partition: 2,
@@ -90,7 +90,7 @@ test('checks AMQP and broker limits before publishing a message', () => {
   expect(check({}, sinkSettings(), 1_000)).toThrow('at most 1000 (frame_max)');
 });
 
-test('preserves the precision and types of headers in both directions', () => {
+test('headers keep their precision and types when converted to and from AMQP', () => {
   const long = Buffer.alloc(8);
   long.writeBigInt64BE(9_007_199_254_740_993n);
   const entry = (name: string, tag: string, bytes: Buffer): Buffer =>
@@ -119,7 +119,7 @@ test('preserves the precision and types of headers in both directions', () => {
   ]);
 });
 
-test('decodes text with the charset of its content type, and writes it as UTF-8', () => {
+test('the AMQP source decodes text with the charset of its content type, and writes it as UTF-8', () => {
   const latin = { ...message, content: Buffer.from([0xe9]) } as ConsumeMessage;
   const typed = { ...latin, properties: { ...message.properties, contentType: 'text/plain; charset=ISO-8859-1' } };
   const record = recordOf('jobs', typed, sourceSettings(), {});

@@ -155,7 +155,7 @@ const record = (offset: number, key: unknown, value: unknown, more: Partial<Sink
   ...more,
 });
 
-test('a duplicate or late record never overwrites a newer document', async () => {
+test('a duplicate or late record never overwrites a newer Elasticsearch document', async () => {
   const { server, task, reported } = await stage({ 'behavior.on.null.values': 'delete' });
   const records = [record(1, 'a', { n: 1 }), record(2, 'b', { n: 2 }), record(3, 'a', { n: 3 }), record(4, 'b', null)];
   await task.put(records);
@@ -168,7 +168,7 @@ test('a duplicate or late record never overwrites a newer document', async () =>
   expect(reported).toEqual([]);
 });
 
-test('resends only the documents that an overloaded server rejected', async () => {
+test('the Elasticsearch sink resends only the documents that an overloaded server rejected', async () => {
   const { server, task, reported } = await stage();
   server.busy.add('b');
   server.failures.push(503, 0);
@@ -178,7 +178,7 @@ test('resends only the documents that an overloaded server rejected', async () =
   expect(reported).toEqual(['3 Document orders/c was rejected with status 400: told to']);
 });
 
-test('keeps partial updates in order when one of them is resent', async () => {
+test('the Elasticsearch sink keeps partial updates in order when one of them is resent', async () => {
   const { server, task } = await stage({ 'write.method': 'upsert' });
   server.busy.add('a');
   await task.put([record(1, 'a', { n: 1, m: 1 }), record(2, 'b', { n: 2 }), record(3, 'a', { n: 3 })]);
@@ -189,14 +189,14 @@ test('keeps partial updates in order when one of them is resent', async () => {
   expect(server.sources).toEqual({ 'orders/a': { n: 3, m: 1 }, 'orders/b': { n: 2 } });
 });
 
-test('skips only the offending document when a whole bulk request is rejected', async () => {
+test('the Elasticsearch sink skips only the offending document when a whole bulk request is rejected', async () => {
   const { server, task, reported } = await stage({ 'key.ignore': 'true' });
   await task.put([0, 1, 2, 3].map((n) => record(n, undefined, { n, isTooLarge: n === 2 })));
   expect(Object.keys(server.sources)).toEqual(['orders/Orders+1+0', 'orders/Orders+1+1', 'orders/Orders+1+3']);
   expect(reported).toEqual(['2 The request failed with status 413: {"error":"too large"}']);
 });
 
-test('the sink task fails when retries are exhausted, or when the error is not caused by a record', async () => {
+test('the Elasticsearch sink task fails when retries are exhausted, or when the error is not caused by a record', async () => {
   const { server, task, reported } = await stage({ 'max.retries': '1', 'schema.ignore': 'true' });
   server.failures.push(500, 500);
   await expect(task.put([record(1, 'a', {})])).rejects.toThrow('status 500');
@@ -211,7 +211,7 @@ test('the sink task fails when retries are exhausted, or when the error is not c
   await expect(slow.task.put([record(1, 'a', {})])).rejects.toThrow('not written within flush.timeout.ms=1:');
 });
 
-test('reports records that cannot become documents, and skips malformed documents if configured to', async () => {
+test('the Elasticsearch sink reports records that cannot become documents, and can be set to skip malformed documents', async () => {
   const { task, reported, logged } = await stage({ 'behavior.on.malformed.documents': 'WARN' });
   await task.put([
     ...[record(1, null, { n: 1 }), record(2, 'a', null), record(3, 'a', 'text'), record(4, 'x'.repeat(513), {})],
@@ -226,7 +226,7 @@ test('reports records that cannot become documents, and skips malformed document
   expect(logged).toEqual(['Skipped a document: Document orders/a was rejected with status 400: told to']);
 });
 
-test('writes each record to a data stream once, with a timestamp', async () => {
+test('the Elasticsearch sink writes each record to a data stream once, with a timestamp', async () => {
   const { server, task } = await stage({
     'data.stream.type': 'logs',
     'data.stream.dataset': 'shop',
@@ -242,7 +242,7 @@ test('writes each record to a data stream once, with a timestamp', async () => {
   expect(server.authorization).toBe('ApiKey abc');
 });
 
-test('interprets a data stream timestamp field in epoch seconds correctly', async () => {
+test('the Elasticsearch sink recognizes a data stream’s timestamp field that is in epoch seconds', async () => {
   const { server, task } = await stage({
     'data.stream.type': 'logs',
     'data.stream.dataset': 'shop',
@@ -253,7 +253,7 @@ test('interprets a data stream timestamp field in epoch seconds correctly', asyn
   expect(times).toEqual([1_767_225_600_000, 1_767_225_600_001]);
 });
 
-test('creates the mapping of an index from the schema, once', async () => {
+test('the Elasticsearch sink creates an index’s mapping from the record schema, once', async () => {
   const valueSchema = { type: 'struct', fields: [{ name: 'n', schema: { type: 'int64' } }] } as const;
   const { server, task } = await stage({ 'connection.username': 'u', 'connection.password': 'p' });
   await task.put([record(1, 'a', { n: 1 }, { valueSchema }), record(2, 'b', { n: 2 }, { valueSchema })]);
@@ -263,7 +263,7 @@ test('creates the mapping of an index from the schema, once', async () => {
   expect(mappingOf({ type: 'array', values: date })).toEqual({ type: 'date' });
 });
 
-test('derives index names and document versions, splits bulk requests, and validates settings', () => {
+test('the Elasticsearch sink derives index names and document versions, splits bulk requests, and validates settings', () => {
   const settings = new Settings(keys, { 'connection.url': 'http://h', 'external.version.header': 'v' });
   const headers = [{ key: 'v', value: '12' }];
   expect(actionOf(record(1, 'a', { n: 1 }, { headers }), settings)?.lines).toBe(

@@ -22,7 +22,7 @@ const options: FollowOptions = {
 
 type Step = 'append' | 'rename' | 'copytruncate' | 'read' | 'close' | 'restart';
 
-test('reads each line exactly once across random rotations and restarts', async () => {
+test('the log follower reads each line exactly once across random file rotations and restarts', async () => {
   const steps = fc.array(
     fc.constantFrom<Step>('append', 'append', 'rename', 'copytruncate', 'read', 'read', 'close', 'restart'),
     { maxLength: 25 },
@@ -80,7 +80,7 @@ test('reads each line exactly once across random rotations and restarts', async 
   );
 }, 60_000);
 
-test('lists a directory once for all of its log files, and again after it changes', async () => {
+test('the log follower lists a directory once for all log files in it, and again after the directory changes', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-folders-'));
   const pathOf = (name: string) => path.join(folder, name);
   const listings = jest.spyOn(fs.promises, 'readdir');
@@ -123,7 +123,7 @@ test.each([
   ['one\ntwo', 'does not end with a newline'],
   ['one\rtwo\r', 'uses carriage returns as line endings'],
   ['one\ntwo\n', undefined],
-])('warns once of an unterminated last line: %j', async (text, problem) => {
+])('the log follower warns once of an unterminated last line: %j', async (text, problem) => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-follow-'));
   const log = path.join(folder, 'a.log');
   const warnings: string[] = [];

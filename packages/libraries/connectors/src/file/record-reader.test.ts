@@ -16,7 +16,7 @@ function read(bytes: Buffer, options: RecordOptions, pieces: readonly number[] =
   return [...records, ...reader.end()];
 }
 
-test('splits lines at LF or CRLF, and accepts a last line without a terminator', () => {
+test('the file reader splits lines at LF or CRLF, and accepts a last line without a terminator', () => {
   const records = read(Buffer.from('one\r\n\ntwo\nthree'), plain);
   expect(records.map(({ text, end }) => [text, end])).toEqual([
     ['one', 5],
@@ -26,7 +26,7 @@ test('splits lines at LF or CRLF, and accepts a last line without a terminator',
   ]);
 });
 
-test('starts a multi-line record at each line that matches the pattern', () => {
+test('the file reader starts a multi-line record at each line that matches the configured pattern', () => {
   const text = 'lost head\n10:00 Error: x\n  at a\n  at b\n10:01 ok\n10:02 end';
   const records = read(Buffer.from(text), { ...plain, start: /^\d\d:/u }, [12, 3, 20]);
   expect(records.map((record) => record.text)).toEqual([
@@ -37,7 +37,7 @@ test('starts a multi-line record at each line that matches the pattern', () => {
   ]);
 });
 
-test('emits the complete lines of an idle file, and holds back the incomplete one', () => {
+test('the file reader emits the complete lines of an idle file, and holds back an incomplete last line', () => {
   const reader = new RecordReader({ ...plain, start: /^\S/u }, 100);
   expect(reader.push(Buffer.from('a\n b\n c'))).toEqual([]);
   expect(reader.flush()).toMatchObject([{ text: 'a\n b', end: 105 }]);
@@ -46,7 +46,7 @@ test('emits the complete lines of an idle file, and holds back the incomplete on
   expect(reader.push(Buffer.from('c\nd\n'))).toMatchObject([{ text: ' cc', end: 109 }]);
 });
 
-test('splits UTF-16 text only at UTF-16 line breaks', () => {
+test('the file reader splits UTF-16 text only at UTF-16 line breaks', () => {
   // U+010A and U+0A00 contain a byte 0A that is not a line break.
   const text = '\uFEFFĊ਀a\nzwei\r\n';
   const little = Buffer.from(text, 'utf16le');
@@ -63,7 +63,7 @@ test.each([
   ['utf-16le', Buffer.from('\uFEFFeins\nzwei\r\n', 'utf16le')],
   ['utf-16be', Buffer.from('\uFEFFeins\nzwei\r\n', 'utf16le').swap16()],
   ['utf-16le without a mark', Buffer.from('eins\nzwei\r\n', 'utf16le')],
-])('detects the encoding %s, even when resuming in the middle of the file', (_, bytes) => {
+])('the file reader detects the encoding %s, even when resuming in the middle of the file', (_, bytes) => {
   const all = read(bytes, plain, [1, 1, 1, 5]);
   expect(all.map((record) => record.text)).toEqual(['eins', 'zwei']);
   const first = all[0]?.end ?? 0;
@@ -71,14 +71,14 @@ test.each([
   expect(rest.map((record) => [record.text, record.end])).toEqual([['zwei', bytes.length]]);
 });
 
-test('resumes from an earlier release’s offset in the middle of a UTF-16 line break', () => {
+test('the file reader resumes from an offset that an earlier release stored in the middle of a UTF-16 line break', () => {
   const bytes = Buffer.from('\uFEFFeins\nzwei\n', 'utf16le');
   const position = bytes.indexOf(10) + 1;
   const reader = new RecordReader(plain, position, bytes.subarray(0, position));
   expect(reader.push(bytes.subarray(position)).map((record) => record.text)).toEqual(['zwei']);
 });
 
-test('preserves and flags text that is not valid in the configured encoding', () => {
+test('the file reader preserves and flags text that is not valid in the configured encoding', () => {
   const bytes = Buffer.concat([Buffer.from('plain\ncaf'), Buffer.from([0xe9, 0x20, 0x80]), Buffer.from(' ☃\n')]);
   expect(read(bytes, plain).map((record) => [record.text, record.isMalformed])).toEqual([
     ['plain', false],

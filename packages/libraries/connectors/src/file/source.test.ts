@@ -63,7 +63,7 @@ class Runtime {
   }
 }
 
-test('recognizes the names of rotated files', () => {
+test('the file source recognizes the names of rotated log files', () => {
   for (const name of [
     'a.log.1',
     'a.log.2.gz',
@@ -88,7 +88,7 @@ test('recognizes the names of rotated files', () => {
   expect([0, 1, 2].filter((task) => isShareOf('/l/app.2026-01-31.log', task, 3))).toEqual(tasks);
 });
 
-test('resumes in the file that contains the stored position, and then reads newer files', () => {
+test('the file source resumes in the file that contains the stored position, and then reads newer files', () => {
   const file = (name: string, modifiedMs: number, isMatch = false) => ({
     path: name,
     file: name,
@@ -134,7 +134,7 @@ test.each([1, 2, 3, 4, 5, 6])(
 );
 
 test.each(['beginning', 'end'])(
-  'reads a log file that has no stored offset from its %s, even while other files rotate',
+  'the file source reads a log file that has no stored offset from its %s, even while other files rotate',
   async (start) => {
     const runtime = new Runtime();
     fs.writeFileSync(pathOf('a.log'), start === 'end' ? 'old\n' : '');
@@ -151,7 +151,7 @@ test.each(['beginning', 'end'])(
   },
 );
 
-test('reads each line once across renames, both while running and while stopped', async () => {
+test('the file source reads each line once when files are renamed, whether it is running or stopped at the time', async () => {
   const runtime = new Runtime();
   fs.writeFileSync(pathOf('a.log.1'), 'oldest\n');
   fs.utimesSync(pathOf('a.log.1'), 1, 1);
@@ -181,7 +181,7 @@ test('reads each line once across renames, both while running and while stopped'
   await task.idle();
 });
 
-test('reads files that are renamed after they are listed and before they are opened', async () => {
+test('the file source reads a file that is renamed between being listed and being opened', async () => {
   const runtime = new Runtime();
   for (const [age, name] of ['a.log', 'a.log.1', 'a.log.2', 'a.log.3'].entries()) {
     fs.writeFileSync(pathOf(name), `generation ${age}\n`);
@@ -195,7 +195,7 @@ test('reads files that are renamed after they are listed and before they are ope
   expect(await task.take(4)).toEqual(['generation 2', 'generation 1', 'generation 0', 'new']);
 });
 
-test('after copytruncate, reads the remaining lines from the copy', async () => {
+test('after a copytruncate rotation, the file source reads the remaining lines from the copy', async () => {
   const runtime = new Runtime();
   fs.writeFileSync(pathOf('a.log'), 'one\ntwo\n');
   const task = await runtime.run({});
@@ -221,7 +221,7 @@ test('a large log file does not delay reading other log files', async () => {
   expect(values.length).toBeLessThan(20_000);
 });
 
-test('reports an unreadable log file without blocking other log files', async () => {
+test('the file source reports an unreadable log file without blocking other log files', async () => {
   const runtime = new Runtime();
   fs.writeFileSync(pathOf('a.log'), 'one\ntwo\n');
   fs.writeFileSync(pathOf('b.log.1.gz'), 'no gzip');
@@ -232,7 +232,7 @@ test('reports an unreadable log file without blocking other log files', async ()
   await expect(singleFile.take(1)).rejects.toThrow('incorrect header check');
 });
 
-test('warns once while no file matches the configured path', async () => {
+test('the file source warns once while no file matches the configured path', async () => {
   const runtime = new Runtime();
   const task = await runtime.run({ files: pathOf('*.log') });
   await task.idle();
@@ -241,7 +241,7 @@ test('warns once while no file matches the configured path', async () => {
   expect(await task.take(1)).toEqual(['one']);
 });
 
-test('tracks the encoding of each file across restarts, and warns once if it cannot be detected', async () => {
+test('the file source tracks each file’s encoding across restarts, and warns once if an encoding cannot be detected', async () => {
   const runtime = new Runtime();
   const wide = (text: string) => Buffer.from(text, 'utf16le');
   fs.writeFileSync(pathOf('wide.log'), wide('\uFEFFone\r\n'));
@@ -254,7 +254,7 @@ test('tracks the encoding of each file across restarts, and warns once if it can
   expect(await (await runtime.run({})).take(1)).toEqual(['zwölf']);
 });
 
-test('after a crash, resumes after the last record that was written to the topic', async () => {
+test('after a crash, the file source resumes after the last record that was written to the topic', async () => {
   const runtime = new Runtime();
   const lines = Array.from({ length: 50 }, (_, index) => `line ${index}${index % 3 === 0 ? '\n  more' : ''}`);
   fs.writeFileSync(pathOf('a.log'), `${lines.join('\n')}\n`);
@@ -278,7 +278,7 @@ test('FileStreamSource uses the same keys, offsets and values as in Kafka', asyn
   expect(runtime.offsets.get(partition)).toMatchObject({ position: 8 });
 });
 
-test('reads CSV rows once across a restart, with their header and line numbers', async () => {
+test('the file source reads CSV rows once across a restart, with their header and line numbers', async () => {
   fs.writeFileSync(
     pathOf('a.csv'),
     Buffer.from('\ufeffOrders\r\nid;note\r\n1;"two\r\nlines"\r\n2;b\r\n3;c\r\n', 'utf16le'),
@@ -299,7 +299,7 @@ test('reads CSV rows once across a restart, with their header and line numbers',
   ]);
 });
 
-test('uses the header of a CSV file that is tailed from its end', async () => {
+test('the file source uses the header row of a CSV file even if it starts reading at the end of the file', async () => {
   fs.writeFileSync(pathOf('a.csv'), 'id,note\n1,a\n');
   const task = await new Runtime().run({ format: 'csv', 'multiline.timeout.ms': '1', 'start.position': 'end' });
   await task.idle();

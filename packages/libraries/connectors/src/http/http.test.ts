@@ -36,7 +36,7 @@ async function serve(reply: Reply): Promise<{ readonly url: string; readonly req
 
 const context = { signal: new AbortController().signal, log: () => undefined };
 
-test('the HTTP source emits new records once, ordered by the offset field, even if values are equal', () => {
+test('the HTTP source emits new records once, ordered by the offset field, even if offset values are equal', () => {
   const values = [
     { t: 3, n: 'c' },
     { t: 1, n: 'a' },
@@ -73,7 +73,7 @@ test('the HTTP source orders timestamp offsets chronologically, regardless of th
   expect(read.map(({ offset }) => offset.offset)).toEqual(times);
 });
 
-test('rejects a pagination link to a different server', () => {
+test('the HTTP source rejects a pagination link to a different server', () => {
   expect(onSameServer('/a?page=2', 'http://h:1/a')).toBe('http://h:1/a?page=2');
   expect(() => onSameServer('http://other/a', 'http://h:1/a')).toThrow('different server');
 });
@@ -148,7 +148,7 @@ test('the HTTP sink retries transient errors, and isolates the rejected record',
   ]);
 });
 
-test('sends an ETag only to the URL that returned it, so that later pages are still read', async () => {
+test('the HTTP source sends an ETag only to the URL that returned it, so that later pages are still read', async () => {
   const orders = [1, 2, 3, 4].map((id) => ({ id }));
   const { url, requests } = await serve(({ url: place, headers }) => {
     const after = Number(new URL(place, 'http://h').searchParams.get('after'));
@@ -164,7 +164,7 @@ test('sends an ETag only to the URL that returned it, so that later pages are st
   expect(requests.map(({ headers }) => headers['if-none-match'])).toEqual([undefined, undefined, undefined, '"7"']);
 });
 
-test('follows Link headers through the pages, and emits only changed pages', async () => {
+test('the HTTP source follows Link headers through the pages, and emits only changed pages', async () => {
   let second = 'b';
   const { url, requests } = await serve(({ url: place, headers }) => {
     const [value, next] = place === '/' ? ['a', '/2'] : [second, '/2'];
@@ -186,7 +186,7 @@ test('follows Link headers through the pages, and emits only changed pages', asy
   expect(requests).toHaveLength(6);
 });
 
-test('warns once of a response that lacks the configured records path', async () => {
+test('the HTTP source warns once of a response that lacks the configured records path', async () => {
   const { url } = await serve(() => ({ body: { data: [1] } }));
   const task = httpSource.createTask() as SourceTask;
   const warnings: string[] = [];
@@ -197,7 +197,7 @@ test('warns once of a response that lacks the configured records path', async ()
   expect(warnings).toEqual([`Read no records from ${url}: the response has nothing at records.path=dta`]);
 });
 
-test('warns once of a record without the offset field, and writes the other records', async () => {
+test('the HTTP source warns once of a record without the offset field, and writes the other records', async () => {
   const { url } = await serve(() => ({ body: [{ id: 1 }, { name: 'x' }, { id: 2 }] }));
   const task = httpSource.createTask() as SourceTask;
   const offsets = () => Promise.resolve([undefined]);
@@ -210,7 +210,7 @@ test('warns once of a record without the offset field, and writes the other reco
   ]);
 });
 
-test('decodes responses with their charset, and follows redirects on the same server', async () => {
+test('the HTTP source decodes responses with their charset, and follows redirects on the same server', async () => {
   const body = Buffer.from('["é"]', 'latin1');
   const server = http.createServer((request, response) => {
     if (request.url === '/') response.writeHead(307, { location: '/new' }).end();
@@ -225,7 +225,7 @@ test('decodes responses with their charset, and follows redirects on the same se
   server.closeAllConnections();
 });
 
-test('treats a 404 as a record error only if the server accepts other records', async () => {
+test('the HTTP sink treats a 404 as a record error only if the server accepts other records', async () => {
   const put = async (rejected: readonly string[]): Promise<readonly unknown[]> => {
     const { url } = await serve(({ body }) => (rejected.includes(body) ? { status: 404 } : {}));
     const task = httpSink.createTask() as SinkTask;
@@ -290,7 +290,7 @@ describe('a server that fails on one record', () => {
   };
   const isBadBody = (body: string) => /cut|crash/.test(body);
 
-  test('reports the one record on which the server fails, and delivers the others', async () => {
+  test('the HTTP sink reports the one record on which the server fails, and delivers the others', async () => {
     expect(await sent(['a', 'cut', 'b', 'c', 'crash'], isBadBody)).toEqual({
       // The last record is sent again to verify that the server works.
       taken: '["a"] ["b"] ["c"] ["c"]',
@@ -300,12 +300,12 @@ describe('a server that fails on one record', () => {
     expect((await sent(['cut', 'crash', 'a'], isBadBody)).reported).toEqual(['cut', 'crash']);
   });
 
-  test('does not report a record as invalid if the server fails on all records', async () => {
+  test('the HTTP sink does not report a record as invalid if the server fails on all records', async () => {
     const { taken, reported, failure } = await sent(['crash', 'cut'], isBadBody);
     expect([taken, reported, failure]).toEqual(['', [], 'POST URL failed with status 500 ']);
   });
 
-  test('retries a temporarily failing record, and then resends the newer records', async () => {
+  test('the HTTP sink retries a temporarily failing record, and then resends the newer records', async () => {
     expect(await sent(['a', 'b', 'c'], (body, times) => body.length > 5 || (body === '["b"]' && times < 4))).toEqual({
       taken: '["a"] ["c"] ["b"] ["c"]',
       reported: [],
@@ -314,7 +314,7 @@ describe('a server that fails on one record', () => {
   });
 });
 
-test('resumes correctly among 20,000 records with the same offset value', () => {
+test('the HTTP source resumes correctly among 20,000 records with the same offset value', () => {
   const values = Array.from({ length: 20_000 }, (_, n) => ({ t: 1, n }));
   const records = newRecords(values, 't', {});
   expect(records.at(-1)?.offset.seen).toHaveLength(20_000);

@@ -221,7 +221,7 @@ async function start(
 
 const PARTITIONS = [0, 1].map((partition) => ({ topic: 't', partition }));
 
-test('round-trips Avro files', () => {
+test('round-trips the Avro files that Iceberg metadata uses', () => {
   const schema = {
     type: 'record',
     name: 'r',
@@ -242,7 +242,7 @@ test('round-trips Avro files', () => {
   expect(() => readAvro(file.subarray(0, -1))).toThrow('is a corrupt Avro file');
 });
 
-test('creates a column for each record field, and adds columns for new fields', async () => {
+test('the Iceberg sink creates a column for each record field, and adds columns for new fields', async () => {
   const lake = new FakeLakehouse();
   const { task, rejected } = await start(lake);
   await task.open(PARTITIONS);
@@ -274,7 +274,7 @@ test('creates a column for each record field, and adds columns for new fields', 
   ]);
 });
 
-test('fails on a missing Iceberg table unless auto-creation is enabled', async () => {
+test('the Iceberg sink fails on a missing table unless auto-creation is enabled', async () => {
   await expect(start(new FakeLakehouse(), { createsTables: false })).rejects.toThrow(
     'Table lake.t does not exist. Create it, or set iceberg.tables.auto-create-enabled=true',
   );
@@ -294,7 +294,7 @@ test('only one of two tasks with the same partition can commit to an Iceberg tab
   expect(await lake.rows('lake.t')).toEqual([{ id: 0 }, { id: 1 }]);
 });
 
-test('does not apply the offsets of a deleted topic to a recreated topic', async () => {
+test('the Iceberg sink does not apply the offsets of a deleted topic to a recreated topic', async () => {
   const lake = new FakeLakehouse();
   const begin = async (topicId?: string) => {
     const { task } = await start(lake);
@@ -310,7 +310,7 @@ test('does not apply the offsets of a deleted topic to a recreated topic', async
   expect(await ids()).toEqual([0, 1, 2, 3, 4]);
 });
 
-test('does not repeat a table commit whose response was lost', async () => {
+test('the Iceberg sink does not repeat a table commit whose response was lost', async () => {
   const lake = new FakeLakehouse();
   const { task } = await start(lake);
   await task.open(PARTITIONS);
@@ -339,7 +339,7 @@ test('merges small Iceberg manifests and preserves the sequence numbers of their
   expect(joined.map((item) => Number(item.sequence_number)).sort()).toEqual([1, 2, 3, 4, 5]);
 });
 
-test('writes each record to the table exactly once, wherever a task is interrupted', async () => {
+test('the Iceberg sink writes each record to the table exactly once, wherever a task is interrupted', async () => {
   const tables = ['lake.a', 'lake.b'];
   const run = async (interruptions: readonly (readonly [number, boolean])[], size: number, maxBytes: number) => {
     const lake = new FakeLakehouse();
@@ -393,7 +393,7 @@ test('parses partition fields, and hashes buckets as the Iceberg specification r
   expect(murmur3(Buffer.from('2200000000000000', 'hex'))).toBe(2017239379);
 });
 
-test('routes records to tables by topic, by field value, and by a table name in a field', () => {
+test('the Iceberg sink routes records to tables by topic, by field value, and by a table name in a field', () => {
   const to = (options: Partial<RouteOptions>, config = {}) =>
     routesOf({ tables: [], field: undefined, isDynamic: false, ...options }, config).route(
       record(0, { kind: { of: 'Lake.Clicks' } }, { topic: 'shop.orders' }),
@@ -405,7 +405,7 @@ test('routes records to tables by topic, by field value, and by a table name in 
   expect(to({ tables: ['a.b'], field: 'other' }, patterns)).toEqual([]);
 });
 
-test('reports a record that names no table, and writes the others', async () => {
+test('the Iceberg sink reports a record that names no target table, and writes the other records', async () => {
   const lake = new FakeLakehouse();
   const { task, rejected } = await start(lake, { createsTables: false }, { tables: [], field: 'to', isDynamic: true });
   await task.open(PARTITIONS);
@@ -426,7 +426,7 @@ test('reports a record that names no table, and writes the others', async () => 
   expect((await task.flush())[0]?.offset).toBe(2n);
 });
 
-test('accepts timestamps in both epoch seconds and epoch milliseconds', () => {
+test('the Iceberg sink accepts timestamps in both epoch seconds and epoch milliseconds', () => {
   const fields = (['timestamptz', 'date'] as const).map((type, id) => ({ id, name: type, type, required: false }));
   const rowAt = (at: number) => rowFor({ type: 'struct', fields }, { timestamptz: at, date: at });
   const micros = 1_767_225_600_000_000n;

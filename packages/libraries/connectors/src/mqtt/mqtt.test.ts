@@ -15,7 +15,7 @@ import { Deliveries } from './deliveries';
 import { messageOf, mqttSink } from './sink';
 import { mqttSource } from './source';
 
-test('drops a redelivered MQTT message only if it was never acknowledged', () => {
+test('the MQTT source drops a redelivered message as a duplicate only if the message was never acknowledged', () => {
   const deliveries = new Deliveries();
   const outcomes = [1, 2, 3].map((id) => deliveries.received(id, false));
   deliveries.stored(2, true);
@@ -27,7 +27,7 @@ test('drops a redelivered MQTT message only if it was never acknowledged', () =>
   expect(deliveries.received(1, false)).toBe('new');
 });
 
-test('converts MQTT payloads and topic names', () => {
+test('converts MQTT payloads to and from record values, and MQTT topic names to valid topic names', () => {
   const read = (text: string, format = 'json') => readPayload(Buffer.from(text), format).value;
   expect([read('{"t": 21.5}'), read('ON'), read('7', 'text'), read('é', 'bytes')]).toEqual([
     ...[{ t: 21.5 }, 'ON', '7', Buffer.from('é')],
@@ -128,7 +128,7 @@ class Broker {
   }
 }
 
-test('writes an MQTT message once and acknowledges it after the commit, even across a reconnect', async () => {
+test('the MQTT source writes a message once and acknowledges it after the commit, even across a reconnect', async () => {
   const broker = new Broker();
   const url = await broker.start();
   const stopped = new AbortController();
@@ -192,7 +192,7 @@ async function startSink(broker: Broker, more: Readonly<Record<string, string>> 
   return { task, reported, logged, published };
 }
 
-test('the MQTT sink respects the limits that the broker announces', async () => {
+test('the MQTT sink respects the limits that the MQTT broker announces', async () => {
   const broker = new Broker();
   broker.limits = { maximumPacketSize: 200, maximumQoS: 0, retainAvailable: false, receiveMaximum: 1 };
   const { task, reported, logged, published } = await startSink(broker, { 'mqtt.retain': 'true' });
@@ -205,7 +205,7 @@ test('the MQTT sink respects the limits that the broker announces', async () => 
   await broker.stop();
 });
 
-test('retries an exceeded MQTT quota, and treats other rejections and disconnects as record errors', async () => {
+test('the MQTT sink retries when a quota is exceeded, and treats other rejections and disconnects as record errors', async () => {
   const broker = new Broker();
   let isFull = true;
   broker.confirm = ({ payload }) => ({ quota: isFull ? 0x97 : 0, invalid: 0x99, fine: 0 })[payload.toString()];
@@ -232,7 +232,7 @@ test('retries an exceeded MQTT quota, and treats other rejections and disconnect
   await broker.stop();
 });
 
-test('reports a record error for an MQTT topic that lacks the level used in the topic name', async () => {
+test('the MQTT source reports a record error if an MQTT topic lacks the level that the target topic name needs', async () => {
   const broker = new Broker();
   const context: SourceTaskContext = {
     signal: new AbortController().signal,

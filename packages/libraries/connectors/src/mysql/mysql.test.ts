@@ -126,7 +126,7 @@ test('after a restart, the MySQL source writes only the records that are missing
   expect(() => resumePointOf({ lsn: '0/1' })).toThrow('not a binary log position');
 });
 
-test('omits the history rows of a system-versioned table', () => {
+test('the MySQL source omits the history rows of a system-versioned table', () => {
   const forever = '2038-01-19 03:14:07.999999';
   const hidden = historyOf(['id', 'row_start', 'row_end'], [0, 2], new Map([['id', { isRowEnd: false }]]));
   expect(hidden).toEqual({ end: 2, shown: 1 });

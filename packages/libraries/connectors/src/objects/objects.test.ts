@@ -27,7 +27,7 @@ const record = (offset: number, value: unknown, more: Partial<SinkRecord> = {}):
   ...more,
 });
 
-test('JSON output encodes dates and bytes, and preserves large integers', () => {
+test('the object sink’s JSON output encodes dates and bytes, and preserves large integers', () => {
   const value = {
     small: 5n,
     large: 2n ** 63n - 1n,
@@ -42,7 +42,7 @@ test('JSON output encodes dates and bytes, and preserves large integers', () => 
   expect(toJson(undefined)).toBe('null');
 });
 
-test('formats time-based directory names in the given time zone', () => {
+test('the object sink formats time-based directory names in the given time zone', () => {
   const timeMs = Date.UTC(2026, 11, 31, 23, 4, 5);
   expect(timeFolders("'year'=YYYY/'month'=MM/'day'=dd/'hour'=HH", 'UTC')(timeMs)).toBe(
     'year=2026/month=12/day=31/hour=23',
@@ -51,7 +51,7 @@ test('formats time-based directory names in the given time zone', () => {
   expect(timeFolders('', 'UTC')(timeMs)).toBe('');
 });
 
-test('rotates a file by record count, by record time and by age', () => {
+test('the object sink rotates a file by record count, by record time and by age', () => {
   const rules = { records: 3, bytes: 1e9, spanMs: 10_000, ageMs: 60_000 };
   const bounds = (ranges: { readonly next: bigint }[]) => ranges.map((range) => Number(range.next));
   const rotation = new PartitionRotation(rules);
@@ -138,7 +138,7 @@ test('Parquet output preserves numeric precision according to the column type', 
   );
 });
 
-test('the directory store replaces an object without leaving temporary files', async () => {
+test('the local directory store replaces an object without leaving temporary files', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-objects-'));
   const store = new FolderStore(folder);
   await store.put('a/b.json', Buffer.from('old'));
@@ -148,7 +148,7 @@ test('the directory store replaces an object without leaving temporary files', a
   fs.rmSync(folder, { recursive: true });
 });
 
-test('shortens names that are too long for a directory, and keeps them distinct', async () => {
+test('the local directory store shortens file names that are too long, and keeps them distinct', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-objects-'));
   const store = new FolderStore(folder);
   const names = ['a', 'b'].map((end) => `${'t'.repeat(240)}${end}+0+0000000000-0000000009.json`);
@@ -158,7 +158,7 @@ test('shortens names that are too long for a directory, and keeps them distinct'
   fs.rmSync(folder, { recursive: true });
 });
 
-test('detects an S3 error in a 200 response, and limits object keys to 1,024 bytes', async () => {
+test('the S3 store detects an error in the body of a 200 response, and limits object keys to 1,024 bytes', async () => {
   const responses = [
     '<?xml version="1.0"?>\n<Error><Code>InternalError</Code><Message>try again</Message></Error>',
     '',
@@ -241,7 +241,7 @@ async function started(
   return task;
 }
 
-test('reports records that cannot be encoded in the file format or in a file name, and writes the others', async () => {
+test('the object sink reports records that it cannot encode or name a file for, and writes the other records', async () => {
   const store = Object.assign(new FailingStore(), {
     faultOf: (name: string) => (name.includes('long') ? 'the name is too long' : undefined),
   });
@@ -266,7 +266,7 @@ test('reports records that cannot be encoded in the file format or in a file nam
   expect((await task.flush())[0]?.offset).toBe(4n);
 });
 
-test('warns once of a timestamp field without a valid timestamp', async () => {
+test('the object sink warns once of a record whose timestamp field holds no valid timestamp', async () => {
   const [store, warnings] = [new FailingStore(), [] as string[]];
   const task = await started(store, 3, () => {}, { timeField: 'at', log: (text) => void warnings.push(text) });
   await task.open([{ topic: 't', partition: 0 }]);
@@ -299,7 +299,7 @@ test('a recreated topic does not overwrite the files of the deleted topic', asyn
   ]);
 });
 
-test('reads a topic that was recreated while no task ran from its start, into separate files', async () => {
+test('the object sink reads a topic that was recreated while no task ran from its start, and writes separate files', async () => {
   const store = new FailingStore();
   const positions: number[] = [];
   const begin = async (topicId?: string) => {
@@ -335,7 +335,7 @@ test('a stalled sink task stops writing after another task has taken over its pa
   ]);
 });
 
-test('writes each record to exactly one file, for any crash point and any file boundaries', async () => {
+test('the object sink writes each record to exactly one file, for any crash point and any file boundaries', async () => {
   const run = async (crashes: readonly number[], sizes: readonly number[]) => {
     const store = new FailingStore();
     let sizeAt = 0;

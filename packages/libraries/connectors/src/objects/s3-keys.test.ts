@@ -21,7 +21,7 @@ test.each<[ConnectorConfig, object]>([
   ],
   [{ 's3.path.style.access.enabled': 'False' }, { pathStyle: false }],
   [{ 'format.class': 'io.confluent.connect.s3.format.json.JsonFormat', 's3.compression.type': 'none' }, {}],
-])('the S3 sink accepts %j', (config, expected) => {
+])('the S3 sink accepts the settings %j', (config, expected) => {
   expect(rejectedIn(bucketKeys, config)).toEqual([]);
   expect(bucketOptions(new Settings(bucketKeys, { 's3.bucket.name': 'b', ...config }))).toMatchObject(expected);
 });

@@ -56,7 +56,7 @@ test('preserves the precision of PostgreSQL values', () => {
   expect(valueOf(1700, '0.10')).toBe('0.10');
 });
 
-test('a poll resumes after the last row, even among rows with the same timestamp', () => {
+test('a polling query resumes after the last row read, even among rows with the same timestamp', () => {
   const columns = { incrementing: 'id', timestamps: [{ name: 'at' }] };
   const { text, values } = pollStatement(
     '"t"',
@@ -69,7 +69,7 @@ test('a poll resumes after the last row, even among rows with the same timestamp
   expect(values).toEqual(['x', '(0,1)', 'now', 5]);
 });
 
-test('determines which transactions a snapshot includes, across transaction id wraparound', () => {
+test('determines which transactions a PostgreSQL snapshot includes, across transaction id wraparound', () => {
   const seen = seenBy('4294967290:4294967300:4294967292,4294967297');
   const ids = [4294967289, 4294967290, 4294967292, 4294967295, 0, 1, 3, 4, 5];
   expect(ids.map((id) => seen(id))).toEqual([true, true, false, true, true, false, true, false, false]);
@@ -131,7 +131,7 @@ describe('pgoutput', () => {
     expect(change('D', 'K', tuple('é', null))).toMatchObject({ kind: 'delete', before: ['é', null] });
   });
 
-  test('parses LSNs and keepalives, and encodes status updates', () => {
+  test('parses PostgreSQL LSNs and replication keepalives, and encodes standby status updates', () => {
     expect(formatLsn(parseLsn('16/B374D848'))).toBe('16/B374D848');
     const status = statusUpdate(parseLsn('1/2'), Date.UTC(2000, 0, 1, 0, 0, 1));
     expect([status.readBigUInt64BE(9), status.readBigInt64BE(25)]).toEqual([(1n << 32n) + 2n, 1_000_000n]);
@@ -146,7 +146,7 @@ describe('pgoutput', () => {
   });
 });
 
-test('confirms the WAL only up to the first transaction with an unwritten record', () => {
+test('the PostgreSQL source confirms the WAL only up to the first transaction with a record not yet written to its topic', () => {
   const confirmations = new Confirmations();
   confirmations.finished(undefined, 10n);
   expect(confirmations.confirmed).toBe(10n);
@@ -161,7 +161,7 @@ test('confirms the WAL only up to the first transaction with an unwritten record
   expect(confirmations.confirmed).toBe(40n);
 });
 
-test('omits an unchanged TOAST value that is unavailable from both the row and its schema', () => {
+test('the PostgreSQL source omits an unavailable, unchanged TOAST value from both the row and the row’s schema', () => {
   const columns = [eventColumn('id', 23, 'integer', true), eventColumn('body', 25, 'text', false)];
   const table = { schema: 'public', name: 't', topic: 't', columns, sourceFields: SOURCE_FIELDS };
   const namesOf = (schema: Schema | undefined) => schema?.fields?.map(({ name }) => name);
@@ -176,7 +176,7 @@ test('omits an unchanged TOAST value that is unavailable from both the row and i
   expect(namesOf(change?.valueSchema?.fields?.find(({ name }) => name === 'after')?.schema)).toEqual(['id']);
 });
 
-test('detects rows that are changed again by later replication messages', () => {
+test('the PostgreSQL source detects rows that are changed again by later replication messages', () => {
   const columns = [eventColumn('id', 23, 'integer', true), eventColumn('n', 25, 'text', false)];
   const table = { schema: 'public', name: 't', topic: 't', columns, sourceFields: SOURCE_FIELDS };
   const update = (id: string, before?: string) => ({
@@ -203,7 +203,7 @@ test('adds a remedy to PostgreSQL replication errors', () => {
   expect(explain('syntax error')).toBe('syntax error');
 });
 
-test('emits a tombstone and a new row when a primary key changes', () => {
+test('the PostgreSQL source emits a tombstone and a new row when a primary key changes', () => {
   const columns = [eventColumn('id', 23, 'integer', true), eventColumn('n', 25, 'text', false)];
   const table = { schema: 'public', name: 't', topic: 't', columns, sourceFields: SOURCE_FIELDS };
   const rows = new TableEvents(table, 'rows');
@@ -220,7 +220,7 @@ test('emits a tombstone and a new row when a primary key changes', () => {
   expect(tombstone).toEqual({ topic: 't', timestampMs: 5, key: { id: 2 }, keySchema: change?.keySchema });
 });
 
-test('compares primary keys without losing digits or bytes', () => {
+test('the PostgreSQL source compares primary keys without losing digits or bytes', () => {
   expect(identityOf([9007199254740993n])).not.toBe(identityOf([9007199254740992n]));
   expect(identityOf([Buffer.from([0xff])])).not.toBe(identityOf([Buffer.from([0xfe])]));
   expect(identityOf([new Date(1)])).not.toBe(identityOf([new Date(2)]));
@@ -232,7 +232,7 @@ test('compares primary keys without losing digits or bytes', () => {
   expect(rows.events('u', one, next, originOf('0/1', 7, 5))).toHaveLength(2);
 });
 
-test('names topics after tables, and never maps two tables to one topic', () => {
+test('the PostgreSQL source names topics after tables, and never maps two tables to one topic', () => {
   expect([topicOf('db.', 'shop.orders'), topicOf('', 'order items'), topicOf('', '订单')]).toEqual([
     ...['db.shop.orders', 'order_u0020items', '_u8ba2_u5355'],
   ]);
@@ -240,7 +240,7 @@ test('names topics after tables, and never maps two tables to one topic', () => 
   expect([long.map(({ length }) => length), new Set(long).size]).toEqual([[249, 249], 2]);
 });
 
-test('collapses the changes of a row into at most one delete and one write, grouped by column set', () => {
+test('the PostgreSQL sink collapses a row’s changes into at most one delete and one write, grouped by column set', () => {
   const options = { keyMode: 'record_key' as const, keyFields: ['id'], deletes: true, fields: [] };
   const change = (key: number, value: unknown) =>
     rowOf(
@@ -279,11 +279,11 @@ test('collapses the changes of a row into at most one delete and one write, grou
   );
 });
 
-test('names the replication slot after its connector', () => {
+test('the PostgreSQL source names its replication slot after the connector', () => {
   expect(slotOf('My orders-1')).toBe('barnabas_my_orders_1');
 });
 
-test('warns of entries in table.include.list that the source cannot capture', () => {
+test('the PostgreSQL source warns of entries in table.include.list that it cannot capture', () => {
   const relation = (name: string, more: Partial<Relation> = {}): Relation => ({
     schema: 'public',
     name,
@@ -310,7 +310,7 @@ test('warns of entries in table.include.list that the source cannot capture', ()
   ]);
 });
 
-test('selects tables by the patterns in the include list', () => {
+test('the PostgreSQL source selects tables by the patterns in table.include.list', () => {
   const matches = ['public.orders', 'public.items', 'shop.orders', 'shop.items'].filter((name) =>
     isListed(name, ['orders', 'shop.i*']),
   );

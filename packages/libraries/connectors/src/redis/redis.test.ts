@@ -246,7 +246,7 @@ test('the Redis sink resumes from the offset stored in Redis, and fences a secon
   ]);
 });
 
-test('writes the records of a recreated topic although its offsets restart', async () => {
+test('the Redis sink writes the records of a recreated topic although the topic’s offsets start again', async () => {
   const { server, uri } = await serve();
   const { task } = await startSink({ 'redis.uri': uri });
   await task.put([record(7, 'a', { n: 1 })]);
@@ -269,7 +269,7 @@ test('the Redis sink does not apply the offset of a deleted topic to a recreated
   expect([server.strings.get(OFFSET), (await start('two')).sought]).toEqual(['1', [1n]]);
 });
 
-test('reports a record that Redis rejects, or fails and restarts at that record', async () => {
+test('the Redis sink reports a record that Redis rejects if errors are tolerated, and otherwise fails and restarts there', async () => {
   const { server, uri } = await serve();
   server.strings.set('jobs', 'no stream');
   const config = { 'redis.uri': uri };
@@ -284,7 +284,7 @@ test('reports a record that Redis rejects, or fails and restarts at that record'
 });
 
 test.each(['NOPERM No permissions to access a key', 'ERR Protocol error: invalid bulk length'])(
-  'reports a record that aborts the Redis transaction, and writes the others: %s',
+  'the Redis sink reports a record that aborts the Redis transaction, and writes the others: %s',
   async (rejection) => {
     const { server, uri } = await serve();
     const { task, reported } = await startSink({ 'redis.uri': uri, 'redis.type': 'STRING' });
@@ -295,7 +295,7 @@ test.each(['NOPERM No permissions to access a key', 'ERR Protocol error: invalid
   },
 );
 
-test('retries without duplicates or record errors while Redis is out of memory', async () => {
+test('the Redis sink retries without duplicates or record errors while Redis is out of memory', async () => {
   const { server, uri } = await serve();
   const { task, reported } = await startSink({ 'redis.uri': uri });
   const records = Array.from({ length: 1_500 }, (_, offset) => record(offset, 'a', { n: offset }));
@@ -309,12 +309,12 @@ test('retries without duplicates or record errors while Redis is out of memory',
   expect(server.stream('jobs').entries.map(([, [, n]]) => Number(n))).toEqual(records.map((_, offset) => offset));
 });
 
-test('reads a binary stream entry as bytes', () => {
+test('the Redis source reads a binary stream entry as bytes', () => {
   const fields = [Buffer.from('photo'), Buffer.from([0xff, 0xd8])];
   expect(recordOf('s', { id: '1-0', fields }).value).toEqual({ id: '1-0', stream: 's', body: { photo: fields[1] } });
 });
 
-test('writes values as Redis strings, hashes, JSON or stream entries', () => {
+test('the Redis sink writes values as Redis strings, hashes, JSON or stream entries', () => {
   const commands = (type: string, value: unknown, more = {}, key: unknown = 'k') =>
     commandsOf(record(0, key, value), new Settings(dataKeys, { 'redis.type': type, ...more })).map((command) =>
       command.map(String).join(' '),

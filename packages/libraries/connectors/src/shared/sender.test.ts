@@ -39,7 +39,7 @@ function start(publish: (value: number) => Promise<void>) {
   return { put, reported, sent };
 }
 
-test('a retried call sends only the messages that the broker has not accepted', async () => {
+test('a sink’s retried put() resends only the messages that the external message broker has not accepted', async () => {
   let capacity = 2;
   const full = Object.assign(new Error('full'), { retriable: true });
   const { put, reported, sent } = start((value) => {
@@ -53,7 +53,7 @@ test('a retried call sends only the messages that the broker has not accepted', 
 });
 
 test.each([true, false])(
-  'isolates the message that makes the broker disconnect (reason given: %s)',
+  'a sink finds and reports the one message that makes the external broker disconnect (broker gives a reason: %s)',
   async (hasReason) => {
     let isBroken = false;
     const { put, reported } = start(async (value) => {

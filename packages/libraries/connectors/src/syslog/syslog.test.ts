@@ -5,7 +5,7 @@ import { syslogSource } from './source';
 
 const now = new Date(2026, 0, 2);
 
-test('parses RFC 5424 messages', () => {
+test('parses RFC 5424 syslog messages', () => {
   const text =
     '<165>1 2026-10-11T22:14:15.003Z host.example app 123 ID47 [a@1 x="1 \\"two\\"\\]" y=""][b@1] \uFEFFAn event\nof two lines';
   expect(parseSyslog(text, now)).toEqual({
@@ -22,7 +22,7 @@ test('parses RFC 5424 messages', () => {
   expect(parseSyslog('<13>1 - - - - - -', now)).toMatchObject({ timestamp: null, host: null, data: null, message: '' });
 });
 
-test('parses RFC 3164 messages and common device variants', () => {
+test('parses RFC 3164 syslog messages and common device variants', () => {
   expect(parseSyslog("<34>Dec 31 22:14:15 mymachine su[7]: 'su root' failed", now)).toMatchObject({
     facility: 4,
     severity: 2,

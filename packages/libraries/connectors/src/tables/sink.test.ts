@@ -57,7 +57,7 @@ function fakeDatabase(written: string[]): SinkDatabase {
   };
 }
 
-test('splits an oversized batch, and reports only the records that the database rejects', async () => {
+test('the table sink splits an oversized batch, and reports only the records that the database rejects', async () => {
   const [written, reported]: [string[], string[]] = [[], []];
   const task = new TableSinkTask(sinkKeys, () => Promise.resolve(fakeDatabase(written)));
   await task.start(
@@ -128,7 +128,7 @@ test('the table sink does not apply the offset of a deleted topic to a recreated
   expect([...rows.keys()]).toEqual(['t/0', 't/-1']);
 });
 
-test('warns once per binary column of text that looks like base64', async () => {
+test('the table sink warns once per binary column of text that looks like base64', async () => {
   const [written, warnings]: [string[], string[]] = [[], []];
   const task = new TableSinkTask(sinkKeys, () => Promise.resolve(fakeDatabase(written)));
   const log = (text: string) => void warnings.push(text);
@@ -152,7 +152,7 @@ test('warns once per binary column of text that looks like base64', async () => 
   expect(warnings).toEqual([expect.stringContaining('Binary column b of "t" received text that looks like base64')]);
 });
 
-test('distinguishes record errors from database errors by error code', () => {
+test('the table sink distinguishes record errors from database errors by error code', () => {
   const codes = ['22001', '23514', '54000', '44000', 'P0001', 'SHOP1', '42703'];
   expect(codes.map((code) => isDataError({ code }))).toEqual(codes.map(() => true));
   const others = ['42501', '57P01', '53300', '40P01', '08006', 'XX000', '25006', 'ECONNRESET', 'EPIPE', undefined];

@@ -1,6 +1,6 @@
 import { SuspendedTables } from './suspended-tables';
 
-test('backs off from an unreadable table, and shows that in the status until it is readable', () => {
+test('a source backs off from an unreadable database table, and lists it in the task status until it is readable', () => {
   const statuses: (string | undefined)[] = [];
   const suspended = new SuspendedTables({ log: () => undefined, retrying: (text) => statuses.push(text) }, 60_000);
   suspended.add('shop.a', new Error('denied'));

@@ -168,7 +168,7 @@ test('Avro compatibility results match those of avsc', () => {
   );
 });
 
-test('parses arbitrary text as an Avro schema or rejects it with an error', () => {
+test('arbitrary text either parses as an Avro schema or is rejected with an error', () => {
   const text = fc.oneof(fc.json(), fc.string(), fc.mixedCase(fc.constant('{"type":"record","name":"R","fields":[]}')));
   fc.assert(
     fc.property(text, (given) => {
@@ -202,9 +202,14 @@ test.each<[reader: unknown, writer: unknown, isCompatible: boolean]>([
   [longType('local-timestamp-millis'), longType('timestamp-millis'), true],
   [longType('timestamp-millis'), 'long', true],
   [longType('unknown'), longType('timestamp-millis'), true],
-])('checks whether the Avro logical type %j can read %j (%s)', (reader, writer, isCompatible) => {
-  expect(avro.problems(parse(recordWith(reader)), parse(recordWith(writer)), names)).toHaveLength(isCompatible ? 0 : 1);
-});
+])(
+  'checks whether a reader with the Avro logical type %j can read %j (compatible: %s)',
+  (reader, writer, isCompatible) => {
+    expect(avro.problems(parse(recordWith(reader)), parse(recordWith(writer)), names)).toHaveLength(
+      isCompatible ? 0 : 1,
+    );
+  },
+);
 
 test('ignores comments in an Avro schema, except inside strings', () => {
   const text = fc.string({ unit: fc.constantFrom('/', '*', '"', '\\', 'a') });

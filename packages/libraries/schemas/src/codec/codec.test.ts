@@ -41,7 +41,7 @@ const json = jsonCodec({
   text: '{"type":"object","properties":{"id":{"$ref":"id.json"}},"required":["id"]}',
 });
 
-test('round-trips an Avro value', () => {
+test('encodes an Avro value and decodes it unchanged', () => {
   const plain = { customer: 'ann', amount: '-12.34', photo: Buffer.from([0, 255]), status: 'PAID' };
   const value = { id: 9007199254740993n, ...plain, at: 1_700_000_000_123, tags: { a: 1, b: 'x' } };
   expect(avro.decode(avro.encode(value))).toEqual(value);
@@ -87,7 +87,7 @@ test('treats an Avro map as a map even if its only key is the name of a union br
   expect(() => codec.encode({ map: { a: 'x' } })).toThrow('field a must be an integer (int)');
 });
 
-test('round-trips a Protobuf value', () => {
+test('encodes a Protobuf value and decodes it unchanged', () => {
   const value = {
     id: 9007199254740993n,
     items: [{ name: 'bolt' }],
@@ -140,7 +140,7 @@ test.each<[value: unknown, codec: ValueCodec, why: string]>([
   expect(() => codec.encode(value)).toThrow(reason);
 });
 
-test('writes the schema id before the value', () => {
+test('an encoded value starts with its schema id', () => {
   const bytes = withHeader(258, writeIndexes([1, 70]), Buffer.from('x'));
   expect(bytes.toString('hex')).toBe('0000000102' + '04028c01' + '78');
   expect(headerOf(bytes)?.id).toBe(258);
@@ -148,7 +148,7 @@ test('writes the schema id before the value', () => {
   expect([headerOf(Buffer.from('{"id":1}')), headerOf(Buffer.from([0, 1]))]).toEqual([undefined, undefined]);
 });
 
-test('decodes arbitrary bytes or rejects them with an error', () => {
+test('arbitrary bytes either decode as a value or are rejected with an error', () => {
   const bytes = fc.uint8Array({ maxLength: 40 });
   fc.assert(
     fc.property(bytes, (given) => {

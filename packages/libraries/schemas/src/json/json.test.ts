@@ -120,7 +120,7 @@ test.each([
   expect(() => json.parse({ text: given, references: [] }, true)).toThrow(reason);
 });
 
-test('accepts patterns in the regular expression dialects of other clients', () => {
+test('JSON Schema patterns may use the regular expression dialects of other clients', () => {
   for (const pattern of ['^[\\w\\-]+$', '(?i)abc', '(?P<year>\\d{4})', 'a++', '(?>a|b)c']) {
     expect(json.parse({ text: JSON.stringify({ pattern }), references: [] }, true)).toBeDefined();
   }

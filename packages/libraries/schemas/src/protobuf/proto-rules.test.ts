@@ -28,7 +28,7 @@ test.each([
   ['enum E { option allow_alias = true; X = 0; }', 'allow_alias'],
   ['enum E { X = 0; } enum F { X = 0; }', '"X" is already defined in "p"'],
   ['enum E { reserved 1; X = 0; Y = 1; }', 'reserved number 1'],
-])('rejects %s, as protoc does', (text, reason) => {
+])('rejects the Protobuf definition %s, as protoc does', (text, reason) => {
   expect(() => parse(text)).toThrow(reason);
 });
 
@@ -40,7 +40,7 @@ test('accepts the schemas that protoc accepts for each syntax version', () => {
   );
 });
 
-test('still parses a Protobuf schema that was registered before a rule existed', () => {
+test('still parses a Protobuf schema that was registered before a validation rule was added', () => {
   const text = 'syntax = "proto3"; message M { int32 a = 19000; }';
   expect(parseSchema('PROTOBUF', { text, references: [] }, false)).toBeDefined();
 });

@@ -11,7 +11,7 @@ const parse = (text: string, references: Readonly<Record<string, string>> = {}, 
   );
 const names = { reader: 'the new schema', writer: 'version 1' };
 
-test('a .proto source and its descriptor are the same schema', () => {
+test('a .proto source file and its binary descriptor count as the same schema', () => {
   const packages = path.join(__dirname, '../../../..');
   const generated = readFileSync(path.join(packages, 'core/rpc/src/gen/descriptors.ts'), 'utf8');
   const base64 = Array.from(generated.matchAll(/^ {2}'(.*)',$/gm), ([, line]) => line).join('');
@@ -119,7 +119,7 @@ test.each<[what: string, reader: string, writer: string, problem: string | undef
   else expect(problems).toEqual([expect.stringContaining(problem)]);
 });
 
-test('checks the compatibility of imported messages too', () => {
+test('the Protobuf compatibility check also covers imported messages', () => {
   const text = 'syntax = "proto3"; import "n.proto"; message M { n.N n = 1; }';
   const parseWith = (type: string) =>
     parse(text, { 'n.proto': `syntax = "proto3"; package n; message N { ${type} a = 1; }` });

@@ -194,7 +194,7 @@ function contentsOf(state: RegistryState): string[] {
     .sort();
 }
 
-test('the registry matches a reference model, also after compaction', () => {
+test('the schema registry matches a reference model under random operations, also after its topic is compacted', () => {
   let accepted = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
     const [random, model, registry] = [new SeededRandom(seed), new Model(), new Registry()];

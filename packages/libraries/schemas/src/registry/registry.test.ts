@@ -71,7 +71,7 @@ describe('a topic written by Confluent Schema Registry', () => {
     for (const [key, value] of log) state.apply(Buffer.from(key), value === null ? null : Buffer.from(value));
   });
 
-  test('loads the schemas, ids and settings from a Confluent topic', () => {
+  test('the registry loads schemas, ids and settings from a topic written by Confluent Schema Registry', () => {
     expect(state.subjects).toEqual(['a-value', 'b-value']);
     expect(state.withId(7).map(({ subject }) => subject)).toEqual(['a-value']);
     expect(state.versions('b-value').map(({ version }) => version)).toEqual([2]);
@@ -83,12 +83,12 @@ describe('a topic written by Confluent Schema Registry', () => {
     ]);
   });
 
-  test('continues the id sequence of a Confluent topic', () => {
+  test('the registry continues the schema id sequence of a topic written by Confluent Schema Registry', () => {
     expect(applyRegistration(state, schema(' "string" ', { subject: 'new' }))).toMatchObject({ id: 7, version: 1 });
     expect(applyRegistration(state, schema('"double"', { subject: 'new2' }))).toMatchObject({ id: 100_002 });
   });
 
-  test('updates a setting under its existing record key', () => {
+  test('the registry updates a setting that Confluent Schema Registry wrote under the same record key', () => {
     const { records } = configure(state, undefined, { compatibility: 'NONE' });
     expect(records).toEqual([
       { key: '{"keytype":"CONFIG","subject":null,"magic":0}', value: '{"compatibilityLevel":"NONE"}' },
@@ -96,7 +96,7 @@ describe('a topic written by Confluent Schema Registry', () => {
   });
 });
 
-test('writes records in the format of Confluent Schema Registry', () => {
+test('the registry writes records in the format of Confluent Schema Registry', () => {
   const { records } = register(new RegistryState(), schema('"int"', { subject: 'a-value' }));
   expect(records).toEqual([
     {
@@ -106,7 +106,7 @@ test('writes records in the format of Confluent Schema Registry', () => {
   ]);
 });
 
-test('registers a schema once, with the same id under all subjects', () => {
+test('the registry stores a schema once, with the same id under all subjects', () => {
   const state = new RegistryState();
   expect(applyRegistration(state, schema(recordOf()))).toMatchObject({ id: 1, version: 1 });
   expect(register(state, schema(recordOf())).records).toEqual([]);
@@ -123,7 +123,7 @@ test.each([
   ['BACKWARD', undefined],
   ['BACKWARD_TRANSITIVE', 409],
   ['NONE', undefined],
-])('compatibility level %s checks against the right versions', (level, code) => {
+])('compatibility level %s checks a new schema against the right earlier versions', (level, code) => {
   const state = new RegistryState();
   apply(state, configure(state, undefined, { compatibility: 'NONE' }));
   for (const text of ['"string"', '"int"']) applyRegistration(state, schema(text));
@@ -131,7 +131,7 @@ test.each([
   expect(codeOf(() => register(state, schema('"long"')))).toBe(code);
 });
 
-test('deletes a schema softly and then permanently, and never reuses its id', () => {
+test('the registry soft-deletes and then permanently deletes a schema, and never reuses its id', () => {
   const state = new RegistryState();
   applyRegistration(state, schema('"int"'));
   applyRegistration(state, schema('"long"'));
@@ -181,7 +181,7 @@ test('enforces the schema registry’s modes, such as READONLY and IMPORT', () =
   expect(codeOf(() => configure(state, ':.x:s', { compatibility: 'NONE' }))).toBe(42208);
 });
 
-test('requires an explicit version to be the next version, except in IMPORT mode', () => {
+test('an explicit schema version must be the subject’s next version, except in IMPORT mode', () => {
   const state = new RegistryState();
   applyRegistration(state, schema('"int"'));
   for (const version of [1, 3]) expect(codeOf(() => register(state, schema('"long"', { version })))).toBe(42201);
@@ -194,7 +194,7 @@ test('requires an explicit version to be the next version, except in IMPORT mode
   expect(applyRegistration(state, schema('"int"', { version: -1 }))).toMatchObject({ version: 3 });
 });
 
-test('returns the id of a known schema in every mode, and freezes settings in read-only modes', () => {
+test('the registry returns the id of a known schema in every mode, and freezes settings in read-only modes', () => {
   const state = new RegistryState();
   applyRegistration(state, schema('"int"'));
   for (const mode of ['IMPORT', 'READONLY', 'READONLY_OVERRIDE']) {
@@ -204,7 +204,7 @@ test('returns the id of a known schema in every mode, and freezes settings in re
   expect(codeOf(() => configure(state, 's', { compatibility: 'NONE' }))).toBe(42205);
 });
 
-test('recovers versions that an earlier release stored with another spelling of their id', () => {
+test('the registry loads a version that an earlier release stored with the same id but differently formatted schema text', () => {
   const state = new RegistryState();
   const first = applyRegistration(state, schema('{"type":"array","items":"int"}'));
   apply(state, {
@@ -214,7 +214,7 @@ test('recovers versions that an earlier release stored with another spelling of 
   expect(state.subjects).toEqual(['s', 't']);
 });
 
-test('the ids of a migrated context do not displace those of the default context', () => {
+test('schema ids from a migrated schema context do not replace the ids of the default context', () => {
   const state = new RegistryState();
   const stored = { version: 1, id: 1, type: 'AVRO', references: [], deleted: false } as const;
   const records = [
@@ -235,7 +235,7 @@ describe('data contracts', () => {
     applyRegistration(state, schema('"int"', { ruleSet, metadata }));
   });
 
-  test('a new version inherits the data contract unless it specifies its own', () => {
+  test('a new schema version inherits the data contract unless it specifies its own', () => {
     expect(register(state, schema('"int"'))).toMatchObject({ records: [], answer: { id: 1 } });
     expect(lookup(state, 's', schema('"int"'), false)).toMatchObject({ id: 1 });
     expect(applyRegistration(state, schema('"long"'))).toMatchObject({ version: 2, ruleSet, metadata });
@@ -262,7 +262,7 @@ describe('data contracts', () => {
     expect(register(state, schema('"int"')).records).toEqual([]);
   });
 
-  test('a metadata property divides versions into compatibility groups', () => {
+  test('a configured metadata property divides a subject’s versions into compatibility groups', () => {
     apply(state, configure(state, undefined, { options: { compatibilityGroup: 'major' } }));
     expect(codeOf(() => register(state, schema('"string"')))).toBe(409);
     expect(applyRegistration(state, schema('"string"', { metadata: { properties: { major: '2' } } })).version).toBe(2);
@@ -278,7 +278,7 @@ describe('data contracts', () => {
   });
 });
 
-test('matches an Avro schema with inlined references to the registered one, and rejects deleted references', () => {
+test('an Avro schema with inlined references matches the registered schema, and deleted references are rejected', () => {
   const state = new RegistryState();
   const choice = { type: 'enum', name: 'E', namespace: 'n', symbols: ['A'] };
   const using = (...types: unknown[]) =>
@@ -318,7 +318,7 @@ describe('several registry nodes', () => {
     await harness.close();
   });
 
-  test('concurrent registrations never share an id or break compatibility', async () => {
+  test('concurrent schema registrations on several nodes never share an id or break compatibility', async () => {
     const subjects = Array.from({ length: 10 }, (_, index) => `s${index}`);
     // The schemas are all different and mutually incompatible.
     const registering = nodes.flatMap((node, index) =>
@@ -342,14 +342,14 @@ describe('several registry nodes', () => {
     }
   });
 
-  test('a node can register a schema that another node has just deleted', async () => {
+  test('a registry node can register a schema that another node has just deleted', async () => {
     const [one, other] = nodes as [SchemaRegistry, SchemaRegistry];
     await harness.run(other.ensure((state) => register(state, schema('"int"'))));
     await harness.run(one.change((state) => remove(state, 's', 1, false)));
     expect(await harness.run(other.ensure((state) => register(state, schema('"int"'))))).toMatchObject({ version: 2 });
   });
 
-  test('a node finds a schema that another node has just registered', async () => {
+  test('a registry node finds a schema that another node has just registered', async () => {
     const [one, other] = nodes as [SchemaRegistry, SchemaRegistry];
     await harness.run(other.read((state) => state.subjects));
     await harness.run(one.change((state) => register(state, schema('"int"'))));

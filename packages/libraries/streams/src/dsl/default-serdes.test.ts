@@ -27,7 +27,7 @@ test.each([
   expect(internalSerde.deserialize(Buffer.from(formerSerde.serialize(value)))).toEqual(value);
 });
 
-test('writes count and window keys as plain text, whatever their content', () => {
+test('the keys of counts and windowed counts are written as plain text, even if they look like JSON numbers', () => {
   const builder = new StreamsBuilder();
   const words = builder.stream('lines').flatMapValues((line) => line.split(' '));
   const grouped = words.groupBy((_key, word) => word);
@@ -44,7 +44,7 @@ test('writes count and window keys as plain text, whatever their content', () =>
   expect(keys).toEqual(['to', '42'].map((key) => `${key}${'\0'.repeat(8)}`));
 });
 
-test('stores still read entries whose keys an earlier release wrote', async () => {
+test('state stores still read entries whose keys are in the format of an earlier release', async () => {
   const buffer = new StateBuffer(NOTHING);
   const before = new KeyValueStore('counts', buffer, formerSerde, Serdes.long);
   before.put('to', 3);
@@ -82,7 +82,7 @@ test('windowed key serdes support the legacy format, and a separate format for o
   expect(outsideSerde(Serdes.string)).toBe(Serdes.string);
 });
 
-test('keeps a key in the partition of its state, and co-partitions it with the joined table', () => {
+test('repartitioning sends an aggregation key to the partition of its state, and a join key to that of the joined table', () => {
   const builder = new StreamsBuilder();
   const lines = builder.stream('lines');
   lines.groupBy((_key, word) => word).count({ name: 'counts' });
@@ -98,7 +98,7 @@ test('keeps a key in the partition of its state, and co-partitions it with the j
   expect(partitionsFor(joined)).toEqual(keys.map((key) => partitionForKey(Buffer.from(key), 16)));
 });
 
-test('looks up store entries by string key, whether or not the key is valid JSON', async () => {
+test('state store lookups by string key work whether or not the key is valid JSON', async () => {
   const store = new KeyValueStore<unknown, number>('counts', new StateBuffer(NOTHING), internalSerde, Serdes.long);
   for (const key of ['true', '5', '4x', '42', ' 7', 'ab', '1a', '!', 'é']) store.put(key, 1);
   const keysOf = async (entries: AsyncIterable<[unknown, number]>) => {
@@ -123,7 +123,7 @@ test('looks up store entries by string key, whether or not the key is valid JSON
   ]);
 });
 
-test('co-partitions keys without serdes with the keys with serdes that they join', () => {
+test('a join co-partitions keys that use the default serde with keys that use an explicit serde', () => {
   const builder = new StreamsBuilder();
   const words = builder.stream('lines');
   const given = words.groupBy((_key, word) => word, { key: Serdes.string, value: Serdes.string }).count();
@@ -137,7 +137,7 @@ test('co-partitions keys without serdes with the keys with serdes that they join
   }
 });
 
-test('a dead letter from an internal topic has its key as plain text', () => {
+test('a dead-letter record from an internal topic has its key as plain text', () => {
   const builder = new StreamsBuilder();
   builder
     .stream('lines')
@@ -162,7 +162,7 @@ test.each([
   expect(Number((value as { readonly id?: number }).id ?? value)).toBe(2 ** 53);
 });
 
-test('rejects a Map, which JSON would serialize as an empty object', () => {
+test('the default serde rejects a Map, which JSON would serialize as an empty object', () => {
   expect(() => Serdes.json().serialize(new Map([['a', 1]]))).toThrow('Object.fromEntries');
   expect(() => Serdes.json().serialize(new Set([1]))).toThrow('a Set. Convert it to an array');
 });

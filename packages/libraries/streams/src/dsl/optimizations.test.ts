@@ -34,7 +34,7 @@ function byCustomer(options?: StreamsBuilderOptions): Topology {
   return builder.build();
 }
 
-test('operators after key-preserving steps share a repartition topic, with the same results', () => {
+test('operators after key-preserving steps share one repartition topic when optimized, with unchanged results', () => {
   const topologyOptimization = ['merge.repartition.topics.across.steps'] as const;
   const outputs = ['counts', 'goods', 'latest', 'priced'];
   const [plain, merged] = [byCustomer(), byCustomer({ topologyOptimization })];
@@ -47,7 +47,7 @@ test('operators after key-preserving steps share a repartition topic, with the s
   expect(topicNames(byCustomer({ topologyOptimization: 'all' }))).toEqual(topicNames(plain));
 });
 
-test('does not move a repartition before the step that makes its values serializable', () => {
+test('the optimizer does not move a repartition before the step that makes its values serializable', () => {
   const build = () => {
     const builder = new StreamsBuilder({ topologyOptimization: ['merge.repartition.topics.across.steps'] });
     const dates = builder.stream('orders', text).map((_key, line) => [line, new Date(line.length)]);
@@ -61,7 +61,7 @@ test('does not move a repartition before the step that makes its values serializ
   expect(results(build(), [['k', 'abc', 0]], 'one', 'two')).toEqual([[['abc', '1']], [['abc', '1']]]);
 });
 
-test('a stream self-join uses one store, with the same results', () => {
+test('an optimized stream self-join uses one state store, with unchanged results', () => {
   const build = (options?: StreamsBuilderOptions) => {
     const builder = new StreamsBuilder(options);
     const orders = builder.stream('orders', text);

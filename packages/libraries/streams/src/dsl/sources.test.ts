@@ -16,7 +16,7 @@ test.each<[string | string[] | RegExp, string | string[] | RegExp]>([
     ['returns', 'orders'],
   ],
   [/ord.*/, /ord.*/],
-])('streams of %s and %s share one source', (first, second) => {
+])('two streams that read %s and %s share one source node', (first, second) => {
   const builder = new StreamsBuilder();
   builder.stream(first).to('bills');
   builder.stream(second).to('parcels');
@@ -24,7 +24,7 @@ test.each<[string | string[] | RegExp, string | string[] | RegExp]>([
   expect(outputs(builder, 'v', 'bills', 'parcels')).toEqual([[['k', 'v']], [['k', 'v']]]);
 });
 
-test('streams of one topic keep their own serdes, in one sub-topology', () => {
+test('two streams that read the same topic keep their own serdes, within one sub-topology', () => {
   const builder = new StreamsBuilder();
   builder
     .stream('orders')
@@ -38,14 +38,14 @@ test('streams of one topic keep their own serdes, in one sub-topology', () => {
   expect(outputs(builder, '{"item":"bolt"}', 'lengths', 'items')).toEqual([[['k', '15']], [['k', 'bolt']]]);
 });
 
-test('overlapping topics and conflicting reset policies are rejected', () => {
+test('sources with overlapping topics or conflicting offset reset policies are rejected', () => {
   const builder = new StreamsBuilder();
   builder.stream('orders', { offsetReset: 'latest' });
   expect(() => builder.stream(['orders', 'returns'])).toThrow('already reads topic orders');
   expect(() => builder.stream('orders', { offsetReset: 'earliest' })).toThrow('offsetReset latest and earliest');
 });
 
-test('a table takes a missing serde from its store, or defaults to strings', () => {
+test('a table without an explicit serde uses the serde of its state store, or defaults to strings', () => {
   const builder = new StreamsBuilder();
   const prices = builder.globalTable('prices', { value: Serdes.long });
   const stock = builder.table('stock', {}, { value: Serdes.long });

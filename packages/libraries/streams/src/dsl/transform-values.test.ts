@@ -44,7 +44,7 @@ function results(
   return driver.createOutputTopic('out', text).readKeyValuesToList();
 }
 
-test('transforms table values with a state store, including deleted rows', () => {
+test('transformValues on a table can use a state store, and also sees deleted rows', () => {
   expect(results((table) => table.toStream().to('out', text))).toEqual([
     ['ann', 'tea 1'],
     ['ann', 'rye 2'],
@@ -58,7 +58,7 @@ test.each([
   [undefined, ['none after 2', 'tea 2', 'none after 0']],
   [{ name: 'kept', ...text }, ['none after 2', 'tea 1', 'null']],
 ])(
-  'a join reads materialized values from the store, and otherwise transforms them again: %j',
+  'a join reads transformValues results from the store if materialized, and otherwise recomputes them: %j',
   (materialized, found) => {
     const join = (table: KTable<string, string>, builder: StreamsBuilder) =>
       builder
@@ -69,7 +69,7 @@ test.each([
   },
 );
 
-test('an aggregation subtracts the transformed values that it added earlier', () => {
+test('an aggregation after transformValues subtracts the same transformed values that it added earlier', () => {
   const count = (table: KTable<string, string>) =>
     table
       .groupBy((_key, value) => [value.slice(0, 3), value], text)

@@ -43,7 +43,7 @@ test('lookups see the last emitted value of a suppressed table, and the next upd
 /** The compiler accepts only the boolean that matches the type. */
 const checkNullable = <V>(_stream: KStream<string, V>, mayBeNull: null extends V ? true : false): boolean => mayBeNull;
 
-test('the value type of a table’s stream is nullable only if rows can be deleted', () => {
+test('the TypeScript value type of a table’s toStream() is nullable only if rows can be deleted', () => {
   const builder = new StreamsBuilder();
   const [rows, counts] = [builder.table('rows'), builder.stream('lines').groupByKey().count()];
   const filtered = counts.filter((_key, count) => count > 1);

@@ -16,7 +16,7 @@ test('a task waits for a lagging input, and then processes the earlier record fi
   expect(next()).toEqual({ timestamp: 5 });
 });
 
-test('waits max.task.idle.ms for new records, and does not wait if it is -1', () => {
+test('a task waits max.task.idle.ms for new records, and does not wait if it is -1', () => {
   let now = 0;
   const partition = { topic: 'in', partition: 0 };
   const inputs = new IdleInputs({ currentLag: () => 0 }, 100, () => now);

@@ -19,18 +19,18 @@ function consumerWith(responses: readonly (number | BarnabasError | 'rejoins')[]
 }
 
 test.each(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH', 'UNSTABLE_OFFSET_COMMIT'] as const)(
-  'refetches committed offsets after %s',
+  'a streams instance refetches committed offsets after %s',
   async (name) => {
     const consumer = consumerWith([new BarnabasError(name, 'not now'), 5]);
     expect(await committedOffsets(consumer, [CLICKS])).toMatchObject([{ offset: 5 }]);
   },
 );
 
-test('refetches committed offsets if the member was removed before the response arrived', async () => {
+test('a streams instance refetches committed offsets if it was removed from the group before the response arrived', async () => {
   expect(await committedOffsets(consumerWith(['rejoins', 5]), [CLICKS])).toMatchObject([{ offset: 5 }]);
 });
 
-test('does not refetch committed offsets after a non-retriable error', async () => {
+test('a streams instance does not refetch committed offsets after a non-retriable error', async () => {
   const consumer = consumerWith([new BarnabasError('GROUP_AUTHORIZATION_FAILED', 'never'), 5]);
   await expect(committedOffsets(consumer, [CLICKS])).rejects.toThrow('never');
 });

@@ -22,14 +22,14 @@ test('a failed streams application logs the error and sets a non-zero exit statu
   expect([code, logged]).toEqual([1, ['shouts has stopped: a step threw']]);
 });
 
-test('sends warnings to the application’s logger if it has one', () => {
+test('a streams application sends its warnings to the configured logger, if there is one', () => {
   const logger = { ...silentLogger, warn: (text: string) => void logged.push(text) };
   const environment = { logger } as never;
   noticesOf({ client: { environment } }).warn('one', 'two');
   expect(logged).toEqual(['one']);
 });
 
-test('warns once of another program with the same application id and different topics', async () => {
+test('a streams application warns once of another program with the same application id and different topics', async () => {
   const member = (...topics: string[]) => ({
     clientId: 'shop',
     clientHost: 'here',
@@ -59,7 +59,7 @@ test('a streams application warns once of a deleted topic until it exists again'
   expect(logged).toEqual([text, text]);
 });
 
-test('warns of an unresponsive cluster with its address', async () => {
+test('a streams application warns of an unresponsive cluster, and gives the cluster’s address', async () => {
   const describeCluster = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'refused'));
   const reaching = waitForCluster({ describeCluster }, { bootstrap: ['a:1', 'b:2'] });
   await expect(reaching).rejects.toMatchObject({
@@ -68,7 +68,7 @@ test('warns of an unresponsive cluster with its address', async () => {
   });
 });
 
-test('reports rejected credentials as an authentication failure', async () => {
+test('a streams application reports rejected credentials as an authentication failure', async () => {
   const describeCluster = () => Promise.reject(new BarnabasError('SASL_AUTHENTICATION_FAILED', 'wrong password'));
   await expect(waitForCluster({ describeCluster }, { bootstrap: 'a:1' })).rejects.toThrow(
     'a:1: wrong password. Set sasl.username and sasl.password in client.security',

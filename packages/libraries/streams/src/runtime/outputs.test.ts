@@ -2,7 +2,7 @@ import type { ConsumerGroupMetadata, Producer } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
 import { Outputs } from './outputs.js';
 
-test('adds offsets to a transaction only after its records are acknowledged, so restoration sees them', async () => {
+test('offsets are added to a transaction only after its records are acknowledged, so that state restoration sees them', async () => {
   const steps: string[] = [];
   const acknowledged = deferred<{ offset: number }>();
   const step = (name: string) => async () => void steps.push(name);

@@ -100,7 +100,7 @@ test('a commit includes the records that processors have buffered, even after as
   await task.close();
 });
 
-test('flushes a store that restores from its source topic only after the offsets are committed', async () => {
+test('a store that is restored from its source topic is flushed only after the offsets are committed', async () => {
   const builder = new StreamsBuilder({ topologyOptimization: 'all' });
   builder.table('in', { key: Serdes.string, value: Serdes.string }, { name: 'table' });
   const reader = {

@@ -142,7 +142,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
   },
 );
 
-test('another instance keeps a standby copy of a store that is fed by a source topic', async () => {
+test('a second streams instance keeps a standby copy of a store that is fed by a source topic', async () => {
   const copied = deferred<RestoreProgress>();
   const onRestore = (progress: RestoreProgress) => {
     if (progress.isStandby && progress.offset === 1) copied.resolve(progress);
@@ -157,7 +157,7 @@ test('another instance keeps a standby copy of a store that is fed by a source t
   expect(await copied.promise).toMatchObject({ store: 'prices', startOffset: 0, endOffset: 1 });
 });
 
-test('other processors cannot write to a read-only store', () => {
+test('a read-only state store rejects writes from processors other than its own updater', () => {
   const driver = new TopologyTestDriver(pricingTopology(undefined, true));
   driver.createInputTopic('prices').pipeInput('tea', '5');
   expect(() => driver.createInputTopic('orders').pipeInput('tea', 'one')).toThrow('read-only');
@@ -173,7 +173,7 @@ function optimizedTopology(options?: StreamsBuilderOptions): Topology {
   return builder.build();
 }
 
-test('keeps existing topics and state without optimization, and uses fewer topics with it', async () => {
+test('an unoptimized topology keeps its existing internal topics and state, and an optimized one uses fewer topics', async () => {
   const always = [
     'app-KSTREAM-JOIN-0000000009-repartition',
     'app-counts-changelog',
@@ -203,7 +203,7 @@ test('keeps existing topics and state without optimization, and uses fewer topic
   expect(await ownTopics()).toEqual(['app-counts-changelog', 'app-counts-repartition']);
 });
 
-test('rejects unknown optimizations', () => {
+test('rejects an unknown topology optimization name', () => {
   const topologyOptimization = ['merge'] as never;
   expect(() => new StreamsBuilder({ topologyOptimization })).toThrow(
     'topologyOptimization must be none, all, or a list of',

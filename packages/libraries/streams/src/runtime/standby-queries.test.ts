@@ -32,7 +32,7 @@ async function get(url: string): Promise<{ readonly status: number | undefined; 
   });
 }
 
-test('an instance serves queries from its standby stores on request', async () => {
+test('a streams instance serves interactive queries from its standby stores if the query asks for that', async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'streams-copies-'));
   const cluster = new FakeCluster({ topics: { words: 2 } });
   const connection = { bootstrap: cluster.bootstrap, connector: cluster.connector };

@@ -4,7 +4,7 @@ const expected = (members: string, me: string, partitions: number, losses: numbe
   ...expectedPartitions([...members], me, partitions, losses),
 ];
 
-test('predicts the partitions that an instance owns, and those that it would inherit if others failed', () => {
+test('predicts the partitions that a streams instance owns, and those that it would take over if other instances failed', () => {
   expect(expected('abc', 'b', 6, 0)).toEqual([2, 3]);
   // Without a: 0, 1, 2. Without c: 3, 4, 5.
   expect(expected('abc', 'b', 6, 1).sort()).toEqual([0, 1, 2, 3, 4, 5]);

@@ -1,6 +1,6 @@
 import { MigratedStateCleaner } from './state-cleanup.js';
 
-test('deletes the state of a migrated task after the cleanup delay, and not earlier', async () => {
+test('the local state of a migrated task is deleted after the cleanup delay, and not earlier', async () => {
   const destroyed: string[] = [];
   const stores = { destroy: async (location: string) => void destroyed.push(location) };
   const tasks = ['0_0', '0_1'].map((taskId) => ({ taskId, locations: [`app/${taskId}/counts`] }));

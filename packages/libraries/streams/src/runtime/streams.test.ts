@@ -80,7 +80,7 @@ async function produceLines(...lines: string[]): Promise<void> {
   await producer.close();
 }
 
-test('counts words across a repartition topic, and resumes after a restart', async () => {
+test('a streams application counts words across a repartition topic, and resumes after a restart', async () => {
   const first = await start(wordCount());
   await produceLines('to be or not', 'to be');
   // Wait for all six words, or the second instance would process the remainder.
@@ -103,7 +103,7 @@ test('counts words across a repartition topic, and resumes after a restart', asy
   });
 });
 
-test('does not create output topics if that is disabled', async () => {
+test('a streams application does not create output topics if their creation is disabled', async () => {
   cluster.close();
   cluster = new FakeCluster({ brokers: 1, autoCreateTopics: true, topics: { lines: 1 } });
   await client.close(1_000);
@@ -122,7 +122,7 @@ test('does not create output topics if that is disabled', async () => {
   expect([await sees('made', true), await sees('gone', false)]).toEqual([true, false]);
 });
 
-test('restores state from the changelog after a disk is lost', async () => {
+test('a streams application restores state from the changelog after a disk is lost', async () => {
   const first = await start(wordCount());
   await produceLines('a a a b');
   await waitForLatest('words', (values) => values.get('a') === 3 && values.get('b') === 1);
@@ -135,7 +135,7 @@ test('restores state from the changelog after a disk is lost', async () => {
   expect(restored.at(-1)).toBe(0);
 });
 
-test('rebuilds local state that is too old to catch up from the changelog', async () => {
+test('a streams application rebuilds local state that is too old to catch up from the changelog', async () => {
   const changelog = 'app-counts-changelog';
   let runs = 0;
   const startOf = async () => {
@@ -156,7 +156,7 @@ test('rebuilds local state that is too old to catch up from the changelog', asyn
   expect(await startOf()).toBe(0);
 });
 
-test('restores every batch of a changelog', async () => {
+test('state restoration applies every batch of a changelog', async () => {
   const first = await start(wordCount());
   const words = Array.from({ length: 12 }, (_, index) => `w${index}`);
   // Each word is committed separately, so it has its own batch.
@@ -229,7 +229,7 @@ async function get(url: string): Promise<{ status: number | undefined; location:
   return { status: response.statusCode, location: response.headers.location, body: JSON.parse(text) };
 }
 
-test('a paused application processes nothing until it is resumed', async () => {
+test('a paused streams application processes nothing until it is resumed', async () => {
   const seen: string[] = [];
   const into = (name: string): Topology => {
     const builder = new StreamsBuilder();
@@ -263,7 +263,7 @@ test('a processor can request a commit', async () => {
   await until(async () => (await committedOffsets())[0] === 1);
 });
 
-test('the instance that owns a key serves queries for it, and other instances name the owner', async () => {
+test('the streams instance that owns a key serves queries for it, and other instances report which instance owns it', async () => {
   const instances: Streams[] = [];
   const servers = await Promise.all(
     ['a', 'b'].map(async (instance) => {
@@ -354,7 +354,7 @@ test('a task resumes from its standby replica after its instance leaves', async 
   expect([copied.size > 0, missing]).toEqual([true, before]);
 });
 
-test('rejoins as a new member after the group removes it', async () => {
+test('a streams instance rejoins as a new member after the group removes it', async () => {
   const streams = await start(wordCount());
   await produceLines('a');
   await waitForLatest('words', (values) => values.get('a') === 1);
@@ -372,7 +372,7 @@ test.each([
   ['has removed the instance', undefined],
   ['has fenced its member epoch', 'FENCED_MEMBER_EPOCH'],
   ['is in another generation', 'ILLEGAL_GENERATION'],
-] as const)('recovers from an aborted transaction when the group %s', async (_, error) => {
+] as const)('a streams application recovers from an aborted transaction when the group %s', async (_, error) => {
   const builder = new StreamsBuilder();
   builder.stream('lines').to('words');
   const streams = await start(builder.build(), 'a', { processingGuarantee: 'exactly_once_v2' });
@@ -395,7 +395,7 @@ test.each([
   expect(new Set(cluster.records('words').map(({ value }) => String(value)))).toEqual(new Set(['a', 'b']));
 });
 
-test('stops the application when a global table can no longer be read', async () => {
+test('a streams application stops when a global table can no longer be read', async () => {
   const builder = new StreamsBuilder();
   builder.globalTable('words', longSerdes);
   const streams = await start(builder.build());
@@ -405,7 +405,7 @@ test('stops the application when a global table can no longer be read', async ()
   await expect(streams.failed).rejects.toThrow(StreamsError);
 });
 
-test('reads repartition topics from the start, and lets a source override auto.offset.reset', async () => {
+test('repartition topics are read from the start, and a source can override auto.offset.reset', async () => {
   const builder = new StreamsBuilder();
   builder
     .stream('lines', { key: Serdes.string, value: Serdes.string, offsetReset: 'earliest' })
@@ -418,7 +418,7 @@ test('reads repartition topics from the start, and lets a source override auto.o
   await waitForLatest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
 });
 
-test('reads all topics that match a pattern, including topics created later', async () => {
+test('a stream reads all topics that match a pattern, including topics created later', async () => {
   const build = () => {
     const builder = new StreamsBuilder();
     builder
@@ -438,7 +438,7 @@ test('reads all topics that match a pattern, including topics created later', as
   expect(streams.metrics().tasks).toBe(2);
 });
 
-test('immediately reports a pattern that matches no topic', async () => {
+test('a streams application immediately reports a source pattern that matches no topic', async () => {
   const builder = new StreamsBuilder();
   builder.stream(/nothing-.*/).to('words');
   expect(String(builder.build().describe())).toContain('(topics: nothing-.*)');
@@ -446,7 +446,7 @@ test('immediately reports a pattern that matches no topic', async () => {
 });
 
 test.each(['at_least_once', 'exactly_once_v2'] as const)(
-  'skips an output record that the cluster rejects, and dead-letters its input record: %s',
+  'an output record that the cluster rejects is skipped, and its input record goes to the dead-letter topic: %s',
   async (processingGuarantee) => {
     cluster.close();
     cluster = new FakeCluster({ topics: { lines: 1, words: 1, bad: 1 }, maxMessageBytes: 2_000 });
@@ -475,7 +475,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
   },
 );
 
-test('rejects generated names when explicit names are required', () => {
+test('a topology with generated names for internal resources is rejected when explicit names are required', () => {
   const build = (name?: string) => {
     const builder = new StreamsBuilder();
     const nameWithSuffix = (suffix: string) => (name === undefined ? {} : { name: `${name}-${suffix}` });
@@ -516,7 +516,7 @@ test('an instance whose state was deleted restores it from the changelogs', asyn
   await waitForLatest('words', (values) => values.get('a') === 3);
 });
 
-test('creates internal topics with the given configuration', async () => {
+test('a streams application creates internal topics with the given configuration', async () => {
   const builder = new StreamsBuilder();
   const grouped = builder.stream('lines').groupBy((_key, line) => line, { key: Serdes.string, value: Serdes.string });
   grouped.count({ name: 'counts', logging: { 'segment.ms': '5' } });

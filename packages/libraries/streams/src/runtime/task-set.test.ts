@@ -22,7 +22,7 @@ class PartitionLosingConsumer {
 test.each([
   ['before its task is created', true, ['pause 0', 'resume 0']],
   ['while its task starts', false, ['pause 1', 'resume 0']],
-])('handles a partition that is lost %s', async (_, isEarly, calls) => {
+])('a streams instance does not fail when a partition is lost %s', async (_, isEarly, calls) => {
   const consumer = new PartitionLosingConsumer();
   let started = () => {};
   const task = { start: () => new Promise<void>((resolve) => (started = resolve)), close: async () => {} };
@@ -63,7 +63,7 @@ test('aborting a transaction closes all tasks, including those whose partitions 
   expect([closed, tasks.all]).toEqual([['closed', 'aborted'], []]);
 });
 
-test('does not commit a transaction for tasks that were assigned before the member was removed', async () => {
+test('a streams instance does not commit a transaction for tasks assigned before it was removed from the group', async () => {
   const consumer = new PartitionLosingConsumer();
   const committed: number[] = [];
   const tasks = new TaskSet({

@@ -5,7 +5,7 @@ import { VersionedKeyValueStore } from './versioned-store.js';
 
 const HISTORY_MS = 40;
 
-test('returns the value at any time within the history retention, for any order of updates', () => {
+test('a versioned store returns a key’s value at any time within the history retention, for any order of updates', () => {
   for (let seed = 1; seed <= 6; seed++) {
     const random = new SeededRandom(seed);
     const stored = new Map<string, Buffer>();

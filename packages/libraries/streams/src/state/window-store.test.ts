@@ -36,7 +36,7 @@ function opened() {
   return { store, commit, all, reads };
 }
 
-test('does not write windows that expire before the commit, or resurrect their older values', async () => {
+test('a window store does not write windows that expire before the commit, or bring back their older values', async () => {
   const { store, commit, all } = opened();
   store.put('a', 'first', 10, 10);
   commit();
@@ -51,7 +51,7 @@ test('does not write windows that expire before the commit, or resurrect their o
   expect(store.fetch('a', 0, 1_000)).toEqual([]);
 });
 
-test('does not read the disk for windows that can only be in memory', () => {
+test('a window store does not read the disk for windows that can only be in memory', () => {
   const { store, commit, reads } = opened();
   store.put('a', 'v', 10, 10);
   commit();

@@ -35,7 +35,7 @@ async function runJson(...argv: readonly string[]): Promise<readonly Readonly<Re
   return JSON.parse(await done(...argv, '--json')) as readonly Readonly<Record<string, unknown>>[];
 }
 
-test('acls lists the ACLs that match a topic or a principal, and removes them all', async () => {
+test('the acls command lists the ACLs that match a topic or a principal, and removes all of them', async () => {
   const ann = ['--principal', 'User:ann', '--operation', 'read'];
   await done('acls', 'add', '--topic', 'orders', ...ann);
   await done('acls', 'add', '--topic', 'ord', '--prefixed', ...ann);
@@ -63,7 +63,7 @@ test('acls lists the ACLs that match a topic or a principal, and removes them al
   expect((await barnabas('acls', 'remove', '--all', ...ann)).code).toBe(2);
 });
 
-test('acls honours every repeated option, like kafka-acls', async () => {
+test('the acls command uses every value of a repeated option, as kafka-acls does', async () => {
   const principalArgs = ['--principal', 'User:ann', '--principal', 'User:bob'];
   const topics = ['--topic', 'a', '--topic', 'b'];
   const denied = [
@@ -93,7 +93,7 @@ test('acls honours every repeated option, like kafka-acls', async () => {
   });
 });
 
-test('topics supports name patterns and shows topic-level overrides', async () => {
+test('the topics command supports name patterns and shows topic-level config overrides', async () => {
   await done('topics', 'create', 'visits.eu', 'visits.us');
   await done('topics', 'create', 'bills', '--config', 'retention.ms=60000');
   const topicNames = async (...argv: readonly string[]) =>
@@ -121,7 +121,7 @@ test('topics supports name patterns and shows topic-level overrides', async () =
   });
 });
 
-test('configs merges lists that are given in several options', async () => {
+test('the configs command merges lists that are given in several options', async () => {
   await done('topics', 'create', 'lists');
   const lists = ['--topic', 'lists', '--add-config', 'retention.ms=70000,segment.ms=80000', '--add-config'];
   await done('configs', 'alter', ...lists, 'max.message.bytes=9000');
@@ -137,7 +137,7 @@ test('configs merges lists that are given in several options', async () => {
   expect((await barnabas('configs', 'describe', '--topic', 'lists')).err).toContain('no overrides');
 });
 
-test('transactions lists the active producers of a partition', async () => {
+test('the transactions command lists the active producers of a partition', async () => {
   await done('topics', 'create', 'ledger');
   const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   try {
@@ -164,12 +164,12 @@ test.each([
     'log.dirs cannot be changed while the broker is running',
   ],
   [['configs', 'alter', '--broker', '1', '--set', 'log.dir.s=/d'], 1, 'Unknown configuration key "log.dir.s"'],
-])('rejects %j and names the invalid argument', async (argv, code, message) => {
+])('the command %j fails with an error that names the invalid argument', async (argv, code, message) => {
   const response = await barnabas(...argv);
   expect([response.code, response.out, response.err]).toEqual([code, '', expect.stringContaining(message)]);
 });
 
-test('configs exposes the log level of a broker as the level of its root logger', async () => {
+test('the configs command exposes the log level of a broker as the level of its root logger', async () => {
   const broker = ['--entity-type', 'broker-loggers', '--entity-name', '1'];
   await done('configs', 'alter', ...broker, '--add-config', 'root=WARN');
   expect(await done('configs', 'describe', ...broker)).toMatch(/\nroot +WARN\n$/);

@@ -129,7 +129,7 @@ test('apply reports an impossible change with its line number and applies the ot
   expect((await barnabas(['configs', 'describe', '--topic', 'wide'])).err).toContain('no overrides');
 });
 
-test('--prune deletes objects that apply created, and needs extra consent to delete records', async () => {
+test('apply --prune deletes only objects that apply created, and needs extra consent to delete a topic with records', async () => {
   await barnabas(['topics', 'create', 'by-hand']);
   const [kept, gone, byHand] = ['kept', 'gone', 'by-hand'].map((name) => document('Topic', name, {}));
   const all = documents('prune', {
@@ -257,7 +257,7 @@ test('apply creates, changes and prunes a SQL pipeline', async () => {
   );
 });
 
-test('--prune deletes nothing if no documents are given', async () => {
+test('apply --prune deletes nothing if no documents are given', async () => {
   const empty = documents('empty', {});
   const { code, err } = await barnabas(['apply', '-f', empty, '--prune']);
   expect(err).toContain('no documents found. Barnabas documents have "apiVersion: barnabas.internal/v1"');

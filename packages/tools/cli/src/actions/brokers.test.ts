@@ -34,7 +34,7 @@ test('cluster describe shows the active controller and the state and replicas of
   expect(await cli.json(['cluster', 'describe'])).toMatchObject({ controllerId: 1, brokers: [{ leaders: 2 }, {}, {}] });
 });
 
-test('cluster describe still works if the versions are not available', async () => {
+test('cluster describe still works if version information is not available', async () => {
   cli.cluster.intercept(onMethod('DescribeNodes', { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' }));
   const { code, out, err } = await cli.run(['cluster', 'describe']);
   expect([code, out, err]).toEqual([0, expect.stringContaining('BROKER'), expect.stringContaining('not available')]);
@@ -49,7 +49,7 @@ test('brokers list prints the registered brokers', async () => {
   ]);
 });
 
-test('decommission finishes when the broker is empty, and unregister requires it to be stopped', async () => {
+test('brokers decommission finishes when the broker has no replicas, and unregister requires the broker to be stopped', async () => {
   let requested = 0;
   cli.cluster.intercept(({ method }) => {
     if (method === 'DecommissionBroker' && ++requested === 3) emptyBroker(3);
@@ -68,7 +68,7 @@ test('decommission finishes when the broker is empty, and unregister requires it
   expect((await cli.run(['brokers', 'unregister', '3'])).err).toContain('[BROKER_ID_NOT_REGISTERED]');
 });
 
-test('decommission prints one line for partitions of a topic that are stuck for the same reason', async () => {
+test('brokers decommission prints one line for all partitions of a topic that are stuck for the same reason', async () => {
   cli.cluster.replicas.stuck.push({ topic: 't', partition: 1 }, { topic: 't', partition: 0 });
   const { out } = await cli.run(['brokers', 'decommission', '1']);
   expect(out).toBe(
@@ -77,7 +77,7 @@ test('decommission prints one line for partitions of a topic that are stuck for 
   );
 });
 
-test('decommission marks all given brokers before it waits for any of them', async () => {
+test('brokers decommission marks all given brokers as decommissioned before it waits for any of them', async () => {
   const requested: unknown[] = [];
   cli.cluster.intercept(({ method, message }) => {
     if (method === 'DecommissionBroker') requested.push((message as { brokerId: number }).brokerId);
@@ -90,7 +90,7 @@ test('decommission marks all given brokers before it waits for any of them', asy
   expect(requested.slice(0, 2)).toEqual([2, 3]);
 });
 
-test('decommission supports --no-wait, --cancel and Ctrl-C', async () => {
+test('brokers decommission supports --no-wait, --cancel and Ctrl-C', async () => {
   const begun = await cli.run(['brokers', 'decommission', '2', '--no-wait']);
   expect(begun).toMatchObject({ code: 0, out: 'broker 2 still holds 1 partition\n' });
   expect(await cli.json(['brokers', 'decommission', '2', '--cancel'])).toMatchObject({ cancelled: true });
@@ -101,7 +101,7 @@ test('decommission supports --no-wait, --cancel and Ctrl-C', async () => {
   expect(err).toContain('still being decommissioned');
 });
 
-test('decommission fails and lists the partitions that cannot be moved', async () => {
+test('brokers decommission fails and lists the partitions that cannot be moved', async () => {
   cli.cluster.replicas.stuck.push({ topic: 't', partition: 0 });
   const { code, out, err } = await cli.run(['brokers', 'decommission', '2']);
   expect(out).toBe(
@@ -132,7 +132,7 @@ test.each(['x', '-1', '1.5'])('rejects %s as a broker id', async (id) => {
 });
 
 describe('leader-election', () => {
-  test('elects preferred leaders for a topic, a partition or all partitions', async () => {
+  test('leader-election elects preferred leaders for a topic, a partition or all partitions', async () => {
     cli.cluster.moveLeader('t', 0, 2);
     cli.cluster.moveLeader('t', 1, 3);
     const one = await cli.run(['leader-election', '--type', 'preferred', '-t', 't', '--partition', '1']);
@@ -147,7 +147,7 @@ describe('leader-election', () => {
     );
   });
 
-  test('elects leaders for the partitions in a kafka-leader-election JSON file', async () => {
+  test('leader-election elects leaders for the partitions in a kafka-leader-election JSON file', async () => {
     cli.cluster.moveLeader('t', 0, 2);
     cli.cluster.moveLeader('t', 1, 3);
     const elect = (file: string) =>
@@ -159,7 +159,7 @@ describe('leader-election', () => {
     });
   });
 
-  test('runs an unclean election, and reports an election that is not possible', async () => {
+  test('leader-election runs an unclean election, and reports an election that is not possible', async () => {
     cli.cluster.moveLeader('t', 1, -1);
     cli.cluster.stopBroker(1);
     const argv = ['leader-election', '-t', 't', '--partition', '1', '--type'];
@@ -167,7 +167,7 @@ describe('leader-election', () => {
     expect((await cli.run([...argv, 'unclean'])).out).toMatch(/t +1 +3\n$/);
   });
 
-  test('prints the successful elections when others fail, and reports each error once', async () => {
+  test('leader-election prints the successful elections when others fail, and reports each error once', async () => {
     cli.place('t', 0, [1, 2]);
     cli.place('t', 1, [2, 3]);
     cli.cluster.moveLeader('t', 0, 2);

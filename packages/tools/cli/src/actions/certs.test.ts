@@ -12,7 +12,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const read = (name: string) => new X509Certificate(readFileSync(path.join(root, name)));
 
-test('creates a CA and signed certificates; a second run keeps the CA and renews the certificates', async () => {
+test('the certs command creates a CA and signed certificates; a second run keeps the CA and renews the certificates', async () => {
   const created = await run([
     'certs',
     'dev',
@@ -47,7 +47,7 @@ test('creates a CA and signed certificates; a second run keeps the CA and renews
   expect(read('node.pem').fingerprint256).not.toBe(node.fingerprint256);
 });
 
-test('rejects a client name whose file name would collide with another file', async () => {
+test('the certs command rejects a client name whose certificate file would collide with another file', async () => {
   expect(await run(['certs', 'dev', '-d', root, '--client', '../x'])).toMatchObject({ code: 2 });
   expect(await run(['certs', 'dev', '-d', root, '--client', 'ca'])).toMatchObject({ code: 2 });
 });

@@ -34,7 +34,7 @@ afterAll(async () => {
 const barnabas = (argv: readonly string[], options: RunOptions = {}) =>
   run([...argv, '--bootstrap', node.bootstrap ?? ''], options);
 
-test('creates, lists, describes, alters and deletes a topic', async () => {
+test('the topics command creates, lists, describes, alters and deletes a topic', async () => {
   expect(await barnabas(['topics', 'create', 'life', '-p', '2', '-c', 'retention.ms=1000'])).toMatchObject({
     code: 0,
     out: 'created life: 2 partitions, replication factor 1\n',
@@ -77,7 +77,7 @@ test('doctor finds no problems with a healthy local node', async () => {
   expect(findings.filter(({ area }) => area !== 'machine')).toEqual([]);
 });
 
-test('topics commands report common mistakes', async () => {
+test('the topics commands explain common usage mistakes', async () => {
   await barnabas(['topics', 'create', 'there']);
   const errors: readonly (readonly [readonly string[], string])[] = [
     [['topics', 'create', 'there'], 'Choose another name, or add --if-not-exists. [TOPIC_ALREADY_EXISTS]'],
@@ -104,7 +104,7 @@ test('topics commands report common mistakes', async () => {
   });
 });
 
-test('configs shows overrides with their source, and every key with --all', async () => {
+test('the configs command shows overrides with their source, and every key with --all', async () => {
   await barnabas(['topics', 'create', 'configured']);
   const alter = ['configs', 'alter', '--topic', 'configured', '--set', 'retention.ms=7', '--set', 'flush.ms=9'];
   expect((await barnabas(alter)).code).toBe(0);
@@ -120,7 +120,7 @@ test('configs shows overrides with their source, and every key with --all', asyn
   );
 });
 
-test('configs reads settings from a properties file', async () => {
+test('the configs command reads settings from a properties file', async () => {
   await barnabas(['topics', 'create', 'by-file']);
   const stdin = [Buffer.from('# for a week\nretention.ms=1\nretention.ms=604800000\nflush.ms = 9\n')];
   const argv = ['configs', 'alter', '--topic', 'by-file', '--add-config-file', '-'];
@@ -128,7 +128,7 @@ test('configs reads settings from a properties file', async () => {
   expect((await barnabas(['configs', 'describe', '--topic', 'by-file'])).out).toMatch(/\nretention\.ms +604800000 /);
 });
 
-test('acls adds the ACLs that a producer and a consumer need', async () => {
+test('the acls command adds the ACLs that a producer and a consumer need', async () => {
   const change = (verb: string, ...more: readonly string[]) =>
     barnabas(['acls', verb, '--principal', 'User:ann', '--topic', 'bills', ...more]);
   const names = async () =>
@@ -257,7 +257,7 @@ describe('log dump', () => {
     return path.join(logs, readdirSync(logs).find((name) => name.startsWith(`${topic}-0.`)) ?? 'missing');
   };
 
-  test('prints batches and records while a broker has the log open', async () => {
+  test('log dump prints batches and records while a broker has the log open', async () => {
     await barnabas(['produce', 'dumped', '--key-separator', ':'], { stdin: [Buffer.from('k:one\nk:two\n')] });
     const text = await run(['log', 'dump', partition('dumped'), '--records']);
     expect(text.out).toMatch(/\(dumped-0, topic id \S+\)/);
@@ -273,7 +273,7 @@ describe('log dump', () => {
     expect(kinds.filter((kind) => kind !== 'segmentEnd')).toEqual(['log', 'batch', 'record', 'record', 'summary']);
   });
 
-  test('prints the batches around an offset, and verifies all batches', async () => {
+  test('log dump prints the batches around an offset, and verifies all batches', async () => {
     for (const line of ['a', 'b', 'c', 'd'])
       await barnabas(['produce', 'long'], { stdin: [Buffer.from(`${line}1\n${line}2\n`)] });
     const { out } = await run(['log', 'dump', partition('long'), '--offset', '3', '--max-batches', '2', '--records']);
@@ -284,7 +284,7 @@ describe('log dump', () => {
     expect([metadata.code, metadata.err]).toEqual([2, expect.stringContaining('--offset')]);
   });
 
-  test('reports a corrupt batch and fails', async () => {
+  test('log dump reports a corrupt batch and fails', async () => {
     await barnabas(['produce', 'damaged'], { stdin: [Buffer.from('needle-in-the-log\n')] });
     const directory = partition('damaged');
     const copy = path.join(root, path.basename(directory));
@@ -296,7 +296,7 @@ describe('log dump', () => {
     expect(code).toBe(1);
   });
 
-  test('prints internal records as JSON, and continues after an undecodable one', async () => {
+  test('log dump prints the records of internal topics as JSON, and continues after a record that it cannot decode', async () => {
     await barnabas(['produce', 'foreign'], { stdin: [Buffer.from('one\ntwo\n')] });
     client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
     await client.admin().alterGroupOffsets('dumpers', [{ topic: 'foreign', partition: 0, offset: 1 }]);
@@ -318,7 +318,7 @@ describe('log dump', () => {
     expect([code, err]).toEqual([1, expect.stringContaining('2 records of') as string]);
   });
 
-  test('prints the metadata log entries of a controller directory', async () => {
+  test('log dump prints the metadata log entries of a controller directory', async () => {
     const { code, out } = await run(['log', 'dump', path.join(root, 'controller'), '--records']);
     expect(out).toMatch(/^\S+ \(metadata log of controller 1, cluster \S+\)\nsnapshot /);
     expect(out).toMatch(/^ {2}\d+ {2}\{"type":"clusterId","data":\{"clusterId":"\S+"\}\}$/m);
@@ -327,7 +327,7 @@ describe('log dump', () => {
     expect(JSON.parse(json.out.trim().split('\n').at(-1) ?? '')).toMatchObject({ kind: 'summary', corrupt: 0 });
   });
 
-  test('explains which path is expected when a directory has no log', async () => {
+  test('log dump explains which path is expected when a directory has no log', async () => {
     const { code, err } = await run(['log', 'dump', root]);
     expect(err).toContain('does not contain a partition log. Specify a directory such as DATA-DIR/broker/TOPIC-0.');
     expect(code).toBe(1);
@@ -353,7 +353,7 @@ async function copyLog(from: string, to: string, text?: string): Promise<void> {
   await target.close();
 }
 
-test('a share group receives records of open transactions only while it is configured to', async () => {
+test('a share group receives records of open transactions only while its isolation level allows that', async () => {
   const isolation = (level: string) =>
     barnabas(['configs', 'alter', '--group', 'dirty', '--set', `share.isolation.level=${level}`]);
   expect((await isolation('read_uncommitted')).code).toBe(0);
@@ -487,7 +487,7 @@ test('share-groups consume prints records and accepts, releases or rejects them'
   await barnabas(['share-groups', 'delete', 'letters']);
 });
 
-test('registers a schema, produces and consumes JSON with it, and rejects records that do not match', async () => {
+test('the CLI registers a schema, produces and consumes JSON with it, and rejects records that do not match', async () => {
   const field = (name: string, type: string) => ({ name, type });
   const file = (...fields: readonly object[]) => [Buffer.from(JSON.stringify({ type: 'record', name: 'R', fields }))];
   const stdin = file(field('id', 'long'), field('ratio', 'double'));

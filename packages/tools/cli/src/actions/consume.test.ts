@@ -78,22 +78,22 @@ describe('start position', () => {
     return [code, out.trim().split(' ').sort().join(' '), err];
   };
 
-  test('reads selected partitions of several topics', async () => {
+  test('consume reads selected partitions of several topics', async () => {
     expect(await read('three:1', 't', '--from-beginning')).toEqual([0, 'b0 b1 t0 t1', '']);
     expect(await read('three', '--partition', '0,1', '--offset', 'beginning')).toEqual([0, 'a0 a1 a2 a3 b0 b1', '']);
     expect(await read('three', 't', '--offset', 'end')).toEqual([0, '', '']);
   });
 
-  test('starts N offsets before the end of each partition, but not before the log start offset', async () => {
+  test('consume can start N offsets before the end of each partition, but not before the log start offset', async () => {
     expect(await read('three', '--offset', '-3')).toEqual([0, 'a1 a2 a3 b0 b1', '']);
   });
 
-  test('starts at a timestamp', async () => {
+  test('consume can start at a timestamp', async () => {
     expect(await read('three', '--since', '1970-01-01')).toEqual([0, 'a0 a1 a2 a3 b0 b1', '']);
     expect(await read('three', '--since', '-1h')).toEqual([0, '', '']);
   });
 
-  test('prints the newest records across all partitions, in order within each partition', async () => {
+  test('consume can print the newest records across all partitions, in order within each partition', async () => {
     const { out } = await consume(['three', '--last', '3', '--exit-at-end', '--format', '%v ']);
     expect(out.split(' ').filter((value) => value.startsWith('a'))).toEqual(
       ['a1', 'a2', 'a3'].slice(-out.split('a').length + 1),
@@ -102,7 +102,7 @@ describe('start position', () => {
     expect(await read('three', 't', '--last', '100')).toEqual([0, 'a0 a1 a2 a3 b0 b1 t0 t1', '']);
   });
 
-  test('reports leaderless partitions and reads the others', async () => {
+  test('consume reports partitions without a leader, and reads the other partitions', async () => {
     cluster.moveLeader('three', 0, -1);
     expect(await read('three', '--from-beginning')).toEqual([
       ...[1, 'b0 b1'],
@@ -115,14 +115,14 @@ describe('start position', () => {
     [['--offset', '1.5'], 'Must be an offset'],
     [['--offset', '1'], '--offset requires --partition: topic three has 3 partitions'],
     [['--group', 'g', '--last', '1'], 'cannot be used with'],
-  ])('rejects %j as a usage error', async (argv, message) => {
+  ])('consume rejects %j as a usage error', async (argv, message) => {
     const { code, err } = await consume(['three', ...argv]);
     expect(err).toContain(message);
     expect(code).toBe(2);
   });
 });
 
-test('--json prints one object per line', async () => {
+test('consume --json prints one JSON object per line', async () => {
   await fill('t', ['a', 'b']);
   const { out } = await consume(['t', '--from-beginning', '--exit-at-end', '--json']);
   const records = out
@@ -203,7 +203,7 @@ describe('--group', () => {
   const committedOffset = (topic: string, partition = 0) => cluster.groups.committed('g', topic, partition);
   const linesOf = (out: string) => out.split('\n').filter((line) => line !== '');
 
-  test('resumes at the committed offsets, and commits only the records that it printed', async () => {
+  test('consume --group resumes at the committed offsets, and commits only the records that it printed', async () => {
     await fill('t', ['0', '1', '2', '3', '4']);
     const member = ['t', '--group', 'g', '--from-beginning', '--max-messages'];
     const first = await consume([...member, '2']);
@@ -217,7 +217,7 @@ describe('--group', () => {
     expect([nothing.code, nothing.out]).toEqual([0, '']);
   });
 
-  test('two members share the partitions until one leaves', async () => {
+  test('two consume --group processes share the partitions until one leaves the group', async () => {
     const interruptions = [new AbortController(), new AbortController()];
     const outputs = interruptions.map(() => new PassThrough());
     const texts = outputs.map((output) => {
@@ -246,7 +246,7 @@ describe('--group', () => {
     expect([0, 1, 2].map((partition) => committedOffset('three', partition))).toEqual([1, 1, 1]);
   });
 
-  test('does not commit records that were not written because the output pipe closed', async () => {
+  test('consume --group does not commit records that it could not print because the output pipe closed', async () => {
     await fill('t', ['0', '1']);
     const stdout = new PassThrough();
     stdout.destroy();
@@ -255,7 +255,7 @@ describe('--group', () => {
     expect((await consume(['t', '--group', 'g', '--from-beginning', '--max-messages', '2'])).out).toBe('0\n1\n');
   });
 
-  test('commits every printed record when interrupted while the output is slow', async () => {
+  test('consume --group commits every printed record when interrupted while the output is slow', async () => {
     await fill(
       't',
       Array.from({ length: 100 }, (_, index) => `record ${index}`),
@@ -271,7 +271,7 @@ describe('--group', () => {
     expect(committedOffset('t')).toBe(linesOf(text.join('')).length);
   });
 
-  test('explains that it is waiting while another member holds its group instance id', async () => {
+  test('consume --group explains that it is waiting while another member holds its group instance id', async () => {
     const interruption = new AbortController();
     const argv = ['t', '--group', 'g', '--group-instance-id', 'i', '--from-beginning'];
     const first = consume(argv, { interrupted: interruption.signal });
@@ -287,20 +287,20 @@ describe('--group', () => {
   });
 
   test.each([['--partition', '0'], ['--offset', '0'], ['--exit-at-end']])(
-    '--group cannot be combined with %s',
+    'consume --group cannot be combined with %s',
     async (...flags) => {
       const { code, err } = await consume(['t', '--group', 'g', ...flags]);
       expect([code, err]).toEqual([2, expect.stringContaining('cannot be used with')]);
     },
   );
 
-  test('rejects --group-instance-id without a group, and an unknown topic', async () => {
+  test('consume rejects --group-instance-id without a group, and an unknown topic', async () => {
     expect((await consume(['t', '--group-instance-id', 'i'])).code).toBe(2);
     expect((await consume(['none', '--group', 'g'])).err).toContain('[UNKNOWN_TOPIC_OR_PARTITION]');
   });
 });
 
-test('--key prints only the records with that key', async () => {
+test('consume --key prints only the records with the given key', async () => {
   const ownClient = client();
   const producer = ownClient.producer({ lingerMs: 0 });
   for (const [key, value] of ['a1', 'b1', 'a2', 'a3'].map((text) => [...text]))

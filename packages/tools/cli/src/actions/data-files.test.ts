@@ -13,7 +13,7 @@ const produce = (text: string, ...flags: string[]) =>
 const consume = (...flags: string[]) => cli.run(['consume', 't', '--from-beginning', '-e', ...flags]);
 const stored = async () => (await consume('-f', '%k %v\\n')).out;
 
-test('CSV rows become JSON records, and come out as the same CSV with formulas neutralized', async () => {
+test('produce converts CSV rows to JSON records, and consume prints the same CSV with spreadsheet formulas escaped', async () => {
   const { code } = await produce(
     'id;city;note\n007;Zürich;=1+1\n8;Praha;"a, b"\n',
     '--format',
@@ -32,20 +32,20 @@ test('CSV rows become JSON records, and come out as the same CSV with formulas n
   expect((await cli.run(['find', 't', 'Praha', '-f', 'csv'])).out).toBe('id,city,note\n8,Praha,"a, b"\n');
 });
 
-test('a field that appears after the header was printed is reported', async () => {
+test('consume as CSV warns of a field that first appears after the header row was printed', async () => {
   await produce(`${'{"a":1}\n'.repeat(1_000)}{"a":2,"late":3}\n`);
   expect((await consume('-f', 'csv')).err).toMatch(
     /field "late" is omitted: it first occurs at t-0 offset 1000.*--columns/,
   );
 });
 
-test('a bad row is reported and fails the command, but not the other rows', async () => {
+test('produce reports a malformed row and exits with an error, but still writes the other rows', async () => {
   const { code, err } = await produce('a,b\n1,2\n3\n4,5\n', '-f', 'csv');
   expect([code, await stored()]).toEqual([1, ' {"a":1,"b":2}\n {"a":4,"b":5}\n']);
   expect(err).toMatch(/line 3 has 1 field instead of 2.*2 records acknowledged.*Skipped 1 bad row/s);
 });
 
-test('a conditional append writes nothing if a row is bad', async () => {
+test('produce with a conditional append writes nothing if a CSV row is malformed', async () => {
   const { code } = await produce('a,b\n1,2\n3\n', '-f', 'csv', '--expect-end-offset', '0');
   expect([code, await stored()]).toEqual([1, '']);
 });

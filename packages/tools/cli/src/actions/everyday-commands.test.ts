@@ -24,7 +24,7 @@ test('consume --last prints only the last records of a topic', async () => {
   expect([code, out]).toEqual([0, 'k27 k28 k29 ']);
 });
 
-test('suggests the closest topic name for a mistyped one', async () => {
+test('a command suggests the closest topic name when given a mistyped one', async () => {
   expect(await cli.run(['consume', 'clcks'])).toMatchObject({
     code: 1,
     err: 'barnabas: Topic clcks does not exist. Did you mean clicks? See "barnabas topics list". [UNKNOWN_TOPIC_OR_PARTITION]\n',
@@ -34,7 +34,7 @@ test('suggests the closest topic name for a mistyped one', async () => {
 describe('find', () => {
   const find = (...argv: string[]) => cli.run(['find', ...argv]);
 
-  test('prints the positions and the number of records that contain a text', async () => {
+  test('find prints the positions and the number of records that contain a text', async () => {
     const { code, out, err } = await find('clicks', '"n":7}');
     expect([code, out, err]).toEqual([0, 'clicks-1 2 k7 {"user":"bob","n":7}\n', '1 found in 30 records of clicks\n']);
   });
@@ -50,7 +50,7 @@ describe('find', () => {
     expect([code, out.split('\n').length - 1]).toEqual([0, count]);
   });
 
-  test.each(['clicks', 'empty'])('exits with status 1 if no record in %s matches', async (topic) => {
+  test.each(['clicks', 'empty'])('find exits with status 1 if no record in the topic %s matches', async (topic) => {
     expect(await find(topic, 'ANN')).toMatchObject({
       code: 1,
       out: '',

@@ -23,7 +23,7 @@ const found = async (...argv: readonly string[]) =>
   (await entries(...argv)).map(({ section, name }) => `${section} ${name}`);
 
 describe('explain with an exact name', () => {
-  test('shows the type, default and description of a configuration key, and related keys', async () => {
+  test('explain shows the type, default and description of a configuration key, and related keys', async () => {
     const { code, out, err } = await explain('retention.ms');
     expect([code, err]).toEqual([0, '']);
     const [entry, also] = out.split('\n\n');
@@ -33,18 +33,18 @@ describe('explain with an exact name', () => {
     expect(also).toContain('log.retention.ms');
   });
 
-  test('shows a configuration key for each component that has it', async () => {
+  test('explain shows a configuration key for each component that has it', async () => {
     expect(await found('node.id')).toEqual(['controller node.id', 'broker node.id']);
     expect(await found('topics')).toEqual(expect.arrayContaining(['mirror topics', 'sink-connector topics']));
   });
 
-  test.each([['linger.ms'], ['lingerMs']])('shows the default of a client option: %s', async (name) => {
+  test.each([['linger.ms'], ['lingerMs']])('explain shows the default of a client option: %s', async (name) => {
     const { out } = await explain(name);
     expect(out).toContain('lingerMs (producer-options)\n  default   5 ms\n  in Kafka  linger.ms\n  meaning   How long');
   });
 
   test.each([['NOT_LEADER_OR_FOLLOWER'], ['not_leader_or_follower'], ['6']])(
-    'shows the remedy for an error: %s',
+    'explain shows the remedy for an error: %s',
     async (name) => {
       const { out } = await explain(name);
       expect(out).toMatch(
@@ -54,7 +54,7 @@ describe('explain with an exact name', () => {
     },
   );
 
-  test('accepts a gRPC status or a negative error code', async () => {
+  test('explain looks up an error by gRPC status or by negative error code', async () => {
     const errorsWithStatus = Object.entries(ERRORS).filter(([, { status }]) => status === 'UNAVAILABLE');
     expect((await found('UNAVAILABLE')).sort()).toEqual(errorsWithStatus.map(([name]) => `errors ${name}`).sort());
     expect(await found('-1')).toEqual(['errors UNKNOWN_SERVER_ERROR']);
@@ -65,14 +65,14 @@ describe('explain with an exact name', () => {
     ['barnabas_bytes_in_total{topic="clicks"}', 'barnabas_bytes_in_total'],
     ['barnabas_log_write_seconds_bucket', 'barnabas_log_write_seconds'],
     ['BytesInPerSec', 'barnabas_bytes_in_total'],
-  ])('finds a metric by the name %s', async (name, metric) => {
+  ])('explain finds a metric by the name %s', async (name, metric) => {
     expect(await found(name)).toEqual([`metrics ${metric}`]);
   });
 
   test.each([
     ['BARNABAS_LOG_RETENTION_MS', 'broker log.retention.ms'],
     ['listener.name.client.ssl.client.auth', 'listener ssl.client.auth'],
-  ])('finds a configuration key from an environment variable or listener prefix: %s', async (name, key) => {
+  ])('explain finds a configuration key from an environment variable or listener prefix: %s', async (name, key) => {
     expect(await found(name)).toEqual([key]);
   });
 
@@ -86,11 +86,11 @@ describe('explain with an exact name', () => {
       'barnabas_connect_sink_put_seconds_total',
     ],
     ['kafka.consumer:type=consumer-fetch-manager-metrics,client-id=a:records-lag-max', 'barnabas_group_lag_records'],
-  ])('finds a metric by its JMX or JMX exporter name: %s', async (name, metric) => {
+  ])('explain finds a metric by its JMX or JMX exporter name: %s', async (name, metric) => {
     expect(await found(name)).toEqual([`metrics ${metric}`]);
   });
 
-  test('lists all configuration keys of a component or connector', async () => {
+  test('explain lists all configuration keys of a component or connector', async () => {
     expect(await found('topic')).toEqual(expect.arrayContaining([...topicConfig.names].map((name) => `topic ${name}`)));
     for (const name of ['FileSourceConnector', 'FileSource', 'filesource']) {
       const keys = connectors['FileSourceConnector']?.config.map((key) => `FileSourceConnector ${key.name}`);
@@ -100,7 +100,7 @@ describe('explain with an exact name', () => {
 });
 
 describe('explain with a partial or unknown name', () => {
-  test('lists one line for each entry that matches a partial name', async () => {
+  test('explain lists one line for each entry that matches a partial name', async () => {
     const { code, out } = await explain('Retention.M');
     const lines = out.trimEnd().split('\n');
     expect(code).toBe(0);
@@ -109,7 +109,7 @@ describe('explain with a partial or unknown name', () => {
     expect(lines.slice(1).every((line) => line.includes('retention.m'))).toBe(true);
   });
 
-  test('finds a connector by a partial name, in each output format', async () => {
+  test('explain finds a connector by a partial name, in each output format', async () => {
     expect(await found('SyslogSour')).toEqual(['SyslogSourceConnector SyslogSourceConnector']);
     expect((await explain('SyslogSour')).out).toMatch(/^SyslogSourceConnector +Connect configuration keys +/m);
     expect((await explain('SyslogSour', '--format', 'markdown')).out).toMatch(/\n## SyslogSourceConnector\n\nKeys /);
@@ -122,20 +122,20 @@ describe('explain with a partial or unknown name', () => {
     ['zookeeper.connect', 'remove it, because Barnabas does not use ZooKeeper'],
     ['qqqqqqqq', 'run "barnabas explain"'],
     ['', 'run "barnabas explain"'],
-  ])('suggests an alternative for the unknown name %j', async (name, advice) => {
+  ])('explain suggests an alternative for the unknown name %j', async (name, advice) => {
     const { code, out, err } = await explain(name);
     expect([code, out]).toEqual([1, '']);
     expect(err).toContain(`No entry found for ${JSON.stringify(name)}: ${advice}`);
   });
 
-  test('still explains the other names when one is unknown', async () => {
+  test('explain still describes the known names when one of several names is unknown', async () => {
     const { code, out, err } = await explain('6', 'qqqqqqqq');
     expect(code).toBe(1);
     expect(out).toContain('NOT_LEADER_OR_FOLLOWER');
     expect(err).toContain('qqqqqqqq');
   });
 
-  test('prints an overview without a name, and rejects names with --all', async () => {
+  test('explain prints an overview if given no name, and rejects names combined with --all', async () => {
     const { code, out } = await explain();
     expect(code).toBe(0);
     expect(out).toMatch(/\btopic\b[\s\S]*\bFileSourceConnector\b[\s\S]*\berrors\b[\s\S]*\bmetrics\b/);
@@ -144,7 +144,7 @@ describe('explain with a partial or unknown name', () => {
   });
 });
 
-test('the full reference has every configuration key, error and connector, in each format', async () => {
+test('the full reference of explain has every configuration key, error and connector, in each format', async () => {
   const all = new Set((await entries('--all')).map(({ section, name }) => `${section} ${name}`));
   const expected = [
     ...[...brokerConfig.names].map((name) => `broker ${name}`),
@@ -164,13 +164,13 @@ test('the full reference has every configuration key, error and connector, in ea
   }
 });
 
-test('every metric that Kafka recommends monitoring has an entry or an alternative', () => {
+test('explain has an entry or an alternative for every metric that Kafka recommends monitoring', () => {
   const sections = loadReference();
   expect(KAFKA_METRICS.filter((name) => find(sections, name).matches.length === 0)).toEqual([]);
   expect(find(sections, 'kafka.server:type=Nothing,name=NothingPerSec').matches).toEqual([]);
 });
 
-test('Markdown output escapes special characters in descriptions', () => {
+test('the Markdown output of explain escapes special characters in descriptions', () => {
   const entry = { kind: 'kafka-metric' as const, name: 'a', meaning: '<b> | `c|<d>` __e' };
   const section = { name: 's', chapter: 'Metrics' as const, about: '', entries: [entry] };
   expect(asMarkdown([{ section, entries: [entry], isWhole: false }])).toContain(

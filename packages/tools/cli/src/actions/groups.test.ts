@@ -61,7 +61,7 @@ function join(groupId = 'g'): void {
 }
 
 describe('list', () => {
-  test('lists groups sorted by id, and filters them by state', async () => {
+  test('groups list sorts groups by id, and filters them by state', async () => {
     expect(await groups('list')).toMatchObject({ code: 0, out: '', err: 'no groups found\n' });
     expect((await groups('list', '--state', 'Stable,Empty')).err).toBe('no group is Stable or Empty\n');
     await commit({ 'clicks/0': 1 });
@@ -77,7 +77,7 @@ describe('list', () => {
 });
 
 describe('describe', () => {
-  test('shows offsets, lag in records and in time, and the owner of each partition', async () => {
+  test('groups describe shows offsets, lag in records and in time, and the owner of each partition', async () => {
     await commit({ 'clicks/0': 1, 'orders/0': 0 });
     join();
     const { code, out } = await groups('describe', 'g');
@@ -117,7 +117,7 @@ describe('describe', () => {
     ]);
   });
 
-  test('shows members and their assigned partitions', async () => {
+  test('groups describe shows members and their assigned partitions', async () => {
     await commit({ 'clicks/0': 1 }, 'empty');
     join();
     const { out } = await groups('describe', 'g', '--members');
@@ -129,7 +129,7 @@ describe('describe', () => {
     });
   });
 
-  test('shows the state of all groups', async () => {
+  test('groups describe shows the state of all groups', async () => {
     join();
     await commit({ 'clicks/0': 1 }, 'a');
     const { out, err } = await groups('describe', '--all-groups', '--state');
@@ -138,7 +138,7 @@ describe('describe', () => {
     expect(err).toBe('group a has no active members\n');
   });
 
-  test('rejects an unknown group and conflicting flags', async () => {
+  test('groups describe rejects an unknown group and conflicting flags', async () => {
     await commit({ 'clicks/0': 1 });
     const { code, err } = await groups('describe', 'none');
     expect([code, err]).toEqual([
@@ -153,7 +153,7 @@ describe('describe', () => {
 });
 
 describe('delete', () => {
-  test('deletes empty groups, and reports the groups that still have members', async () => {
+  test('groups delete removes empty groups, and reports the groups that still have members', async () => {
     await commit({ 'clicks/0': 1 });
     join('busy');
     const { code, out, err } = await groups('delete', 'g', 'busy');
@@ -166,7 +166,7 @@ describe('delete', () => {
     expect(await json('list')).toMatchObject([{ groupId: 'busy' }]);
   });
 
-  test('deletes the committed offsets of topics and partitions', async () => {
+  test('the groups command deletes a group’s committed offsets for given topics and partitions', async () => {
     await commit({ 'clicks/0': 1, 'clicks/1': 1, 'orders/0': 0 });
     expect(await groups('delete-offsets', 'g', '-t', 'clicks:1', '-t', 'orders')).toMatchObject({
       code: 0,
@@ -191,7 +191,7 @@ describe('delete', () => {
 describe('reset-offsets', () => {
   const reset = (...argv: string[]) => groups('reset-offsets', 'g', ...argv);
 
-  test('prints a dry run by default, and resets offsets with --execute', async () => {
+  test('reset-offsets prints a dry run by default, and resets offsets with --execute', async () => {
     await commit({ 'clicks/0': 3, 'clicks/1': 2 });
     const dry = await reset('--all-topics', '--to-earliest');
     expect(dry.code).toBe(0);
@@ -227,7 +227,7 @@ describe('reset-offsets', () => {
     expect([committedOffset('clicks', 0), committedOffset('clicks', 1)]).toEqual(expected);
   });
 
-  test('imports exported offsets, per group if there are several', async () => {
+  test('reset-offsets imports an exported offsets file, per group if the file has several groups', async () => {
     await commit({ 'clicks/0': 3, 'orders/0': 0 });
     const backup = await reset('--all-topics', '--to-current', '--export');
     expect(backup.out).toBe('clicks,0,3\norders,0,0\n');
@@ -260,7 +260,7 @@ describe('reset-offsets', () => {
     expect((await reset('--from-file', path.join(directory, 'none'))).err).toContain('(ENOENT)');
   });
 
-  test('an export of all groups includes group ids even for one group; an import skips unlisted groups', async () => {
+  test('reset-offsets exports group ids for all groups even if only one exists, and an import skips unlisted groups', async () => {
     await commit({ 'clicks/0': 3 });
     const all = ['reset-offsets', '--all-groups'];
     const backup = await groups(...all, '--all-topics', '--to-current', '--export');
@@ -272,7 +272,7 @@ describe('reset-offsets', () => {
     expect([code, err, committedOffset('clicks', 0)]).toEqual([0, 'reset 1 group\n', 3]);
   });
 
-  test('exports the current offsets without partition leaders', async () => {
+  test('reset-offsets exports the current offsets without contacting partition leaders', async () => {
     await commit({ 'clicks/0': 3 });
     cli.cluster.intercept(({ method }) => {
       if (method === 'ListOffsets') throw new Error('asked');
@@ -281,7 +281,7 @@ describe('reset-offsets', () => {
     expect((await reset('--all-topics', '--to-current', '--export')).out).toBe('clicks,0,3\n');
   });
 
-  test('reports only successful resets as executed', async () => {
+  test('reset-offsets reports only successful resets as executed', async () => {
     await commit({ 'clicks/0': 3 });
     await commit({ 'clicks/0': 3 }, 'other');
     const denyNextCommit = () =>
@@ -310,7 +310,7 @@ describe('reset-offsets', () => {
     ['clicks,7,1', 'Topic clicks has no partition 7. Choose from 0 to 1'],
     ['clicks,0,-1', 'standard input is not a valid offsets file: line 1 is "clicks,0,-1"'],
     ['', 'standard input is not a valid offsets file: it is empty'],
-  ])('rejects an offsets file containing %j before it contacts any leader', async (line, message) => {
+  ])('reset-offsets rejects an offsets file containing %j before it contacts any leader', async (line, message) => {
     cli.cluster.intercept(({ method }) => {
       if (method === 'ListOffsets') throw new Error('asked');
       return undefined;
@@ -320,7 +320,7 @@ describe('reset-offsets', () => {
     expect([code, out, err]).toEqual([1, '', expect.stringContaining(message)]);
   });
 
-  test('creates a missing group, but does not shift a partition without a committed offset', async () => {
+  test('reset-offsets creates a missing group, but does not shift a partition without a committed offset', async () => {
     expect((await reset('-t', 'clicks', '--to-earliest', '--execute')).code).toBe(0);
     expect([committedOffset('clicks', 0), committedOffset('clicks', 1)]).toEqual([0, 0]);
     const shift = await reset('-t', 'orders', '--shift-by', '1', '--execute');
@@ -329,7 +329,7 @@ describe('reset-offsets', () => {
     expect([nothing.code, nothing.err]).toEqual([1, expect.stringContaining('Specify its topics with --topic')]);
   });
 
-  test('fails while the group has members, even if they join just before the commit', async () => {
+  test('reset-offsets fails while the group has members, even if they join just before the commit', async () => {
     await commit({ 'clicks/0': 3 });
     cli.cluster.intercept(
       times(1, ({ method }) => {
@@ -369,7 +369,7 @@ describe('reset-offsets', () => {
 describe('watch', () => {
   const line = /^\d{4}-\d\d-\d\dT[\d:.]+Z g Empty, 0 members, lag 3 records, [4-9]\.\ds$/;
 
-  test('prints one line per group on each refresh until interrupted', async () => {
+  test('groups watch prints one line per group on each refresh until interrupted', async () => {
     await commit({ 'clicks/0': 1 });
     const interruption = new AbortController();
     let refreshes = 0;
@@ -385,7 +385,7 @@ describe('watch', () => {
     for (const currentLine of lines) expect(currentLine).toMatch(line);
   });
 
-  test('does not leak resources across refreshes', async () => {
+  test('groups watch does not leak resources across refreshes', async () => {
     await commit({ 'clicks/0': 1 });
     const any = jest.spyOn(AbortSignal, 'any');
     expect((await groups('watch', 'g', '--interval-ms', '1', '--count', '12')).code).toBe(0);
@@ -394,7 +394,7 @@ describe('watch', () => {
     expect(Math.max(...signals.map((signal) => getEventListeners(signal, 'abort').length))).toBe(0);
   });
 
-  test('prints one JSON line per refresh', async () => {
+  test('groups watch can print one JSON line per refresh', async () => {
     await commit({ 'clicks/0': 1 });
     const { out } = await groups('watch', '--all-groups', '--count', '2', '--interval-ms', '1', '--json');
     const refreshes = out
@@ -407,7 +407,7 @@ describe('watch', () => {
     ]);
   });
 
-  test('redraws a single table on a terminal', async () => {
+  test('groups watch redraws a single table on a terminal', async () => {
     await commit({ 'clicks/0': 1 });
     const argv = ['groups', 'watch', 'g', '--looks', '2', '--interval-ms', '1'];
     const { out } = await cli.run(argv, { stdoutIsTerminal: true });
@@ -417,7 +417,7 @@ describe('watch', () => {
     expect(second).toMatch(/g Empty, 0 members, lag 3 records/);
   });
 
-  test('keeps watching all groups when one is deleted', async () => {
+  test('groups watch continues with the remaining groups when one group is deleted', async () => {
     await commit({ 'clicks/0': 1 });
     let refreshes = 0;
     cli.cluster.intercept(({ method }) =>
@@ -431,7 +431,7 @@ describe('watch', () => {
     expect((await groups(...argv, 'g')).code).toBe(1);
   });
 
-  test('reports a failed refresh promptly when the coordinator is unavailable', async () => {
+  test('groups watch reports a failed refresh promptly when the coordinator is unavailable', async () => {
     const environment = testEnvironment();
     const { time } = environment;
     const away = new FakeClusterCli({ brokers: 2, topics: { clicks: 2 }, timers: time });
@@ -453,7 +453,7 @@ describe('watch', () => {
     away.close();
   });
 
-  test('continues after a retriable error and exits on a fatal one', async () => {
+  test('groups watch continues after a retriable error and exits on a fatal one', async () => {
     await commit({ 'clicks/0': 1 });
     let refreshes = 0;
     cli.cluster.intercept((request) => {

@@ -24,18 +24,21 @@ const FILES: readonly (readonly [string, string, RegExp])[] = [
   ['bytes', '#'.repeat(16 * 1024 * 1024 + 1), /larger than the limit of 16 MiB/],
 ];
 
-test.each(FILES)('a file with too many %s gets a clear error', async (_, text, message) => {
-  const file = path.join(folder, 'file.yaml');
-  writeFileSync(file, text);
-  // Both commands read the file before they connect to anything.
-  for (const command of [
-    ['diff', '-f', file],
-    ['connect', 'validate', file],
-  ]) {
-    const { code, out, err } = await cli.run(command);
-    expect([code > 0, out + err]).toEqual([true, expect.stringMatching(message)]);
-  }
-});
+test.each(FILES)(
+  'diff and connect validate reject an input file with too many %s, and explain the limit',
+  async (_, text, message) => {
+    const file = path.join(folder, 'file.yaml');
+    writeFileSync(file, text);
+    // Both commands read the file before they connect to anything.
+    for (const command of [
+      ['diff', '-f', file],
+      ['connect', 'validate', file],
+    ]) {
+      const { code, out, err } = await cli.run(command);
+      expect([code > 0, out + err]).toEqual([true, expect.stringMatching(message)]);
+    }
+  },
+);
 
 test('internal topics of SQL and Connect are listed only on request', async () => {
   const topicNames = async (...flags: string[]) =>

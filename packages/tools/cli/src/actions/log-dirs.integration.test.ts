@@ -62,7 +62,7 @@ test('log-dirs lists directories with their logs, and moves a log without losing
   expect(consumed.out.trim().split('\n').sort()).toEqual([...VALUES].sort());
 });
 
-test('a reassignment plan places logs in the given directories', async () => {
+test('a reassignment plan places logs in the given log directories', async () => {
   const before = await replicaDirectories();
   const plan = path.join(root, 'plan.json');
   const partition = (number: number, directory: string) => ({

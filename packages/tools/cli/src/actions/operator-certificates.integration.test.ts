@@ -112,7 +112,7 @@ test('a user authenticates with its certificate and is authorized by its ACLs', 
   );
 });
 
-test('Kafka clients accept the generated keystore', async () => {
+test('the keystore that the operator generates for a user is accepted by Kafka clients', async () => {
   const secret = (key: string) => valueOf('shop-barnabas', key);
   const ssl = { pfx: secret('user.p12'), passphrase: secret('user.password').toString(), ca: secret('cluster-ca.crt') };
   const admin = new Kafka({ brokers: [`127.0.0.1:${kafkaPort}`], ssl, logLevel: logLevel.NOTHING }).admin();
@@ -124,7 +124,7 @@ test('Kafka clients accept the generated keystore', async () => {
   }
 });
 
-test('a new CA reissues the user certificate, and a password can replace the certificate', async () => {
+test('the operator reissues a user’s certificate after the CA changes, and a password can replace the certificate', async () => {
   const next = makeAuthority({ commonName: 'Next', days: 1 });
   const data = { 'tls.crt': next.certificate, 'tls.key': next.key, 'ca.crt': next.certificate };
   kubernetes.patch(`${SECRETS}/clients`, { stringData: data });

@@ -76,7 +76,7 @@ const conditionOf = (resource: string) => kubernetes.get(`${API}/${resource}`)?.
 const becomes = (resource: string, reason: string) => until(() => conditionOf(resource)?.reason === reason);
 const users = async () => (await run(['users', 'list', '--json', '--bootstrap', node.bootstrap ?? ''])).out;
 
-test('the operator rejects renaming a user, and deletes the user with its resource', async () => {
+test('the operator rejects renaming a user, and deletes the user when its Kubernetes resource is deleted', async () => {
   const spec = { name: 'Shop', acls: [{ topic: 'orders', operation: 'read' }] };
   kubernetes.create(`${API}/users`, { metadata: { name: 'shop', labels: { cluster: 'a' } }, spec });
   await becomes('users/shop', 'AsDeclared');
@@ -95,7 +95,7 @@ test('the operator rejects renaming a user, and deletes the user with its resour
   expect(await users()).not.toContain('Shop');
 });
 
-test('a connector is ready while its tasks run, and is kept in its declared state', async () => {
+test('the operator reports a connector as ready while its tasks run, and keeps it in its declared state', async () => {
   const spec = { config: { 'connector.class': 'FileSourceConnector' } };
   kubernetes.create(`${API}/connectors`, { metadata: { name: 'files' }, spec });
   await becomes('connectors/files', 'AsDeclared');

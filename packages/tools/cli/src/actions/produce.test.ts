@@ -24,7 +24,7 @@ const produce = (argv: readonly string[], stdin: readonly Buffer[] | RunOptions[
 const valuesOf = (topic: string, partition = 0) =>
   cluster.records(topic, partition).map(({ value }) => Buffer.from(value ?? []).toString('latin1'));
 
-test('--encoding binary sends each line unchanged, however standard input is chunked', async () => {
+test('produce --encoding binary sends each line unchanged, however standard input is chunked', async () => {
   const arbitraryInput = fc.array(fc.oneof(fc.constant(0x0a), fc.integer({ min: 0, max: 255 })), { maxLength: 60 });
   await fc.assert(
     fc.asyncProperty(arbitraryInput, fc.array(fc.nat(60), { maxLength: 4 }), async (bytes, cuts) => {
@@ -63,14 +63,14 @@ test('produce splits key and value at the first separator, and sends equal keys 
   expect(seen.sort()).toEqual([...lines].sort());
 });
 
-test('a line without the separator fails with its line number and the count of sent records', async () => {
+test('produce fails on a line without the key separator, and reports the line number and the count of sent records', async () => {
   const { code, err } = await produce(['t', '--key-separator', ':'], [Buffer.from('a:1\nb:2\nc\n')]);
   expect(err).toContain('line 3 has no key separator ":"');
   expect(err).toContain('(2 of 2 records were acknowledged)');
   expect(code).toBe(1);
 });
 
-test('a line above the request size limit fails with the setting to raise', async () => {
+test('produce fails on a line above the request size limit, and names the setting to raise', async () => {
   const { code, err } = await produce(
     ['t', '--max-request-size', '1000'],
     [Buffer.from('ok\n'), Buffer.alloc(1001, 'x')],
@@ -89,7 +89,7 @@ test('produce succeeds only if every record was acknowledged', async () => {
   expect(code).toBe(1);
 });
 
-test('retries after a lost response without writing duplicates', async () => {
+test('produce retries after a lost response without writing duplicates', async () => {
   cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
   const { code } = await produce(['t'], [Buffer.from('a\nb\nc\n')]);
   expect(code).toBe(0);
@@ -103,7 +103,7 @@ test('produce honours --partition and --json', async () => {
   expect([code, err]).toEqual([0, '']);
 });
 
-test('an interrupt stops reading, flushes pending records and exits with a nonzero status', async () => {
+test('when interrupted, produce stops reading, flushes pending records and exits with a nonzero status', async () => {
   const stdin = openInput();
   const interruption = new AbortController();
   const running = run(['produce', 't'], withCluster({ stdin, interrupted: interruption.signal }));
@@ -136,13 +136,13 @@ describe('input formats', () => {
     ['UTF-16BE', Buffer.from(`\uFEFF${clean}`, 'utf16le').swap16()],
     ['CRLF', Buffer.from(clean.replaceAll('\n', '\r\n'))],
     ['an empty line', Buffer.from(clean.replace('\n', '\n\n'))],
-  ])('keyed lines with %s give the same records as a clean file', async (_, input) => {
+  ])('produce reads keyed lines with %s as the same records as from a plain file', async (_, input) => {
     const { code } = await produce(['t', '-k', ':'], [input]);
     expect(code).toBe(0);
     expect(pairs()).toEqual(['ann:one', 'bob:zwei ü']);
   });
 
-  test('copies the JSON output of consume to another topic without loss', async () => {
+  test('produce copies the JSON output of consume to another topic without loss', async () => {
     const json = [
       '{"topic":"x","partition":5,"offset":9,"timestamp":1700000000000,"key":null,"valueBase64":"/w==","headers":[{"key":"a","value":null}]}',
       '{"key":"gone","value":null}',
@@ -156,7 +156,7 @@ describe('input formats', () => {
     expect(all.filter(({ value }) => value === null)).toHaveLength(1);
   });
 
-  test('stops at a record for an unknown partition, unless --repartition is given', async () => {
+  test('produce stops at an input record that names an unknown partition, unless --repartition is given', async () => {
     const input = () => [Buffer.from('{"partition":7,"value":"a"}\n')];
     const { code, err } = await produce(['t', '--format', 'json'], input());
     expect(err).toContain(
@@ -167,7 +167,7 @@ describe('input formats', () => {
     expect(valuesOf('t')).toEqual(['a']);
   });
 
-  test('adds headers to all records, and converts the null marker to null', async () => {
+  test('produce adds the given headers to all records, and converts the null marker to null', async () => {
     await produce(['t', '-k', '\\t', '--null-marker', '\\N', '-H', 'source=a=b'], [Buffer.from('k\t\\N\n')]);
     expect(cluster.records('t')).toMatchObject([{ value: null, headers: [{ key: 'source' }] }]);
   });
@@ -186,7 +186,7 @@ describe('input formats', () => {
   test.each([
     [['--format', '%v%k'], '--format: %v and %k need a separator'],
     [['--encoding', 'klingon'], 'Unknown --encoding klingon'],
-  ])('rejects %j as a usage error', async (argv, message) => {
+  ])('produce rejects %j as a usage error', async (argv, message) => {
     const { code, err } = await produce(['t', ...argv], []);
     expect(err).toContain(message);
     expect(code).toBe(2);
@@ -208,7 +208,7 @@ test('produce delivers several megabytes in order through a small buffer', async
   expect(hash.digest('hex')).toBe(createHash('sha256').update(input).digest('hex'));
 });
 
-test('a conditional append writes all lines atomically, or none', async () => {
+test('produce with a conditional append writes all lines atomically, or none', async () => {
   const create = ['t', '--key-separator', ':', '--expect-last-offset', '-1'];
   const lines = [Buffer.from('a:1\na:2\n')];
   expect(await produce(create, lines)).toMatchObject({ code: 0 });
@@ -226,7 +226,7 @@ describe('producing to a missing topic', () => {
     cluster = new FakeCluster({ brokers: 1, topics: { orders: 1 }, autoCreateTopics: true });
   });
 
-  test('creates the topic, and prints a notice that suggests a similar existing name', async () => {
+  test('produce creates a missing topic, and prints a notice that suggests a similar existing name', async () => {
     expect(await produce(['ordres'], [Buffer.from('a\n')])).toMatchObject({
       code: 0,
       err: expect.stringMatching(
@@ -236,20 +236,20 @@ describe('producing to a missing topic', () => {
     expect((await produce(['ordres'], [Buffer.from('a\n')])).err).toMatch(/^1 record ack/);
   });
 
-  test('creates enough partitions for records copied from another topic', async () => {
+  test('produce creates a missing topic with enough partitions for records copied from another topic', async () => {
     const lines = [0, 2, 1, 2].map((partition) => JSON.stringify({ value: `v${partition}`, partition }));
     const { code, err } = await produce(['copy', '--format', 'json'], [Buffer.from(lines.join('\n'))]);
     expect([code, err]).toEqual([0, expect.stringContaining('topic copy to 3 partitions') as string]);
     expect([0, 1, 2].map((partition) => valuesOf('copy', partition))).toEqual([['v0'], ['v1'], ['v2', 'v2']]);
   });
 
-  test('does not create the topic for empty input, or if auto-creation is disabled', async () => {
+  test('produce does not create a missing topic if the input is empty or auto-creation is disabled', async () => {
     expect((await produce(['new'])).code).toBe(0);
     expect(() => cluster.records('new')).toThrow();
   });
 });
 
-test('uses a field of each JSON line as the key', async () => {
+test('produce can use a field of each JSON line as the record key', async () => {
   const lines = ['{"user":{"id":"ann"},"n":1}', '', '{"user":{"id":7}}', '{"user.id":null}', '{"user":{}}'];
   const { code, err } = await produce(['t', '--key-field', 'user.id'], [Buffer.from(lines.join('\n'))]);
   const records = cluster.records('t').map(({ key, value }) => [key && Buffer.from(key).toString(), String(value)]);

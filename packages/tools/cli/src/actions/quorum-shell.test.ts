@@ -14,7 +14,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const shell = (...words: string[]) => run(['quorum', 'shell', '-d', root, ...words]);
 
-test('the metadata shell runs one command from separate arguments or a single string', async () => {
+test('the metadata shell runs one command, given as separate arguments or as a single string', async () => {
   expect(await shell('cat', '/local/clusterId')).toMatchObject({ code: 0, out: 'CCCCCCCCQAAAgAAAAAAAAA\n', err: '' });
   expect((await shell('find /local -name node*')).out).toBe('/local/nodeId\n');
   expect((await shell('--json', 'cat', '/image/provenance')).out).toBe('{"offset":0,"term":0}\n');
@@ -25,7 +25,7 @@ test('the metadata shell runs one command from separate arguments or a single st
   });
 });
 
-test('a shell script continues after an error and exits with a nonzero status', async () => {
+test('a metadata shell script continues after an error and exits with a nonzero status', async () => {
   const script = (text: string) => run(['quorum', 'shell', '-d', root], { stdin: [Buffer.from(text)] });
   expect(await script('cd local\npwd\nexit\npwd\n')).toMatchObject({ code: 0, out: '/local\n', err: '' });
   const { code, out, err } = await script('cd nowhere\npwd\n');

@@ -32,7 +32,7 @@ test('quorum describe shows the status, the replication state, or both', async (
   });
 });
 
-test('adds a voter, transfers leadership and removes the old leader', async () => {
+test('the quorum command adds a voter, transfers leadership and removes the old leader', async () => {
   expect(await quorum('add-voter', '3')).toMatchObject({ code: 0, out: 'controller 3 is now a voter\n' });
   expect(await quorum('transfer-leader', '3')).toMatchObject({ code: 0, out: 'controller 3 is now the leader\n' });
   expect(await quorum('remove-voter', '1', '--directory-id', 'directory-1')).toMatchObject({
@@ -43,7 +43,7 @@ test('adds a voter, transfers leadership and removes the old leader', async () =
   expect(await cli.json(['quorum', 'transfer-leader'])).toEqual({ leaderId: 2 });
 });
 
-test('adds a voter from an explicitly specified observer and address', async () => {
+test('the quorum command adds an explicitly named observer as a voter, at the given address', async () => {
   const argv = ['quorum', 'add-voter', '3', '--directory-id', 'directory-3', '--address', 'elsewhere:7'];
   expect(await cli.json(argv)).toEqual({ id: 3, directoryId: 'directory-3', address: 'elsewhere:7', added: true });
   expect(cli.cluster.quorum.voters.at(-1)).toMatchObject({ host: 'elsewhere', port: 7 });
@@ -57,7 +57,7 @@ test.each([
   [['transfer-leader', '3'], 1, '[VOTER_NOT_FOUND]'],
   [['add-voter', 'x'], 2, 'Must be a whole number from 0'],
   [['remove-voter'], 2, "missing required argument 'controller'"],
-])('quorum rejects %j', async (argv, exit, message) => {
+])('the quorum command rejects the arguments %j', async (argv, exit, message) => {
   const { code, out, err } = await quorum(...argv);
   expect(err).toContain(message);
   expect(err).toMatch(/^barnabas: [^\n]+\n$/);
@@ -79,7 +79,7 @@ describe('features', () => {
     expect(await cli.json(['features', 'describe'])).toHaveLength(2);
   });
 
-  test('upgrades the named features, or all features to their highest levels', async () => {
+  test('features upgrade raises the named features, or all features to their highest levels', async () => {
     expect((await features('upgrade', '--feature', 'metadata.version=2')).out).toBe(
       'set metadata.version to level 2\n',
     );

@@ -40,7 +40,7 @@ const configsOf = async (kind: string, name: string) =>
     .sort();
 
 describe('generate', () => {
-  test('prints the changes as a plan in Kafka’s format, and the current assignment on request', async () => {
+  test('reassign generate prints the changes as a plan in Kafka’s format, and the current assignment on request', async () => {
     const backup = path.join(directory, 'before.json');
     const { code, out, err } = await reassign('generate', '--backup', backup);
     expect(code).toBe(0);
@@ -52,7 +52,7 @@ describe('generate', () => {
     expect(readFileSync(backup, 'utf8')).toBe(`${plan(['a', 0, [1, 2]], ['a', 1, [2, 1]], ['b', 0, [1, 2]])}\n`);
   });
 
-  test('generates a plan for selected topics, brokers and replication factor', async () => {
+  test('reassign generate creates a plan for the selected topics, brokers and replication factor', async () => {
     const { out } = await reassign('generate', '-t', 'b', '--brokers', '2,3');
     expect(JSON.parse(out)).toMatchObject({ partitions: [{ topic: 'b', partition: 0, replicas: [2, 3] }] });
     const more = JSON.parse((await reassign('generate', '-t', 'b', '-r', '3')).out) as {
@@ -61,7 +61,7 @@ describe('generate', () => {
     expect(more.partitions[0].replicas).toEqual([1, 2, 3]);
   });
 
-  test('does not assign replicas to a decommissioned broker', async () => {
+  test('reassign generate does not assign replicas to a decommissioned broker', async () => {
     await cli.run(['brokers', 'decommission', '3', '--no-wait']);
     const { code, out, err } = await reassign('generate');
     expect([code, out]).toEqual([0, '']);
@@ -80,7 +80,7 @@ describe('generate', () => {
   });
 });
 
-test('executes and lists a plan, and verifies it until it completes', async () => {
+test('reassign executes a plan, lists it while it runs, and verifies its progress until it completes', async () => {
   const file = fileOf(plan(['a', 0, [3, 2]], ['b', 0, [1, 2]]));
   expect(await reassign('execute', '--plan', file)).toMatchObject({
     code: 0,
@@ -100,7 +100,7 @@ test('executes and lists a plan, and verifies it until it completes', async () =
   expect(replicasOf('a', 0)).toEqual([3, 2]);
 });
 
-test('verify reads a plan from standard input and reports partitions that never started to move', async () => {
+test('reassign verify reads a plan from standard input and reports partitions that never started to move', async () => {
   const input = { stdin: [Buffer.from(plan(['a', 1, [3, 1]], ['gone', 0, [1]]))] };
   const { code, out, err } = await cli.run(['reassign', 'verify', '--plan', '-'], input);
   expect(code).toBe(1);
@@ -114,7 +114,7 @@ test('verify reads a plan from standard input and reports partitions that never 
 });
 
 describe('throttles', () => {
-  test('sets throttles before the move, like kafka-reassign-partitions, and removes them afterwards', async () => {
+  test('reassign sets replication throttles before the move, like kafka-reassign-partitions, and removes them afterwards', async () => {
     const file = fileOf(plan(['a', 0, [3, 2]], ['a', 1, [2, 1]]));
     const order: string[] = [];
     cli.cluster.intercept(({ method }) => void order.push(method));
@@ -135,7 +135,7 @@ describe('throttles', () => {
     expect([await configsOf('topic', 'a'), await configsOf('broker', '1')]).toEqual([[], []]);
   });
 
-  test('keeps broker throttles while other reassignments are in progress', async () => {
+  test('reassign keeps broker throttles while other reassignments are in progress', async () => {
     await reassign('execute', '--plan', fileOf(plan(['b', 0, [3, 2]])), '--throttle', '5');
     const file = fileOf(plan(['a', 0, [3, 2]]));
     const executeArgs = ['execute', '--plan', file, '--throttle', '7'];
@@ -151,7 +151,7 @@ describe('throttles', () => {
     ]);
   });
 
-  test('removes throttles when the whole reassignment is rejected', async () => {
+  test('reassign removes its throttles when the whole reassignment is rejected', async () => {
     cli.cluster.intercept(
       onMethod('AlterPartitionReassignments', { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' }),
     );
@@ -161,7 +161,7 @@ describe('throttles', () => {
   });
 });
 
-test('a new throttle includes the replicas of the topic that are already moving', async () => {
+test('a new reassignment throttle also covers the topic’s replicas that are already moving', async () => {
   await reassign('execute', '--plan', fileOf(plan(['a', 1, [3, 1]])), '--throttle', '5');
   await reassign('execute', '--plan', fileOf(plan(['a', 0, [3, 2]])), '--throttle', '7', '--additional');
   expect(await configsOf('topic', 'a')).toEqual([
@@ -170,7 +170,7 @@ test('a new throttle includes the replicas of the topic that are already moving'
   ]);
 });
 
-test('executing a running plan again with --additional changes its throttle', async () => {
+test('executing a running reassignment plan again with --additional changes its throttle', async () => {
   const file = fileOf(plan(['a', 0, [3, 2]]));
   await reassign('execute', '--plan', file, '--throttle', '5');
   expect((await reassign('execute', '--plan', file, '--throttle', '50')).code).toBe(1);
@@ -180,7 +180,7 @@ test('executing a running plan again with --additional changes its throttle', as
   expect((await reassign('list')).out).toMatch(/a +0 +3,2,1 +3 +1\n/);
 });
 
-test('--wait shows a progress bar and returns when the reassignment completes', async () => {
+test('reassign --wait shows a progress bar and returns when the reassignment completes', async () => {
   const file = fileOf(plan(['a', 0, [3, 2]], ['b', 0, [1, 3]]));
   let polls = 0;
   cli.cluster.intercept(({ method }) => {
@@ -194,7 +194,7 @@ test('--wait shows a progress bar and returns when the reassignment completes', 
   expect(polls).toBeGreaterThanOrEqual(3);
 });
 
-test('Ctrl-C stops waiting but does not cancel the reassignment', async () => {
+test('Ctrl-C stops reassign from waiting, but does not cancel the reassignment', async () => {
   const interruption = new AbortController();
   cli.cluster.intercept(({ method }) => {
     if (method === 'ListPartitionReassignments') interruption.abort();
@@ -209,7 +209,7 @@ test('Ctrl-C stops waiting but does not cancel the reassignment', async () => {
   expect((await reassign('list')).out).toContain('a');
 });
 
-test('cancel reverts the running reassignments of one plan, or all of them', async () => {
+test('reassign cancel reverts the running reassignments of one plan, or all running reassignments', async () => {
   const file = fileOf(plan(['a', 0, [3, 2]]));
   await reassign('execute', '--plan', file, '--throttle', '9');
   await reassign('execute', '--additional', '--plan', fileOf(plan(['b', 0, [3, 2]])));
@@ -225,7 +225,7 @@ test('cancel reverts the running reassignments of one plan, or all of them', asy
   for (const flags of [[], ['--all', '--plan', file]]) expect((await reassign('cancel', ...flags)).code).toBe(2);
 });
 
-test('accepts the output of kafka-reassign-partitions --generate, even in UTF-16', async () => {
+test('reassign accepts the output of kafka-reassign-partitions --generate, even in UTF-16', async () => {
   const text = `Current partition replica assignment\n${plan(['a', 0, [1, 2]])}\n\nProposed partition reassignment configuration\n${plan(['a', 0, [3, 2]])}\n`;
   writeFileSync(path.join(directory, 'generated'), `\uFEFF${text}`, 'utf16le');
   expect((await reassign('execute', '--plan', path.join(directory, 'generated'))).code).toBe(0);
@@ -239,14 +239,14 @@ test.each([
   ['{"version":1,"partitions":[{"topic":"a","partition":0,"replicas":[]}]}', 'at partitions.0.replicas'],
   [plan(['a', 0, [1, 1]]), 'a-0 lists a broker twice: 1,1'],
   [plan(['a', 0, [1]], ['a', 0, [2]]), 'a-0 appears twice'],
-])('rejects %s as a plan', async (text, message) => {
+])('reassign rejects %s as a plan', async (text, message) => {
   const { code, err } = await reassign('execute', '--plan', fileOf(text));
   expect(err).toContain(message);
   expect(err).toContain('as printed by "barnabas reassign generate"');
   expect(code).toBe(1);
 });
 
-test('a plan with an unknown partition starts nothing, and a missing plan explains how to generate one', async () => {
+test('reassign starts nothing if the plan has an unknown partition, and explains how to generate a missing plan', async () => {
   const { code, err } = await reassign('execute', '--plan', fileOf(plan(['a', 0, [3, 2]], ['a', 7, [1]])));
   expect([code, err]).toEqual([
     1,

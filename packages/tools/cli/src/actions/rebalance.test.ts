@@ -14,7 +14,7 @@ const rebalance = (...argv: string[]) => cli.run(['rebalance', '--measure-ms', '
 const replicasOf = (partition: number) => cli.cluster.replicas.of(cli.partition('a', partition)).replicas;
 const allReplicas = () => Array.from({ length: 6 }, (_, index) => replicasOf(index));
 
-test('moves replicas and leaders in batches until the brokers are balanced', async () => {
+test('rebalance moves replicas and leaders in batches until the brokers are balanced', async () => {
   cli.cluster.intercept(({ method }) => {
     if (method === 'ListPartitionReassignments') cli.cluster.replicas.completeReassignments();
     return undefined;

@@ -87,7 +87,7 @@ test('SELECT reads a topic that has no schema or definition', async () => {
   expect(await rowsOf(ann, 'SELECT ms FROM clicks LIMIT 3')).toEqual([{ ms: 0 }, { ms: 10 }, { ms: 20 }]);
 });
 
-test('infers columns from the newest records, whatever precedes them', async () => {
+test('SQL infers a topic’s columns from its newest records, regardless of older records', async () => {
   await admin.admin().createTopics([{ name: 'mixed' }]);
   const producer = admin.producer();
   for (const value of ['one', 'two', 'three', '{"page":"/"}', '{"page":"/"}']) {
@@ -96,7 +96,7 @@ test('infers columns from the newest records, whatever precedes them', async () 
   expect(await rowsOf(admin, 'SELECT page, count(*) AS n FROM mixed GROUP BY page')).toEqual([{ page: '/', n: 2 }]);
 });
 
-test('sql prints tables or JSON, and leaves text values unchanged', async () => {
+test('the sql command prints tables or JSON, and leaves text values unchanged', async () => {
   const connect = () => {
     const security = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.username': 'ann', 'sasl.password': 'b' } as const;
     return new BarnabasClient({ bootstrap: node.bootstrap ?? '', route: 'bootstrap', security });
@@ -135,7 +135,7 @@ test('ACLs limit what a SQL caller can list, read and write', async () => {
   await rowsOf(admin, 'DROP STREAM hidden; DROP STREAM c');
 });
 
-test('merges streams with UNION ALL and with a query that inserts into a stream', async () => {
+test('SQL merges streams with UNION ALL, and with a query that inserts into a stream', async () => {
   const messages: string[] = [];
   const print = (sql: string) => rowsOf(admin, sql, { onMessage: (message) => messages.push(message) });
   await print(`CREATE STREAM web (user VARCHAR KEY, page VARCHAR) WITH (partitions=2);
@@ -182,7 +182,7 @@ test('merges streams with UNION ALL and with a query that inserts into a stream'
   await rowsOf(admin, ['visits', 'web', 'app', 'old'].map(drop).join(';'));
 });
 
-test('sql streams a result that is larger than the memory buffer of the gateway', async () => {
+test('the sql command streams a result that is larger than the memory buffer of the gateway', async () => {
   const producer = admin.producer();
   const line = 'x'.repeat(100_000);
   const sent = Array.from({ length: 30 }, (_, n) =>
@@ -194,7 +194,7 @@ test('sql streams a result that is larger than the memory buffer of the gateway'
   await expect(rowsOf(admin, `${sql} ORDER BY n`)).rejects.toThrow('barnabas.sql.query.max.bytes');
 });
 
-test('writes records with registered schemas that are derived from the columns', async () => {
+test('SQL writes records with registered schemas that are derived from the column types', async () => {
   const schemas = admin.admin().schemas();
   await rowsOf(
     admin,

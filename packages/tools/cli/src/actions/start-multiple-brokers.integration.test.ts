@@ -51,7 +51,7 @@ const isRunning = (pid: number) => {
   }
 };
 
-test('a node runs two brokers as one machine, restarts a killed one, and stops both on exit', async () => {
+test('a node runs two broker processes that count as one machine, restarts a killed broker, and stops both on exit', async () => {
   const interruption = new AbortController();
   const stdout = new PassThrough();
   const port = await twoFreePorts();
@@ -95,7 +95,7 @@ test('a node runs two brokers as one machine, restarts a killed one, and stops b
   for (const { pid } of ready.brokers) expect(isRunning(pid)).toBe(false);
 }, 120_000);
 
-test('rejects a node id that is too high for additional brokers, and leaves the directory unclaimed', async () => {
+test('start rejects a node id that is too high to derive additional broker ids, and does not claim the data directory', async () => {
   const rejected = await run(argv('--node-id', '1001'));
   expect([rejected.code, rejected.err]).toEqual([2, expect.stringContaining('node.id must be below 1000')]);
   expect(readIdentity(root)).toBeUndefined();

@@ -70,7 +70,7 @@ test('start can be interrupted while it waits for unreachable controllers', asyn
   expect(await completion).toMatchObject({ code: 0, out: '' });
 });
 
-test('--set overrides flags, flags override the environment, and a single role can be started', async () => {
+test('in start, --set overrides flags and flags override the environment, and a single role can be started', async () => {
   const interruption = new AbortController();
   const { ended, firstOutput } = await start(
     ['--json', '--role', 'controller', '--cluster-id', 'flagged', '--set', 'cluster.id=set'],

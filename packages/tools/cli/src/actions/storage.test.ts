@@ -24,13 +24,13 @@ const uuids = async (count: number) => {
   return made;
 };
 
-test('generated ids are unique, 22 characters long, and never look like an option', async () => {
+test('generated UUIDs are unique, 22 characters long, and never look like a command-line option', async () => {
   const created = await uuids(50);
   expect(new Set(created).size).toBe(50);
   for (const id of created) expect(id).toMatch(/^[A-Za-z0-9_][A-Za-z0-9_-]{21}$/);
 });
 
-test('formats a standalone controller once, and describes its directory', async () => {
+test('the storage command formats a standalone controller only once, and describes its directory', async () => {
   const { code, out } = await format('one', '--standalone');
   expect(code).toBe(0);
   const [, directoryId] =
@@ -46,7 +46,7 @@ test('formats a standalone controller once, and describes its directory', async 
   expect((await infoOf('one'))['directoryId']).toBe(directoryId);
 });
 
-test('initial controllers get their directory ids from the voter list', async () => {
+test('storage format takes the directory ids of initial controllers from the voter list', async () => {
   const ids = await uuids(3);
   const list = ids.map((id, index) => `${index + 1}@127.0.0.1:${7801 + index}:${id}`).join(',');
   for (const index of [0, 1, 2]) {
@@ -62,20 +62,20 @@ test('initial controllers get their directory ids from the voter list', async ()
   expect(existsSync(path.join(pathOf('4'), 'meta', 'meta.properties'))).toBe(false);
 });
 
-test('a joining controller gets a new directory id, and can read its configuration from a file', async () => {
+test('storage format gives a joining controller a new directory id, and can read its configuration from a file', async () => {
   const file = pathOf('node.yaml');
   writeFileSync(file, 'node.id: 5\ncontroller.quorum.bootstrap.servers: 127.0.0.1:7800\n');
   expect((await format('five', '--config', file, '--no-initial-controllers')).code).toBe(0);
   expect(await infoOf('five')).toMatchObject({ nodeId: 5, directoryId: expect.stringMatching(/^\S{22}$/) as string });
 });
 
-test('formatting a broker directory stores only its identity', async () => {
+test('formatting a broker directory stores only the broker’s identity', async () => {
   expect((await format('broker', '--role', 'broker', '--node-id', '3')).out).not.toContain('directory id');
   expect(await infoOf('broker')).toMatchObject({ nodeId: 3, directoryId: null });
   expect((await format('broker', '--role', 'broker', '--node-id', '3')).err).toContain('is already formatted');
 });
 
-test('rejects a directory of another cluster or node, and leaves it unchanged', async () => {
+test('storage format rejects a directory of another cluster or node, and leaves it unchanged', async () => {
   await format('one', '--standalone');
   const before = await infoOf('one');
   const other = await storage(
@@ -116,7 +116,7 @@ test.each([
   expect(existsSync(path.join(pathOf('refused'), 'meta', 'meta.properties'))).toBe(false);
 });
 
-test('reports a directory that is not formatted', async () => {
+test('the storage command reports a directory that is not formatted', async () => {
   const { code, err } = await storage('info', '-d', pathOf('nothing'));
   expect([code, err]).toEqual([1, expect.stringContaining('is not formatted') as string]);
 });

@@ -19,7 +19,7 @@ afterEach(() => cli.close());
 
 const topics = async () => ((await cli.json(['topics', 'list', '.*'])) as { name: string }[]).map(({ name }) => name);
 
-test('describe shows the topics of an application and their lag', async () => {
+test('streams describe shows the topics of an application and their lag', async () => {
   expect(await cli.json(['streams', 'describe', 'app'])).toEqual({
     applicationId: 'app',
     state: 'Empty',
@@ -33,7 +33,7 @@ test('describe shows the topics of an application and their lag', async () => {
   expect((await cli.run(['streams', 'describe', 'other'])).code).toBe(1);
 });
 
-test('reset prints a dry run by default, and resets the application with --execute', async () => {
+test('streams reset prints a dry run by default, and resets the application with --execute', async () => {
   const dry = await cli.run(['streams', 'reset', 'app']);
   expect(dry).toMatchObject({ code: 0, err: 'dry run: nothing was changed; add --execute to apply\n' });
   expect(dry.out).toMatch(/lines +0 +2 +0\ndelete app-counts-changelog\ndelete app-counts-repartition\n$/);
@@ -45,7 +45,7 @@ test('reset prints a dry run by default, and resets the application with --execu
   expect((await cli.run(['streams', 'reset', 'nothing'])).code).toBe(1);
 });
 
-test('reset reads offsets from a file, and resets and deletes only the named topics', async () => {
+test('streams reset reads offsets from a file, and resets and deletes only the named topics', async () => {
   const reset = (...argv: string[]) => cli.run(['streams', 'reset', 'app', ...argv]);
   const offset = (topic: string, partition: number) => cli.cluster.groups.committed('app', topic, partition);
   const topicFlags = ['--input-topics', 'words', '--internal-topics', 'app-counts-changelog'];
@@ -64,7 +64,7 @@ test('reset reads offsets from a file, and resets and deletes only the named top
   expect((await reset('--input-topics', 'a,,b')).code).toBe(2);
 });
 
-test('reset rejects an application with running instances, unless --force removes them', async () => {
+test('streams reset rejects an application with running instances, unless --force removes them', async () => {
   const member = { groupId: 'app', memberId: 'hangs', memberEpoch: 0, rebalanceTimeoutMs: 1 };
   const subscription = { topics: ['lines'], pattern: '' };
   const group = cli.cluster.groups.group('app');

@@ -18,7 +18,7 @@ const starts = async (...argv: readonly string[]) => {
 };
 const left = async () => (await cli.run(['consume', 't', '--from-beginning', '--exit-at-end'])).out.length / 2;
 
-test('deletes records before an offset, a timestamp or the log end', async () => {
+test('delete-records deletes records before an offset, a timestamp or the log end', async () => {
   expect(await starts('t:0', '--before-offset', '3', '--dry-run')).toEqual(['0:3']);
   expect(await left()).toBe(8);
   expect(await starts('t:0', '--before-offset', '3')).toEqual(['0:3']);
@@ -28,7 +28,7 @@ test('deletes records before an offset, a timestamp or the log end', async () =>
   expect(await left()).toBe(0);
 });
 
-test('reads a kafka-delete-records JSON file from standard input', async () => {
+test('delete-records reads a kafka-delete-records JSON file from standard input', async () => {
   const file = '{"partitions":[{"topic":"t","partition":1,"offset":2}],"version":1}';
   const { out } = await cli.run(['topics', 'delete-records', '--from-file', '-'], { stdin: [Buffer.from(file)] });
   expect(out).toBe('TOPIC  PARTITION  FIRST-OFFSET  NOW\nt              1             0    2\n');
@@ -56,7 +56,7 @@ test.each([
   ['{"partitions":[{"topic":"t","partition":0}]}', 'at partitions.0.offset'],
   ['[]', 'at the top'],
   ['{"partitions":[{"topic":"t","partition":0,"offset":1},{"topic":"t","partition":0,"offset":1}]}', 'twice'],
-])('rejects the offsets file %s', async (text, message) => {
+])('delete-records rejects the invalid offsets file %s', async (text, message) => {
   const { code, err } = await cli.run(['topics', 'delete-records', '--from-file', '-'], { stdin: [Buffer.from(text)] });
   expect(err).toContain(message);
   expect(code).toBe(1);

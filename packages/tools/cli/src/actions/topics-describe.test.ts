@@ -36,7 +36,7 @@ test('topics describe shows leaders, replicas, ISR, ELR and lag', async () => {
   ]);
 });
 
-test('JSON output includes the state of each replica', async () => {
+test('the JSON output of topics describe includes the state of each replica', async () => {
   // The leader does not know its own lag: its log has not been opened yet.
   cli.cluster.replicas.of(cli.partition('good', 0)).lag.set(1, -1).set(2, 7);
   expect(await cli.json(['topics', 'describe', 'good'])).toMatchObject([
@@ -56,7 +56,7 @@ test('JSON output includes the state of each replica', async () => {
   ]);
 });
 
-test('shows a reassignment next to the replicas, and does not count it as under-replicated', async () => {
+test('topics describe shows a reassignment next to the replicas, and does not count the partition as under-replicated', async () => {
   await cli.run(['topics', 'create', 'moving', '--replica-assignment', '1:2']);
   const set = cli.cluster.replicas.of(cli.partition('moving', 0));
   set.target = [2, 3];
@@ -75,7 +75,7 @@ test.each([
     ['--unavailable', '--at-min-isr'],
     ['1', '3'],
   ],
-])('%j shows only matching partitions and omits topics without any', async (flags, partitions) => {
+])('topics describe %j shows only matching partitions, and omits topics that have none', async (flags, partitions) => {
   for (const topic of ['good', 'bad']) {
     await cli.run(['configs', 'alter', '--topic', topic, '--set', 'min.insync.replicas=2']);
   }
@@ -84,7 +84,7 @@ test.each([
   expect(rows.map(([partition]) => partition)).toEqual(partitions);
 });
 
-test('--unavailable includes partitions that reject only acks=all writes', async () => {
+test('topics describe --unavailable includes partitions that reject only acks=all writes', async () => {
   cli.place('good', 0, [1, 2, 3], [1, 2]);
   await cli.run(['configs', 'alter', '--topic', 'good', '--set', 'min.insync.replicas=3']);
   const { err } = await cli.run(['topics', 'describe', 'good', '--unavailable']);
@@ -92,7 +92,7 @@ test('--unavailable includes partitions that reject only acks=all writes', async
   expect(err).toContain('no partition is offline');
 });
 
-test('succeeds when no partition matches the filter', async () => {
+test('topics describe succeeds when no partition matches the filter', async () => {
   expect(await cli.run(['topics', 'describe', 'good', '--under-replicated'])).toEqual({
     code: 0,
     out: '',
@@ -105,7 +105,7 @@ test('succeeds when no partition matches the filter', async () => {
   expect(await cli.json(['topics', 'describe', 'good', '--unavailable'])).toEqual([]);
 });
 
-test('problem filters also cover internal topics', async () => {
+test('the problem filters of topics describe also cover internal topics', async () => {
   const ownCli = new FakeClusterCli({ brokers: 2, topics: { t: 1, __consumer_offsets: 1 } });
   try {
     ownCli.place('__consumer_offsets', 0, [1, 2], [1]);
@@ -119,7 +119,7 @@ test('problem filters also cover internal topics', async () => {
 });
 
 describe('create', () => {
-  test('creates a topic with a replication factor or a manual replica assignment', async () => {
+  test('topics create accepts a replication factor or a manual replica assignment', async () => {
     expect((await cli.run(['topics', 'create', 'three', '-p', '2', '-r', '3'])).out).toBe(
       'created three: 2 partitions, replication factor 3\n',
     );

@@ -20,7 +20,7 @@ test.each([
   expect(await cli.run(['topics', 'offsets', 't', ...flags])).toMatchObject({ code: 0, out });
 });
 
-test('prints offsets for one partition or all topics, and rejects an unknown partition', async () => {
+test('topics offsets prints offsets for one partition or all topics, and rejects an unknown partition', async () => {
   expect((await cli.run(['topics', 'offsets', 't:1'])).out).toBe('t:1:3\n');
   expect((await cli.run(['topics', 'offsets'])).out).toBe('t:0:0\nt:1:3\n');
   expect((await cli.run(['topics', 'offsets', '[s-u]'])).out).toBe('t:0:0\nt:1:3\n');

@@ -25,7 +25,7 @@ const barnabas = (...words: string[]) => run([...words, '--profile', profile]);
 const prints = (pattern: RegExp, ...words: string[]) =>
   until(async () => pattern.test((await barnabas(...words)).out), `${words.join(' ')} prints ${pattern}`);
 
-test('a user has the ACLs of its groups', async () => {
+test('a user is authorized by the ACLs of the user groups that it belongs to', async () => {
   const explain = ['acls', 'explain', '--operation', 'read', '--topic', 'leads', '--principal'];
   await barnabas('acls', 'add', '--principal', 'Group:sales', '--operation', 'read', '--topic', 'leads');
   expect((await barnabas('users', 'groups', 'ann', '--add', 'sales', '--add', 'eu')).out).toBe(
@@ -40,7 +40,7 @@ test('a user has the ACLs of its groups', async () => {
   await prints(/may not READ/, ...explain, 'User:ann');
 });
 
-test('apply sets exactly the declared groups', async () => {
+test('apply puts a user in exactly the declared user groups', async () => {
   const file = path.join(directory, 'user.yaml');
   for (const groups of ['b, a', 'c']) {
     writeFileSync(

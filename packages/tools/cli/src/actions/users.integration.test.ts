@@ -44,7 +44,7 @@ async function clusterSeenBy(mechanism: string, password: string): Promise<strin
   }
 }
 
-test('a user authenticates with its current password over every mechanism until it is removed', async () => {
+test('a user authenticates with its current password over every SASL mechanism until the user is removed', async () => {
   const set = (password: string, ...more: string[]) =>
     run(['users', 'set', 'olga', ...more, '--bootstrap', node.bootstrap ?? ''], {
       stdin: [Buffer.from(`${password}\n`)],
@@ -68,7 +68,7 @@ test('a user authenticates with its current password over every mechanism until 
   expect(await users('set', 'a:b')).toMatchObject({ code: 2 });
 });
 
-test('reads a password file correctly in any text encoding', async () => {
+test('the CLI reads a password file correctly in any text encoding', async () => {
   const set = (bytes: Buffer) => run(['users', 'set', 'olga', '--bootstrap', node.bootstrap ?? ''], { stdin: [bytes] });
   const marked = '\uFEFFhöhle7\r\n';
   for (const bytes of [Buffer.from(marked), Buffer.from(marked, 'utf16le'), Buffer.from('höhle7')]) {
@@ -83,7 +83,7 @@ test('reads a password file correctly in any text encoding', async () => {
   await users('remove', 'olga');
 });
 
-test('sets quotas with kafka-configs options, and describes them by entity', async () => {
+test('the CLI sets quotas with kafka-configs options, and describes them by entity', async () => {
   const runConfigs = async (...argv: string[]) => {
     const { code, out, err } = await run(['configs', ...argv, '--bootstrap', node.bootstrap ?? '']);
     return { code, text: out + err };

@@ -20,7 +20,7 @@ async function events(...argv: readonly string[]): Promise<readonly [code: numbe
   return [code, ...reported.map(({ timestamp: _, avg_throughput: __, ...event }) => event)] as never;
 }
 
-test('the verifiable consumer reads and commits the records that the producer had acknowledged', async () => {
+test('the verifiable consumer reads and commits the records that were acknowledged to the verifiable producer', async () => {
   const [code, first, ...sends] = await events(
     'produce',
     't',
@@ -67,7 +67,7 @@ test('the verifiable consumer reads and commits the records that the producer ha
   });
 });
 
-test('a rejected record is reported as an event and fails the command', async () => {
+test('the verifiable producer reports a rejected record as an event, and exits with an error', async () => {
   const rejected: Interception = { kind: 'entries', error: () => 'TOPIC_AUTHORIZATION_FAILED' };
   cli.cluster.intercept(({ method }) => (method === 'ProduceStream' ? rejected : undefined));
   const [code, , failed, , data] = await events('produce', 't', '-n', '1');
@@ -78,7 +78,7 @@ test('a rejected record is reported as an event and fails the command', async ()
   expect(data).toMatchObject({ sent: 1, acked: 0 });
 });
 
-test('a failed commit is reported as an event', async () => {
+test('the verifiable consumer reports a failed commit as an event', async () => {
   await events('produce', 't', '-n', '1');
   const rejected: Interception = { kind: 'offsets', error: () => 'GROUP_AUTHORIZATION_FAILED' };
   cli.cluster.intercept(({ method }) => (method === 'CommitOffsets' ? rejected : undefined));

@@ -1,6 +1,6 @@
 import { Progress, withReports } from './progress.js';
 
-test('the benchmark reports statistics for each interval separately', () => {
+test('the benchmark reports statistics for each reporting interval separately', () => {
   const progress = new Progress();
   progress.add(1_000, 100_000);
   progress.add(500, 50_000);
@@ -8,7 +8,7 @@ test('the benchmark reports statistics for each interval separately', () => {
   expect(progress.take(500)).toBe('0 records, 0 records/s, 0 B/s');
 });
 
-test('stops reporting when the benchmark ends or fails', async () => {
+test('progress reports stop when the benchmark ends or fails', async () => {
   const output: string[] = [];
   const twice = (progress: Progress | undefined) =>
     new Promise<string>((resolve) => {

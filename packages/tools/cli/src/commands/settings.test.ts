@@ -20,7 +20,7 @@ test.each([
   [['topics', 'create', 'new'], 'new'],
   [['topics', 'alter', 't'], 't'],
   [['configs', 'alter', '--topic', 't'], 't'],
-])('%j accepts both --config and --set, with units in values', async (argv, topic) => {
+])('the command %j accepts both --config and --set, with units in values', async (argv, topic) => {
   const [one = '', other = ''] = VALUES;
   expect(await cli.run([...argv, '--config', one, '--set', other])).toMatchObject({
     code: 0,
@@ -35,7 +35,7 @@ test.each([
   ['tenants', 'create', 'x'],
   ['tenants', 'alter', 'x'],
   ['connect', 'create', 'x'],
-])('%s %s accepts both --config and --set', async (...argv) => {
+])('the command %s %s accepts both --config and --set', async (...argv) => {
   for (const option of ['--config', '--set']) {
     const { err } = await cli.run([...argv, option, 'no value']);
     expect(err).toContain('Must be key=value');

@@ -13,7 +13,7 @@ const program = createProgram({
 const completions = (...words: readonly string[]) => complete(program, words).candidates.map(({ value }) => value);
 const wanted = (...words: readonly string[]) => complete(program, words).wanted;
 
-test('completes commands, options and option values', () => {
+test('shell completion suggests commands, options and option values', () => {
   expect(completions('top')).toEqual(['topics']);
   expect(completions('')).not.toContain('completion-words');
   expect(completions('topics', 'cr')).toEqual(['create']);
@@ -26,7 +26,7 @@ test('completes commands, options and option values', () => {
   expect(completions('completion', '')).toEqual(['bash', 'zsh', 'fish']);
 });
 
-test('completes names from the cluster and from the file system', () => {
+test('shell completion suggests names from the cluster and from the file system', () => {
   expect(wanted('consume', 'a', '')).toBe('topics');
   expect(wanted('topics', 'describe', '')).toBe('topics');
   expect(wanted('topics', 'create', '')).toBeUndefined();
@@ -41,7 +41,7 @@ test('completes names from the cluster and from the file system', () => {
   });
 });
 
-test('completion never throws, whatever is typed', () => {
+test('shell completion never throws, whatever is typed', () => {
   const word = fc.constantFrom(
     'topics',
     'create',

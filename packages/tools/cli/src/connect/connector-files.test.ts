@@ -15,7 +15,7 @@ function read(name: string, text: string) {
 
 const config = { 'connector.class': 'FileSource', topic: 'a', big: '9007199254740993' };
 
-test('every connector file format gives the same connector', () => {
+test('every supported connector file format parses to the same connector definition', () => {
   const json = JSON.stringify({ ...config, big: 0 }).replace(':0', `:${config.big}`);
   const properties = Object.entries(config).map(([key, value]) => `${key}=${value}\n`);
   for (const [name, text] of [
@@ -30,7 +30,7 @@ test('every connector file format gives the same connector', () => {
   expect(read('d.json', `{"initial_state":"PAUSED","config":${json}}`)).toMatchObject({ name: 'd', state: 'PAUSED' });
 });
 
-test('rejects unknown fields in a connector file by name', () => {
+test('an unknown field in a connector file is rejected with an error that names it', () => {
   expect(() => read('a.json', `{"name":"a","initial_stat":"STOPPED","config":${JSON.stringify(config)}}`)).toThrow(
     'a.json: Unrecognized field "initial_stat": did you mean initial_state?',
   );

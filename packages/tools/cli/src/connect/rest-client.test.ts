@@ -1,6 +1,6 @@
 import { splitCredentials } from './rest-client.js';
 
-test('moves a password from the URL to a header, and hides it in output', () => {
+test('the Connect REST client moves a password from the URL to a header, and hides it in output', () => {
   expect(splitCredentials('https://ann:se%40cret@host:8083/')).toEqual({
     url: 'https://host:8083/',
     headers: { authorization: `Basic ${Buffer.from('ann:se@cret').toString('base64')}` },

@@ -2,13 +2,13 @@ import { unknownKeys, unknownWorkerKeys } from './unknown-keys.js';
 
 const KNOWN = ['name', 'connector.class', 'topics', 'flush.size', 'value.converter', 'transforms'];
 
-test('suggests the closest key for a mistyped one', () => {
+test('suggests the closest known Connect configuration key for a mistyped one', () => {
   expect(unknownKeys(['topics', 'flush.sise'], KNOWN)).toEqual([
     'Unknown configuration key "flush.sise": the nearest known key is flush.size',
   ]);
 });
 
-test('does not check the keys of converters and clients', () => {
+test('the check for unknown Connect keys skips the keys of converters and clients', () => {
   const own = ['value.converter.schemas.enable', 'consumer.override.max.poll.records'];
   expect(unknownKeys([...own, 'topic.creation.wide.partitions', 'name'], KNOWN)).toEqual([]);
 });

@@ -8,7 +8,7 @@ const placedRecord = (partition: number, offset: number, timestamp: number): Pla
   record: { offset, timestamp, key: null, value: null, headers: [] },
 });
 
-test('selects the last records of each partition in order, and never omits a newer record', () => {
+test('consume --last selects the last records of each partition in order, and never omits a newer record', () => {
   const timestamps = fc.array(fc.array(fc.nat(20), { maxLength: 8 }), { maxLength: 4 });
   fc.assert(
     fc.property(timestamps, fc.nat(20), (times, count) => {

@@ -21,7 +21,7 @@ test.each([
   expect(kafkaDefaultOf(section, name, value)).toBe(expected);
 });
 
-test('the reference states Kafka’s default in the entry', () => {
+test('a configuration key’s reference entry states Kafka’s default', () => {
   const entries = loadReference().flatMap((section) => section.entries);
   expect(entries.find(({ name }) => name === 'fetch.max.bytes')?.meaning).toContain('Kafka’s default is 57671680.');
 });

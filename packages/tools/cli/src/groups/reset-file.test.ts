@@ -47,11 +47,11 @@ describe('offsets files saved by a spreadsheet', () => {
     ['a header row', `TOPIC,PARTITION,CURRENT-OFFSET\n${clean}`],
     ['a title above the header row', `Offsets of billing\n\nTopic;Partition;Offset\n${clean.replaceAll(',', ';')}`],
     ['columns in another order', 'offset,topic,partition\n12,clicks,0\n3,clicks,1\n7,a-b,0'],
-  ])('parses an offsets file with %s', (_, text) => {
+  ])('parses an offsets file saved by a spreadsheet with %s', (_, text) => {
     expect(parseOffsets(text, 'f')).toEqual(wanted);
   });
 
-  test('escapes cells that look like formulas, and restores them on import', () => {
+  test('an exported offsets file escapes cells that look like spreadsheet formulas, and an import restores them', () => {
     const groupId = '=cmd|"/c calc"!A1';
     const offsets = [{ groupId, topic: '-t', partition: 0, offset: 1 }];
     const text = formatOffsets(offsets, false);
@@ -60,7 +60,7 @@ describe('offsets files saved by a spreadsheet', () => {
   });
 });
 
-test('any file content yields either offsets or a CliError', () => {
+test('parsing an arbitrary offsets file either yields offsets or throws a CliError', () => {
   const text = fc.string({ unit: fc.constantFrom('a', '0', '1', ',', ';', '"', '\n', '\r', '\t', ' ', '=', 'E', '.') });
   fc.assert(
     fc.property(text, (file) => {
@@ -92,7 +92,7 @@ test.each([
   ['clicks,0,1.23E+05', 'a spreadsheet has rounded 1.23E+05 (export the file again'],
   ['clicks,0,12.0', 'line 1 is "clicks,0,12.0"'],
   ['clicks,0,1\nclicks,0,2', 'clicks-0 appears twice'],
-])('rejects the offsets file %j', (text, message) => {
+])('rejects the invalid offsets file %j', (text, message) => {
   expect(() => parseOffsets(text, 'offsets.csv')).toThrow(message);
   expect(() => parseOffsets(text, 'offsets.csv')).toThrow('offsets.csv is not a valid offsets file');
 });

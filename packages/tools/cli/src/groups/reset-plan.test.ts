@@ -22,7 +22,7 @@ const reset: fc.Arbitrary<Reset> = fc.oneof(
 const nearest = (wanted: number, { logStartOffset, logEndOffset }: PartitionFacts) =>
   [wanted, logStartOffset, logEndOffset].sort((one, other) => one - other)[1];
 
-test('every reset except --to-current is clamped to the log, with a warning if it was out of range', () => {
+test('every offset reset except --to-current is clamped to the log’s offset range, with a warning if it was outside', () => {
   fc.assert(
     fc.property(reset, facts, (requested, at) => {
       const planned = planOffset(requested, at);
@@ -51,7 +51,7 @@ test('every reset except --to-current is clamped to the log, with a warning if i
   );
 });
 
-test('shifting by N and then by -N restores the offset, unless it was clamped', () => {
+test('shifting an offset by N and then by -N restores it, unless it was clamped to the log’s range', () => {
   fc.assert(
     fc.property(facts, fc.integer({ min: -500, max: 500 }), (at, by) => {
       fc.pre(at.committed !== undefined && at.committed >= at.logStartOffset && at.committed <= at.logEndOffset);
@@ -77,8 +77,11 @@ test.each<[Reset, Partial<PartitionFacts>, number | undefined, string | undefine
   [{ to: 'shift', by: -1 }, { committed: 12 }, 11, undefined],
   [{ to: 'shift', by: -5 }, { committed: 12 }, 10, 'offset 7 is before the start of t-0; using 10'],
   [{ to: 'shift', by: 1 }, {}, undefined, undefined],
-])('plans the offset for the reset %j with partition state %j', (requested, given, expected, warning) => {
-  const at = { topic: 't', partition: 0, committed: undefined, logStartOffset: 10, logEndOffset: 20, ...given };
-  const planned = planOffset(requested, at);
-  expect([planned?.offset, planned?.warning]).toEqual([expected, warning]);
-});
+])(
+  'the offset reset %j on a partition with the state %j yields the expected offset',
+  (requested, given, expected, warning) => {
+    const at = { topic: 't', partition: 0, committed: undefined, logStartOffset: 10, logEndOffset: 20, ...given };
+    const planned = planOffset(requested, at);
+    expect([planned?.offset, planned?.warning]).toEqual([expected, warning]);
+  },
+);

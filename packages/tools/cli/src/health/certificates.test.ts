@@ -6,7 +6,7 @@ import { checkReachability, reach } from './machine.js';
 
 const DAY_MS = 86_400_000;
 
-test('reports certificates that expire soon, have expired, or do not match the host name', async () => {
+test('the health check reports certificates that expire soon, have expired, or do not match the host name', async () => {
   const authority = makeAuthority({ commonName: 'a', days: 100 });
   const texts = async (hosts: readonly string[], days: number, laterMs = 0) => {
     const { key, certificate } = makeCertificate({ commonName: 'node', hosts, days }, authority);

@@ -47,7 +47,7 @@ function clusterFacts(changes: Partial<ClusterFacts> = {}): ClusterFacts {
 const checks = (changes: Partial<ClusterFacts>) =>
   diagnose(clusterFacts(changes)).map(({ check, severity }) => `${severity} ${check}`);
 
-test('reports each kind of problem, and nothing for a healthy cluster', () => {
+test('the health check reports each kind of problem, and nothing for a healthy cluster', () => {
   expect(diagnose(clusterFacts())).toEqual([]);
   expect(checks({ brokers: [] })).toEqual(['critical brokers']);
   expect(checks({ brokers: [broker(1, false), broker(2, true)] })).toEqual(['warning fenced-brokers']);
@@ -60,7 +60,7 @@ test('reports each kind of problem, and nothing for a healthy cluster', () => {
   expect(checks({ topics })).toEqual(['warning under-replicated']);
 });
 
-test('reports a partition as offline, once, if its leader accepts no records', () => {
+test('the health check reports a partition as offline, once, if its leader accepts no records', () => {
   const reason = new BarnabasError('KAFKA_STORAGE_ERROR', 'the disk of /data on broker 1 is full');
   const dead = { ...partition([1, 2, 3]), partition: 1, leader: -1 };
   const topics = [{ name: 't', topicId: '', internal: false, partitions: [partition([1, 2, 3]), dead] }];
@@ -71,7 +71,7 @@ test('reports a partition as offline, once, if its leader accepts no records', (
   ]);
 });
 
-test('reports an unresponsive controller, and that the quorum cannot tolerate another failure', () => {
+test('the health check reports an unresponsive controller, and that the quorum cannot tolerate another failure', () => {
   const { quorum } = clusterFacts();
   if (quorum === undefined) throw new Error('there is one');
   const silent = diagnose(
@@ -82,7 +82,7 @@ test('reports an unresponsive controller, and that the quorum cannot tolerate an
   ]);
 });
 
-test('reports replicas that share one machine when another machine is available', () => {
+test('the health check reports replicas that share one machine when another machine is available', () => {
   const brokersOn = (machines: readonly string[]) =>
     machines.map((machine, index) => ({ ...broker(index + 1, false), machine }));
   const spread = { ...partition([1, 2, 3]), partition: 1, replicas: [1, 4], isr: [1, 4] };
@@ -94,7 +94,7 @@ test('reports replicas that share one machine when another machine is available'
   expect(diagnose(clusterFacts({ topics, brokers: brokersOn(['a', 'a', 'a', 'a']) }))).toEqual([]);
 });
 
-test('reports each stalled background task once, with the reason for its longest stall', () => {
+test('the health check reports each stalled background task once, with the reason for its longest stall', () => {
   const stall = { task: 'tiering', topic: 't', partition: 0, brokerId: 1, stalledMs: 5, reason: 'timeout' };
   const stalled = [stall, { ...stall, brokerId: 2, stalledMs: 9, reason: 'denied' }, { ...stall, task: 'compaction' }];
   expect(diagnose(clusterFacts({ stalled }))).toMatchObject([

@@ -31,7 +31,7 @@ test('a health probe returns the clock of a node, and distinguishes other server
   ]);
 });
 
-test('reports clock skew and host names that do not resolve', () => {
+test('the health check reports clock skew and host names that do not resolve', () => {
   const place = { name: 'broker 2', address: 'b:1', problem: undefined, code: undefined };
   const texts = (clockMs: readonly [number, number]) =>
     checkReachability([{ ...place, clockMs }]).map(({ text }) => text);
@@ -42,7 +42,7 @@ test('reports clock skew and host names that do not resolve', () => {
   expect(checkReachability([nameless])).toMatchObject([{ check: 'names', severity: 'critical' }]);
 });
 
-test('reports low disk space and a low open file limit', () => {
+test('the health check reports low disk space and a low open file limit', () => {
   const disk = (freeBytes: number) => ({ directory: '/d', freeBytes, totalBytes: 100e9 });
   expect(checkMachine({ disk: disk(50e9), openFiles: 100_000 })).toEqual([]);
   expect(checkMachine({ disk: disk(5e9), openFiles: 1024 })).toMatchObject([
@@ -52,7 +52,7 @@ test('reports low disk space and a low open file limit', () => {
   expect(checkMachine({ disk: disk(1e6), openFiles: undefined })).toMatchObject([{ severity: 'critical' }]);
 });
 
-test('reports settings that cannot tolerate a broker failure', () => {
+test('the health check reports settings that cannot tolerate a broker failure', () => {
   const partition = (replicas: readonly number[]) => ({
     partition: 0,
     leader: 1,

@@ -20,7 +20,7 @@ beforeEach(() => {
 });
 const run = (line: string) => [...shell.run(line)];
 
-test('resolves absolute, relative and parent paths', () => {
+test('the metadata shell resolves absolute, relative and parent paths', () => {
   expect(run('pwd')).toEqual(['/']);
   expect(run('cd image/topics')).toEqual([]);
   expect(run('ls')).toEqual(['clicks', 'new orders']);
@@ -32,14 +32,14 @@ test('resolves absolute, relative and parent paths', () => {
   expect(run('pwd')).toEqual(['/']);
 });
 
-test('expands glob patterns, and preserves spaces inside quotes', () => {
+test('the metadata shell expands glob patterns, and preserves spaces inside quotes', () => {
   expect(run('cat image/topics/*/0')).toEqual(['leader 1', 'leader 3']);
   expect(run('ls image/topics/clic?s/*')).toEqual(['/image/topics/clicks/0', '/image/topics/clicks/1']);
   expect(run('cat "image/topics/new orders/0"')).toEqual(['leader 3']);
   expect(run('ls image/topics/*')).toEqual(['/image/topics/clicks:', '0', '1', '/image/topics/new orders:', '0']);
 });
 
-test('prints the contents of a directory as a tree, as paths or as JSON', () => {
+test('the metadata shell prints the contents of a directory as a tree, as paths or as JSON', () => {
   expect(run('tree image/topics/clicks')).toEqual(['/image/topics/clicks', '  0', '  1']);
   expect(run('find local')).toEqual(['/local', '/local/nodeId']);
   expect(run('find -name n*')).toEqual(['/image/topics/new orders', '/local/nodeId']);
@@ -58,12 +58,12 @@ test.each([
   ['cat', 'cat requires a path. Use "ls"'],
   ['cat "local', 'Unterminated quote'],
   ['find -name', '-name must come last'],
-])('rejects the command %s', (line, why) => {
+])('the metadata shell rejects the invalid command %s', (line, why) => {
   expect(() => run(line)).toThrow(why);
   expect(shell.isDone).toBe(false);
 });
 
-test('Tab completes commands and paths', () => {
+test('Tab completes commands and paths in the metadata shell', () => {
   expect(shell.complete('c')).toEqual([['cd ', 'cat '], 'c']);
   expect(shell.complete('cat im')).toEqual([['image/'], 'im']);
   expect(shell.complete('cat /image/topics/cl')).toEqual([['/image/topics/clicks/'], '/image/topics/cl']);
@@ -71,7 +71,7 @@ test('Tab completes commands and paths', () => {
   expect(shell.complete('cat nowhere/n')).toEqual([[], 'nowhere/n']);
 });
 
-test('ignores an empty line, lists every command on help, and quits on exit', () => {
+test('the metadata shell ignores an empty line, lists every command on help, and quits on exit', () => {
   expect(run('  ')).toEqual([]);
   expect(run('help').join('\n')).toMatch(/^ls .*\n(.*\n)*exit /);
   run('exit');

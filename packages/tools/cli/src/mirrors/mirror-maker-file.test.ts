@@ -27,7 +27,7 @@ test('converts a MirrorMaker flow to a link on its target cluster, with MirrorMa
   expect(notes).toEqual(["replication.factor: mirror topics use the brokers' default.replication.factor"]);
 });
 
-test('flow-level keys override file-level keys, and the shortest refresh interval is used', () => {
+test('a MirrorMaker flow’s keys override the file’s global keys, and the shortest refresh interval is used', () => {
   const { links, notes } = planOf(
     {
       ...FILE,
@@ -59,7 +59,7 @@ test('flow-level keys override file-level keys, and the shortest refresh interva
   expect(notes.join()).not.toContain('east->west');
 });
 
-test('requires a password file for SASL, and PEM key and trust stores', () => {
+test('converting a MirrorMaker file requires a password file for SASL, and key and trust stores in PEM format', () => {
   const login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="mm" password="secret";';
   const secured = { ...FILE, 'west.security.protocol': 'SASL_SSL', 'west.sasl.jaas.config': login };
   expect(() => planOf(secured, 'east')).toThrow('--set sasl.password.location=FILE');

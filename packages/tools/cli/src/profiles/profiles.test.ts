@@ -32,7 +32,7 @@ test('locates profile directories by the XDG specification', () => {
   expect(own({ HOME: '/h', XDG_CONFIG_HOME: 'relative' })[0]).toBe('/h/.config/barnabas');
 });
 
-test('creates, lists and shows profiles, and keeps their files private', async () => {
+test('the CLI creates, lists and shows connection profiles, and keeps their files private', async () => {
   expect((await profiles()).err).toContain('no profiles found');
   const { code, out } = await profiles('set', 'prod', 'bootstrap.servers=a:1,b:2', 'client.id=ann');
   expect([code, out]).toEqual([0, `wrote ${path.join(home, '.config/barnabas/profiles/prod.yaml')}\n`]);
@@ -43,7 +43,7 @@ test('creates, lists and shows profiles, and keeps their files private', async (
   expect(target({ profile: 'prod' })).toEqual({ bootstrap: ['a:1', 'b:2'], clientId: 'ann', security: undefined });
 });
 
-test('never prints secrets, and rejects unknown profile keys', async () => {
+test('the profile commands never print secrets, and reject unknown profile keys', async () => {
   const shared = path.join(home, 'shared/barnabas/profiles');
   mkdirSync(shared, { recursive: true });
   writeFileSync(path.join(shared, 'safe.properties'), 'bootstrap.servers=a:1\nsasl.password=hunter2\n');

@@ -45,7 +45,7 @@ test('a new broker gets its share of replicas, and nothing else moves', () => {
   expect(moved).toBeLessThanOrEqual(33);
 });
 
-test('balances load by moving leaderships, without copying data', () => {
+test('the balancer evens out load by moving leaderships, without copying data', () => {
   const partitions = Array.from({ length: 12 }, (_, index) => partition(index, [1, 2, 3]));
   const { changes, after, copiedBytes } = balance(partitions, options([1, 2, 3].map((id) => broker(id))));
   expect(copiedBytes).toBe(0);
@@ -53,7 +53,7 @@ test('balances load by moving leaderships, without copying data', () => {
   expect([...after.values()].map(([, , led]) => Math.round((led ?? 0) / MB / 0.1))).toEqual([4, 4, 4]);
 });
 
-test('balances by size when replica counts are already even', () => {
+test('the balancer evens out data size when replica counts are already even', () => {
   const partitions = Array.from({ length: 12 }, (_, index) =>
     partition(index, [1 + (index % 2)], index % 2 === 0 ? 900 : 100, 0),
   );
@@ -61,7 +61,7 @@ test('balances by size when replica counts are already even', () => {
   expect(deviations(after)[0]).toBeLessThanOrEqual(0.15);
 });
 
-test('does not concentrate one topic on a new broker', () => {
+test('the balancer does not concentrate one topic on a new broker', () => {
   const small = Array.from({ length: 3 }, (_, index) => ({ ...partition(index, [1], 0, 0), topic: 'small' }));
   const large = Array.from({ length: 6 }, (_, index) =>
     partition(index, [1 + (index % 3), 1 + ((index + 1) % 3)], 0, 0),
@@ -71,14 +71,14 @@ test('does not concentrate one topic on a new broker', () => {
   expect(new Set(onNew)).toEqual(new Set(['small', 't']));
 });
 
-test('moves nothing to a nearly full disk, and leaves busy partitions in place', () => {
+test('the balancer moves nothing to a nearly full disk, and leaves busy partitions in place', () => {
   const partitions = Array.from({ length: 10 }, (_, index) => ({ ...partition(index, [1]), isBusy: index < 5 }));
   const { changes } = balance(partitions, options([broker(1), broker(2, '', 110 * MB), broker(3)]));
   expect(changes.flatMap(({ replicas }) => replicas)).toEqual(changes.map(() => 3));
   expect(changes.every(({ partition: at }) => at >= 5)).toBe(true);
 });
 
-test('respects the limit on copied bytes, and balances an idle cluster by replica count', () => {
+test('the balancer respects the limit on copied bytes, and balances an idle cluster by replica count', () => {
   const partitions = Array.from({ length: 10 }, (_, index) => partition(index, [1], 100, 0));
   const brokers = [broker(1), broker(2)];
   expect(balance(partitions, options(brokers, { maxBytes: 250 * MB })).copiedBytes).toBe(200 * MB);

@@ -29,7 +29,7 @@ class SlowWritable extends Writable {
   }
 }
 
-test('writes all bytes in order for any chunk sizes', async () => {
+test('the output writer delivers all bytes in order, for any chunk sizes', async () => {
   const piece = fc.oneof(
     fc.uint8Array({ maxLength: 50 }),
     fc.string({ unit: 'grapheme', maxLength: 50 }),
@@ -76,7 +76,7 @@ test.each([10, 100_000])('the caller can reuse its buffer immediately after writ
   expect((await takeAll(output, stream)).toString()).toBe(`${'a'.repeat(size)}\n`);
 });
 
-test('does not overwrite a buffer that the stream still holds', async () => {
+test('the output writer does not overwrite a buffer that the stream still holds', async () => {
   const stream = new SlowWritable(true);
   const output = new ByteOutput(stream);
   const lines = Array.from({ length: 30_000 }, (_, index) => `line ${index}`);
@@ -84,7 +84,7 @@ test('does not overwrite a buffer that the stream still holds', async () => {
   expect((await takeAll(output, stream)).toString()).toBe(`${lines.join('\n')}\n`);
 });
 
-test('coalesces small chunks into few writes', async () => {
+test('the output writer coalesces small chunks into few writes', async () => {
   const stream = new SlowWritable(false);
   const output = new ByteOutput(stream);
   for (let index = 0; index < 10_000; index++) output.line('ten bytes');
@@ -92,7 +92,7 @@ test('coalesces small chunks into few writes', async () => {
   expect(stream.written.length).toBeLessThan(5);
 });
 
-test('applies backpressure for a slow reader', async () => {
+test('the output writer applies backpressure for a slow reader', async () => {
   const stream = new SlowWritable(true);
   const output = new ByteOutput(stream);
   output.bytes(Buffer.alloc(100_000));
@@ -108,7 +108,7 @@ test('applies backpressure for a slow reader', async () => {
   expect(output.full).toBe(false);
 });
 
-test('a closed pipe is not an error, and releases a waiting writer', async () => {
+test('a closed output pipe is not an error, and releases a waiting writer', async () => {
   const stream = new SlowWritable(true);
   const output = new ByteOutput(stream);
   output.bytes(Buffer.alloc(100_000));
@@ -120,7 +120,7 @@ test('a closed pipe is not an error, and releases a waiting writer', async () =>
   await output.flush();
 });
 
-test('a full disk is an error', async () => {
+test('writing output to a full disk fails with an error', async () => {
   const stream = new PassThrough();
   const output = new ByteOutput(stream);
   output.line('x');

@@ -20,16 +20,16 @@ test.each([
   [75, HEAD.slice(0, 7)],
   [50, ['group', 'topic', 'partition', 'current-offset', 'lag']],
   [10, ['group', 'topic', 'partition', 'lag']],
-])('a width of %d fits the columns %j', (maxWidth, titles) => {
+])('a table that is limited to a width of %d shows the columns %j', (maxWidth, titles) => {
   expect(fittingColumns(HEAD, [ROW], maxWidth).map((column) => HEAD[column])).toEqual(titles);
 });
 
-test('a narrow table never omits essential columns, or those without a priority', () => {
+test('a narrow table never omits essential columns, or columns that have no priority', () => {
   const head = ['group', 'consumer-id', 'host', 'depth', 'result'];
   expect(fittingColumns(head, [head], 10, ['consumer-id'])).toEqual([0, 1, 3, 4]);
 });
 
-test('a narrow screen truncates names, but never the lag', () => {
+test('on a narrow screen, a table truncates names but never the lag column', () => {
   const [head, [row]] = fittedTable(HEAD, [ROW.with(0, `a${'x'.repeat(60)}z`).with(1, 'y'.repeat(60))], 40);
   expect([head, row]).toEqual([
     ['group', 'topic', 'partition', 'lag'],
@@ -45,7 +45,7 @@ describe('on a terminal', () => {
   afterEach(() => cli.close());
   const list = ['topics', 'list'];
 
-  test('prints the columns that fit, and lists the omitted ones', async () => {
+  test('a table on a terminal shows the columns that fit, and lists the omitted ones', async () => {
     const environment = { NO_COLOR: '1' };
     const { out, err } = await cli.run(list, { stdoutIsTerminal: true, environment });
     expect(out).toMatch(/^TOPIC +PARTITIONS +REPLICAS\norders/);

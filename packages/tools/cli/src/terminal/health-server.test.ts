@@ -3,7 +3,7 @@ import { startProbes } from './health-server.js';
 
 const metrics = new PrometheusMetrics({ processMetrics: false });
 
-test('a command reports ready once it is working, and always serves metrics', async () => {
+test('a long-running command’s HTTP endpoint reports ready once the command is working, and always serves metrics', async () => {
   let problem: string | undefined = 'it is starting';
   const server = await startProbes('127.0.0.1:0', metrics, () => problem);
   const statusOf = async (path: string) => (await fetch(`http://127.0.0.1:${server?.port}${path}`)).status;
@@ -16,7 +16,7 @@ test('a command reports ready once it is working, and always serves metrics', as
   }
 });
 
-test('rejects an invalid --http address, and starts no server without one', async () => {
+test('an invalid --http address is rejected, and no health server starts without --http', async () => {
   await expect(startProbes('nonsense', metrics, () => undefined)).rejects.toThrow(
     '--http must be host:port, not nonsense',
   );

@@ -34,7 +34,7 @@ test.each([
   ['ListOffsets', ['consume', 't', '--from-beginning'], ''],
   ['CreateTopics', ['topics', 'create', 'new'], INTERRUPTED_MESSAGE],
 ])(
-  'while %s has no response, Ctrl-C stops %j',
+  'while the request %s is unanswered, Ctrl-C stops the command %j',
   async (method, argv, output) => {
     expect(await interruptedAt(method, argv)).toEqual([130, output]);
   },

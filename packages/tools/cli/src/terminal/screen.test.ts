@@ -15,7 +15,7 @@ test('each redraw of the terminal replaces the previous output, even a longer on
   expect(drawn).toEqual(['\r\u001B[Ja\nb\nc\n', '\u001B[3A\r\u001B[Jd\n', '\u001B[1A\r\u001B[Je\n']);
 });
 
-test('truncates lines that do not fit the terminal, and reports how many', () => {
+test('a screen redraw omits lines that do not fit the terminal, and reports how many', () => {
   const { drawn, screen: on } = screen(4, 5);
   on.draw(['1234567', '2', '3', '4', '5']);
   expect(drawn).toEqual(['\r\u001B[J12345\n2\n… 3 m\n']);

@@ -1,6 +1,6 @@
 import { formatTable } from './table.js';
 
-test('aligns columns by display width, and right-aligns numbers', () => {
+test('a table aligns columns by display width, and right-aligns numbers', () => {
   const rows = [
     ['a', '1'],
     ['東京', '20'],

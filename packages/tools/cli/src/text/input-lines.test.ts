@@ -19,7 +19,7 @@ function linesOf(input: Buffer, encoding = 'auto', cuts: readonly number[] = [])
 const MARK = '\uFEFF';
 const utf16be = (text: string) => Buffer.from(text, 'utf16le').swap16();
 
-test('detects the encoding from the BOM and the line ending from the first line', () => {
+test('detects the input’s encoding from its BOM, and its line ending from the first line', () => {
   const line = fc.string({ unit: 'grapheme' }).filter((text) => !/[\0-\x08\n-\x1F\uFEFF]/.test(text));
   const cuts = fc.array(fc.nat(200), { maxLength: 5 });
   fc.assert(
@@ -39,7 +39,7 @@ test('detects the encoding from the BOM and the line ending from the first line'
   );
 });
 
-test('splits binary input at newlines without changes; other encodings throw only InputError', () => {
+test('binary input is split at newlines without changes, and text input throws no error other than InputError', () => {
   fc.assert(
     fc.property(fc.uint8Array(), fc.array(fc.nat(50), { maxLength: 3 }), (value, places) => {
       const input = Buffer.from(value);
@@ -58,14 +58,14 @@ test('splits binary input at newlines without changes; other encodings throw onl
   );
 });
 
-test('keeps a trailing carriage return, with a warning, if the first line has none', () => {
+test('an input line keeps a trailing carriage return, with a warning, if the first line has none', () => {
   const lines = new InputLines('auto', 1000);
   expect([...lines.push(Buffer.from('a\nb\r\nc\r\n'))].map(String)).toEqual(['a', 'b\r', 'c\r']);
   expect(lines.remarks().join()).toContain('the values include carriage returns at the end of 2 lines (first: line 2)');
   expect(linesOf(Buffer.from('a\nb\r\n'), 'utf-8')).toEqual(['a', 'b']);
 });
 
-test('sends text in an unexpected encoding unchanged, with a warning', () => {
+test('input text in an unexpected encoding is sent unchanged, with a warning', () => {
   const lines = new InputLines('auto', 1000);
   const input = Buffer.from('one\nZ\xfcrich\nB\xe2le\n', 'latin1');
   expect(Buffer.concat([...lines.push(input)]).equals(Buffer.from('oneZ\xfcrichB\xe2le', 'latin1'))).toBe(true);
@@ -86,6 +86,6 @@ test.each([
   [utf16be('key:1\n'), 'auto', 'Add --encoding utf-16be'],
   [Buffer.from('a\nZ\xfcrich\n', 'latin1'), 'utf-8', 'line 2 is not UTF-8'],
   [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 'auto', 'UTF-32 is not supported'],
-])('rejects %j as %s', (input, encoding, message) => {
+])('rejects the input %j for the encoding %s', (input, encoding, message) => {
   expect(() => linesOf(input, encoding)).toThrow(message);
 });

@@ -16,7 +16,7 @@ const arbitraryInput = fc
   .array(fc.oneof(fc.constant(0x0a), fc.integer({ min: 0, max: 255 })), { maxLength: 300 })
   .map((bytes) => Buffer.from(bytes));
 
-test('yields the same lines, without losing bytes, however the input is chunked', () => {
+test('the line splitter yields the same lines, without losing bytes, however the input is chunked', () => {
   fc.assert(
     fc.property(arbitraryInput, fc.array(fc.nat(300)), (input, cuts) => {
       const splitPoints = [0, ...cuts.map((cut) => Math.min(cut, input.length)), input.length].sort((a, b) => a - b);
@@ -32,11 +32,11 @@ test('yields the same lines, without losing bytes, however the input is chunked'
   );
 });
 
-test('keeps a carriage return as part of the line', () => {
+test('the line splitter keeps a carriage return as part of the line', () => {
   expect(splitAll([Buffer.from('a\r'), Buffer.from('\nb')]).map(String)).toEqual(['a\r', 'b']);
 });
 
-test('enforces the line length limit exactly, wherever chunks end', () => {
+test('the line splitter enforces the line length limit exactly, wherever chunks end', () => {
   for (const cut of [0, 1, 3, 4]) {
     const input = Buffer.from('abcd\n');
     expect(splitAll([input.subarray(0, cut), input.subarray(cut)], 4)).toHaveLength(1);

@@ -5,7 +5,7 @@ test.each([
   [[3], '3'],
   [[2, 0, 1], '0-2'],
   [[0, 1, 4, 6, 7], '0-1,4,6-7'],
-])('formats %j as ranges', (numbers, text) => {
+])('formats the numbers %j as ranges', (numbers, text) => {
   expect(formatRanges(numbers)).toBe(text);
 });
 

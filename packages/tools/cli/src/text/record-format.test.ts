@@ -32,7 +32,7 @@ test('--format prints every record field and escape sequence', () => {
   );
 });
 
-test('prints arbitrary value bytes unchanged', () => {
+test('--format prints arbitrary value bytes unchanged', () => {
   fc.assert(
     fc.property(fc.uint8Array(), fc.option(fc.uint8Array()), (value, key) => {
       const printed = { ...record, value, key };
@@ -68,7 +68,7 @@ test.each([
   ['\\q', '\\q is not a valid escape'],
   ['\\x4', '\\x is not a valid escape'],
   ['%constructor', '%c is not a record field'],
-])('rejects the --format string %j', (format, message) => {
+])('rejects the invalid --format string %j', (format, message) => {
   expect(() => compileFormat(format)).toThrow(message);
 });
 

@@ -32,7 +32,7 @@ const records = fc.record({
   headers: fc.array(fc.record({ key: fc.string(), value: orNull }), { maxLength: 3 }),
 });
 
-test('parses the JSON output of consume without loss', () => {
+test('produce parses the JSON output of consume without loss', () => {
   fc.assert(
     fc.property(records, (record) => {
       const { key, value, headers, timestamp } = record;
@@ -109,11 +109,11 @@ test.each<[InputFormat, string, string]>([
   [{ format: '%k\\t%v' }, 'a b', 'does not match "%k\\\\t%v": "\\t" is missing after %k'],
   [{ format: '%p %v' }, 'x y', 'invalid partition "x"'],
   [{ keySeparator: '\\t' }, 'a b', 'has no key separator "\\\\t"'],
-])('the format %j rejects %s', (format, line, message) => {
+])('the input format %j rejects the line %s', (format, line, message) => {
   expect(() => read(format, line)).toThrow(message);
 });
 
-test('decodes escapes in separators, and keeps unknown escapes literally', () => {
+test('escape sequences in separators are decoded, and unknown escape sequences are kept literally', () => {
   expect(read({ keySeparator: '\\t' }, 'a\tb')).toEqual({ key: Buffer.from('a'), value: Buffer.from('b') });
   expect(read({ keySeparator: '\\|' }, 'a\\|b')).toEqual({ key: Buffer.from('a'), value: Buffer.from('b') });
 });

@@ -50,7 +50,7 @@ test.each([
     'delete 2 records of full within an hour (retention: 7 milliseconds)?',
   ],
   ['apply -f DIRECTORY/full.yaml', 'delete 2 records of full within an hour (retention: 7 milliseconds)?'],
-])('%s asks for confirmation before it shortens retention', async (line, question) => {
+])('the command %s asks for confirmation before it shortens retention', async (line, question) => {
   const describe = async () => (await barnabas('configs describe --entity-type topics')).out;
   const before = await describe();
   const { code, err } = await barnabas(line.replace('DIRECTORY', directory), terminalInput('n'));
@@ -76,7 +76,7 @@ test.each([
   ['topics alter full -c retention.ms=30m', terminalInput('n', { CI: 'true' }), 'records are deleted after 30 minutes'],
   ['topics alter full -c retention.ms=20m', {}, 'records are deleted after 20 minutes'],
   ['diff -f DIRECTORY/full.yaml', terminalInput('n'), 'records are deleted after 7 milliseconds'],
-])('%s prints the resulting retention', async (line, options, words) => {
+])('the command %s prints the resulting retention', async (line, options, words) => {
   const { err } = await barnabas(line.replace('DIRECTORY', directory), options);
   expect(err).toContain(words);
 });

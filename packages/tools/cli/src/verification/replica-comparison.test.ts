@@ -49,18 +49,18 @@ test.each<[string, readonly Buffer[], readonly string[]]>([
   ['a gap', [A, C], ['2-3 the replica has no such batch']],
   ['a corrupt batch', [A, corruptBatch({ at: 2, keys: 'cd' }), C], ["2-3 the replica's batch fails its checksum"]],
   ['different batch boundaries', [A, batch({ at: 2, keys: 'cdef' })], ['2-5 their contents differ']],
-])('compares the leader with a replica that has %s', (_, replica, differences) => {
+])('replica comparison gives the expected result for a replica that has %s', (_, replica, differences) => {
   expect(compare([A, B, C], replica, 6)).toEqual(differences);
 });
 
-test('reports batches that are missing or corrupt on the leader', () => {
+test('replica comparison reports batches that are missing or corrupt on the leader', () => {
   expect(compare([A, C], [A, B, C], 6)).toEqual(['2-3 the leader has no such batch']);
   expect(compare([corruptBatch({ at: 0, keys: 'ab' }), B], [A, B], 4)).toEqual([
     "0-1 the leader's batch fails its checksum",
   ]);
 });
 
-test('reports a difference only after both logs have been read past it', () => {
+test('replica comparison reports a difference only after both logs have been read past it', () => {
   const comparison = new ReplicaComparison(0, false);
   comparison.add('leader', Buffer.concat([A, B]), 4);
   comparison.add('replica', A, 2);
@@ -72,7 +72,7 @@ test('reports a difference only after both logs have been read past it', () => {
   expect(comparison.differences).toHaveLength(1);
 });
 
-test('replica comparison ignores empty batches, but reports records that one replica has emptied', () => {
+test('replica comparison ignores empty batches, but reports a batch that is empty on only one replica', () => {
   const emptyBatch = (baseOffset: number, lastOffset: number) =>
     fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch: 0 });
   expect(compare([emptyBatch(0, 3), C], [emptyBatch(0, 1), emptyBatch(2, 3), C], 6)).toEqual([]);
@@ -104,7 +104,7 @@ describe('replicas of a compacted topic', () => {
     ['values that each has removed at another time', '. a a', 'a . a'],
     ['an expired tombstone', '. . b', 'a a- b'],
     ['an aborted transaction', 'a . abort', 'a a? abort'],
-  ])('compacted replicas may differ in %s', (_, one, other) => {
+  ])('replicas of a compacted topic are not reported if they differ in %s', (_, one, other) => {
     expect([places(one, other), places(other, one)]).toEqual([[], []]);
   });
 
@@ -115,15 +115,15 @@ describe('replicas of a compacted topic', () => {
     ['an older value', 'a a', 'a .', '1-1 only the leader'],
     ['a committed value', 'a? commit b? abort', '. commit . abort', '0-0 only the leader'],
     ['a missing marker', 'a? commit', 'a? .', '1-1 the replica has'],
-  ])('compacted replicas are reported if they differ in %s', (_, leader, replica, difference) => {
+  ])('replicas of a compacted topic are reported if they differ in %s', (_, leader, replica, difference) => {
     expect(places(leader, replica)).toEqual([difference]);
   });
 
-  test('reports a record whose contents differ between the replicas', () => {
+  test('replica comparison reports a record of a compacted topic whose contents differ between the replicas', () => {
     expect(compare([A, B], [A, batch({ at: 2, keys: 'cx' })], 4, true)).toEqual(['3-3 their contents differ']);
   });
 
-  test('tolerates a compacted value that is overwritten during the comparison', async () => {
+  test('replica comparison tolerates a compacted value that is overwritten during the comparison', async () => {
     const logs = [log('. b a'), log('a b')];
     async function* read(brokerId: number, offset: number) {
       const batches = (logs[brokerId] ?? []).filter((item) => readBatchHeader(item).baseOffset >= offset);

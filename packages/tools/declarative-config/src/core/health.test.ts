@@ -21,7 +21,7 @@ test('a connector is ready while all of its tasks are running', () => {
   expect([paused.problem, paused.note]).toEqual([undefined, 'the connector is paused']);
 });
 
-test('a mirror is ready once the source responds, and a topic while its partitions have leaders', () => {
+test('a mirror is ready once its source cluster responds, and a topic is ready while its partitions have leaders', () => {
   const link = { coordinatorId: 1, sourceClusterId: 'west', problems: [] };
   expect(mirrorHealth(link, 3)).toEqual({ statusFields: { sourceClusterId: 'west', lag: 3 } });
   expect(mirrorHealth({ ...link, problems: ['it refuses the login'] }, 0).problem?.message).toBe(

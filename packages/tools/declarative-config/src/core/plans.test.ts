@@ -20,7 +20,7 @@ describe('topic plan', () => {
     config: { 'retention.ms': '1000', 'leader.replication.throttled.replicas': '*' },
   };
 
-  test('creates a missing topic with the declared settings', () => {
+  test('a topic plan creates a missing topic with the declared settings', () => {
     const planned = planTopic('t', { partitions: 2, config: { 'cleanup.policy': ['compact', 'delete'] } }, undefined);
     expect(planned).toMatchObject({ exists: false, blockers: [] });
     expect(planned.steps).toMatchObject([
@@ -28,17 +28,17 @@ describe('topic plan', () => {
     ]);
   });
 
-  test('adds partitions and sets exactly the declared configs, except reassignment throttles', () => {
+  test('a topic plan adds partitions and sets exactly the declared configs, except reassignment throttles', () => {
     const planned = planTopic('t', { partitions: 4, config: { 'flush.ms': 7 } }, state);
     expect(changesOf(planned)).toEqual(['partitions 3 → 4', 'flush.ms default → 7, retention.ms 1000 → default']);
   });
 
-  test('leaves undeclared topic fields unchanged', () => {
+  test('a topic plan leaves undeclared topic fields unchanged', () => {
     expect(planTopic('t', {}, state).steps).toEqual([]);
     expect(changesOf(planTopic('t', { config: {} }, state))).toEqual(['retention.ms 1000 → default']);
   });
 
-  test('never reduces the partition count', () => {
+  test('a topic plan never reduces the partition count', () => {
     const { blockers } = planTopic('t', { partitions: 2 }, state);
     expect(blockers).toEqual([expect.stringContaining('Partitions cannot be removed, so declare 3 or more')]);
   });
@@ -62,7 +62,7 @@ describe('topic plan', () => {
     expect(planTopic('t', { replicationFactor: 1 }, state).steps).toEqual([]);
   });
 
-  test('deletes a non-empty topic only with consent, and never an internal topic', () => {
+  test('a topic plan deletes a non-empty topic only with consent, and never an internal topic', () => {
     const removal = (more: Partial<TopicState>, consent: boolean) =>
       planTopicRemoval('t', { ...state, ...more }, consent).steps.length;
     expect([removal({ hasRecords: true }, false), removal({}, false), removal({ hasRecords: true }, true)]).toEqual([
@@ -82,18 +82,21 @@ describe('user plan', () => {
   };
 
   test.each([
-    ['has none', [], undefined, 1, 0],
-    ['has another', ['SCRAM-SHA-512'], false, 1, 0],
-    ['has it', ['SCRAM-SHA-512'], true, 0, 0],
-    ['has one that cannot be compared', ['SCRAM-SHA-512'], undefined, 0, 1],
-    ['has one for another mechanism', ['SCRAM-SHA-256'], undefined, 1, 0],
-  ] as const)('plans the password of a user that %s', (_, mechanisms, passwordMatches, steps, notes) => {
-    const planned = planUser('ann', { password }, { ...emptyState, mechanisms, passwordMatches });
-    expect([planned.steps.length, planned.notes.length]).toEqual([steps, notes]);
-    expect(JSON.stringify(changesOf(planned))).not.toContain('secret');
-  });
+    ['has no password', [], undefined, 1, 0],
+    ['has a different password', ['SCRAM-SHA-512'], false, 1, 0],
+    ['has the declared password', ['SCRAM-SHA-512'], true, 0, 0],
+    ['has a password that cannot be compared', ['SCRAM-SHA-512'], undefined, 0, 1],
+    ['has a password for another mechanism', ['SCRAM-SHA-256'], undefined, 1, 0],
+  ] as const)(
+    'a user plan decides whether to set the password of a user that %s',
+    (_, mechanisms, passwordMatches, steps, notes) => {
+      const planned = planUser('ann', { password }, { ...emptyState, mechanisms, passwordMatches });
+      expect([planned.steps.length, planned.notes.length]).toEqual([steps, notes]);
+      expect(JSON.stringify(changesOf(planned))).not.toContain('secret');
+    },
+  );
 
-  test('sets exactly the declared ACLs and quotas', () => {
+  test('a user plan sets exactly the declared ACLs and quotas', () => {
     const state = { ...emptyState, quotas: { consumer_byte_rate: '5' }, rules: [rule, { ...rule, resourceName: 'b' }] };
     expect(planUser('ann', {}, state)).toMatchObject({ exists: true, steps: [] });
     const acls = [
@@ -114,7 +117,7 @@ describe('user plan', () => {
     expect(denied.steps).toMatchObject([{ ops: [{ value: 'DENY' }] }]);
   });
 
-  test('deletes a user together with its credentials, ACLs and quotas', () => {
+  test('a user plan deletes a user together with its credentials, ACLs and quotas', () => {
     const state = {
       ...emptyState,
       mechanisms: ['SCRAM-SHA-256'],
@@ -130,14 +133,14 @@ describe('user plan', () => {
   });
 });
 
-test('a schema is registered unless the subject has it in any version', () => {
+test('a declared schema is registered unless its subject already has it in any version', () => {
   const spec = { type: 'AVRO', schema: '"int"', compatibility: 'NONE' } as const;
   const state = { version: undefined, latestVersion: 2, compatibility: 'BACKWARD' };
   expect(changesOf(planSchema('s', spec, state))).toEqual(['compatibility BACKWARD → NONE', 'a new version, AVRO']);
   expect(planSchema('s', spec, { ...state, version: 1, compatibility: 'NONE' }).steps).toEqual([]);
 });
 
-test('orders topics first, schemas after their references, and users last', () => {
+test('declared objects are applied in order: topics first, schemas after their references, and users last', () => {
   const uses = (...subjects: readonly string[]) => ({
     references: subjects.map((subject) => ({ name: subject, subject })),
   });
@@ -157,19 +160,19 @@ describe('SQL statement plan', () => {
   const sqlOf = ({ steps }: ReturnType<typeof planSqlStatement>) =>
     steps.map((step) => step.do === 'runSql' && step.sql);
 
-  test('applies a declared SQL statement once, regardless of its formatting', () => {
+  test('a declared SQL statement is applied once, regardless of its formatting', () => {
     expect(sqlOf(planSqlStatement('totals', { statement: totals }, undefined))).toEqual([totals.slice(0, -2)]);
     expect(planSqlStatement('totals', { statement: totals }, state)).toMatchObject({ exists: true, steps: [] });
   });
 
-  test('reports a changed statement and replaces the existing definition', () => {
+  test('a changed SQL statement is reported, and replaces the existing definition', () => {
     const planned = planSqlStatement('totals', { statement: totals.replace('count(*)', 'sum(ms)') }, state);
     expect(changesOf(planned)).toEqual(['count(*) → sum(ms)']);
     expect(sqlOf(planned)).toEqual([expect.stringMatching(/^CREATE OR REPLACE TABLE totals AS/)]);
     expect(planned.notes).toEqual([expect.stringContaining('recomputed')]);
   });
 
-  test('accepts a query that inserts into a stream', () => {
+  test('a declared SQL statement may be a query that inserts into a stream', () => {
     const spec = { statement: "INSERT INTO visits (user) WITH (from='latest') SELECT user FROM old" };
     const insertStatement =
       "INSERT INTO visits (user) WITH (query_id='old-visits', from='latest') SELECT user FROM old";
@@ -186,11 +189,11 @@ describe('SQL statement plan', () => {
     ['CREATE TABLE totals (a BIGINT KEY); DROP STREAM x', 'several statements'],
     ['INSERT INTO totals (a) VALUES (1)', 'INSERT INTO … SELECT'],
     ['DROP TABLE totals', 'must be CREATE STREAM'],
-  ])('rejects the statement %s', (statement, why) => {
+  ])('rejects the declared SQL statement %s', (statement, why) => {
     expect(planSqlStatement('totals', { statement }, undefined).blockers).toEqual([expect.stringContaining(why)]);
   });
 
-  test('applies a SQL statement after those that define its sources', () => {
+  test('a declared SQL statement is applied after the statements that define its sources', () => {
     const declared = Object.entries({ b: 'CREATE STREAM b AS SELECT * FROM "A"', a: 'CREATE STREAM a (x BIGINT)' });
     const names = inOrder(declared.map(([name, statement]) => ({ kind: 'SqlStatement', name, spec: { statement } })));
     expect(names.map(({ name }) => name)).toEqual(['a', 'b']);

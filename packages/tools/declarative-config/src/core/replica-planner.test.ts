@@ -126,7 +126,7 @@ test('RP5: replanning a planned assignment changes nothing', () => {
   );
 });
 
-test('moves only the replicas of removed brokers and those above a broker’s share', () => {
+test('the planner moves only the replicas of removed brokers, and replicas that exceed a broker’s share', () => {
   fc.assert(
     fc.property(clusters, ({ partitions, brokers }) => {
       const flat = brokers.map(({ id }) => ({ id, rack: '' }));
@@ -144,7 +144,7 @@ test('moves only the replicas of removed brokers and those above a broker’s sh
   );
 });
 
-test('an added broker gets its share, and nothing moves between the others', () => {
+test('an added broker gets its share of replicas, and no replica moves between the other brokers', () => {
   const brokers = [1, 2, 3].map((id) => ({ id, rack: '' }));
   const before = toPartitions(Array.from({ length: 12 }, (_, index) => [1 + (index % 2), 2 - (index % 2)]));
   const plan = planReassignment(before, { brokers });
@@ -153,7 +153,7 @@ test('an added broker gets its share, and nothing moves between the others', () 
   expect(plan.filter(({ replicas }) => replicas[0] === 3)).toHaveLength(4);
 });
 
-test('a higher replication factor adds replicas on unused racks and moves none', () => {
+test('a higher replication factor adds replicas on unused racks and moves no existing replica', () => {
   const brokers = [1, 2, 3, 4].map((id) => ({ id, rack: id < 3 ? 'a' : 'b' }));
   const before = toPartitions([[1], [2], [3], [4]]);
   const plan = planReassignment(before, { brokers, replicationFactor: 2 });
@@ -164,7 +164,7 @@ test('a higher replication factor adds replicas on unused racks and moves none',
   });
 });
 
-test('separates replicas that share a machine, even when racks do not distinguish them', () => {
+test('the planner separates replicas that share a machine, even when racks do not distinguish them', () => {
   const brokers = [1, 2, 3, 4].map((id) => ({ id, rack: '', machine: id < 3 ? 'a' : 'b' }));
   const plan = planReassignment(toPartitions([[1, 2]]), { brokers });
   expect(plan[0]?.replicas).toHaveLength(2);

@@ -8,7 +8,7 @@ const read = (kind: string, ...lines: readonly string[]) => {
   return problems.length > 0 ? problems.map(({ text }) => text) : declared.map(({ name, spec }) => ({ name, spec }));
 };
 
-test('converts a Strimzi KafkaTopic', () => {
+test('converts a Strimzi KafkaTopic to a topic declaration', () => {
   const lines = ['  partitions: 1', '  replicas: 1', '  config: { retention.ms: 7200000, segment.bytes: 1073741824 }'];
   const config = { 'retention.ms': 7_200_000, 'segment.bytes': 1_073_741_824 };
   expect(read('Topic', ...lines)).toEqual([{ name: 'mine', spec: { partitions: 1, replicationFactor: 1, config } }]);
@@ -29,7 +29,7 @@ const USER = [
   '      - { type: deny, resource: { type: cluster }, operations: [AlterConfigs] }',
 ];
 
-test('converts a Strimzi KafkaUser with a certificate or a password', () => {
+test('converts a Strimzi KafkaUser with a certificate or a password to a user declaration', () => {
   const acls = [
     { topic: 'my-topic', operation: 'Describe,Read', host: '*' },
     { group: 'my-', operation: 'Read', prefixed: true },
@@ -43,7 +43,7 @@ test('converts a Strimzi KafkaUser with a certificate or a password', () => {
   ]);
 });
 
-test('converts a Strimzi KafkaConnector', () => {
+test('converts a Strimzi KafkaConnector to a connector declaration', () => {
   const name = 'org.apache.kafka.connect.file.FileStreamSourceConnector';
   const lines = [`  class: ${name}`, '  tasksMax: 2', '  config: { file: /opt/LICENSE, topic: my-topic }'];
   const config = { file: '/opt/LICENSE', topic: 'my-topic', 'connector.class': name, 'tasks.max': 2 };
@@ -62,6 +62,6 @@ test.each([
   ['User', ['  authorization: { type: opa }'], 'spec.authorization.type must be simple'],
   ['Connector', ['  tasksMax: 2', '  config: {}'], 'spec.config.connector.class is missing'],
   ['Connector', ['  class: a', '  config: { connector.class: b }'], 'spec.config already sets connector.class'],
-])('rejects a %s with %j', (kind, lines, problem) => {
+])('rejects a Strimzi %s with the spec %j', (kind, lines, problem) => {
   expect(read(kind, ...lines)[0]).toContain(problem);
 });

@@ -3,7 +3,7 @@ import { readDocuments } from './read-documents.js';
 const read = (...lines: readonly string[]) => readDocuments([{ file: 'f', text: lines.join('\n') }]);
 const HEAD = 'apiVersion: barnabas.internal/v1';
 
-test('reads YAML documents, lists, JSON and kubectl output', () => {
+test('reads declarations from YAML documents, lists, JSON and kubectl output', () => {
   const { declared, problems, others } = read(
     ...[HEAD, 'kind: Topic', 'metadata: { name: a, uid: x }', 'status: { conditions: [] }', '---', ''],
     ...['---', '{"apiVersion":"v1","kind":"List","items":[', `{"apiVersion":"barnabas.internal/v1",`],
@@ -37,7 +37,7 @@ test.each([
     'at least one of topic',
   ],
   [[HEAD, 'kind: [', ''], 'f:3', 'invalid YAML'],
-])('rejects %j with its line number', (lines, where, text) => {
+])('rejects the invalid document %j, and reports the line number', (lines, where, text) => {
   const { declared, problems } = read(...lines);
   expect(declared).toEqual([]);
   expect(problems).toMatchObject([{ where, text: expect.stringContaining(text) as string }]);
@@ -70,7 +70,7 @@ test('reads a Kafka Connect connector file as a declaration, with its values unc
   expect(read('{"name":"a","config":{"name":"b","connector.class":"FileSource"}}').problems).toHaveLength(1);
 });
 
-test('durations and sizes may have units, as on the command line', () => {
+test('durations and sizes in a declaration may have units, as on the command line', () => {
   const document = (kind: string, spec: string) =>
     `{apiVersion: barnabas.internal/v1, kind: ${kind}, metadata: {name: a}, spec: ${spec}}`;
   const text = [

@@ -13,7 +13,7 @@ import type { Resource } from './index.js';
 describe('leader lease', () => {
   const lease = { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime: 't1', leaseTransitions: 4 };
 
-  test('a lease can be acquired after it is unchanged for its duration on the local clock', () => {
+  test('a leader lease can be taken over once it has been unchanged for its duration, measured on the local clock', () => {
     const first = observeLease(undefined, lease, 1_000);
     expect(canAcquire(first, 'b', 16_000)).toBe(false);
     expect(canAcquire(observeLease(first, lease, 16_001), 'b', 16_001)).toBe(true);
@@ -21,7 +21,7 @@ describe('leader lease', () => {
     expect(canAcquire(renewed, 'b', 31_000)).toBe(false);
   });
 
-  test('a lease can be acquired immediately by its holder, or by anyone after it is released', () => {
+  test('a leader lease can be acquired immediately by its holder, or by anyone after it is released', () => {
     expect(canAcquire(observeLease(undefined, lease, 0), 'a', 0)).toBe(true);
     expect(canAcquire(observeLease(undefined, { ...lease, holderIdentity: '' }, 0), 'b', 0)).toBe(true);
   });
@@ -61,7 +61,7 @@ describe('resource status', () => {
   });
 });
 
-test('the older of two resources that declare the same object owns it', () => {
+test('if two Kubernetes resources declare the same object, the older resource owns it', () => {
   const [newer, old] = ['2026-02', '2026-01'].map((creationTimestamp) => ({
     metadata: { name: 'x', creationTimestamp },
   }));
@@ -69,7 +69,7 @@ test('the older of two resources that declare the same object owns it', () => {
   expect(oldestOf([newer, old])).toBe(old);
 });
 
-test('custom resources reject fields that are valid only in files', () => {
+test('custom resources reject fields that are valid only in declaration files', () => {
   const text = JSON.stringify(customResources());
   expect(text).toContain('"secretKeyRef"');
   expect(text).not.toContain('"env"');

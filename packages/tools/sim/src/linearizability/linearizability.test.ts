@@ -79,7 +79,7 @@ describe('linearizable histories', () => {
         ['      |-|      ', 'r', 'b'],
       ],
     ],
-  ])('accepts %s', (_, rows) => {
+  ])('the linearizability checker accepts %s', (_, rows) => {
     expect(registersProblem(history(...rows))).toBeUndefined();
   });
 });
@@ -143,12 +143,12 @@ describe('non-linearizable histories', () => {
       ],
       'read of a',
     ],
-  ])('rejects %s', (_, rows, text) => {
+  ])('the linearizability checker rejects %s', (_, rows, text) => {
     expect(registersProblem(history(...rows))).toContain(text);
   });
 });
 
-test('checks each register independently, and names the one with the violation', () => {
+test('the linearizability checker checks each register independently, and names the register with the violation', () => {
   const good = history(['|-|    ', 'w', 'a'], ['    |-|', 'r', 'a']);
   const bad = history(['|-|    ', 'w', 'a'], ['    |-|', 'r', '-']).map((operation) => ({
     ...operation,
@@ -158,7 +158,7 @@ test('checks each register independently, and names the one with the violation',
   expect(registersProblem([...good, ...bad])).toContain('register y');
 });
 
-test('returns "undecided" when the search exceeds its state limit', () => {
+test('the linearizability checker returns "undecided" when the search exceeds its state limit', () => {
   // Any subset of the writes may have taken effect, and none of them explains the read.
   const writes = Array.from({ length: 30 }, (_, n): DiagramRow => ['|    ', 'w', `${n}`]);
   const operations = history(...writes, ['   |-|', 'r', 'other']);
@@ -185,7 +185,7 @@ function bruteForceCheck(operations: readonly RegisterOperation[], state?: strin
   });
 }
 
-test('agrees with a brute-force search on thousands of small histories', () => {
+test('the linearizability checker agrees with a brute-force search on thousands of small histories', () => {
   const random = new SeededRandom(1);
   const verdicts = { good: 0, bad: 0 };
   for (let run = 0; run < runs(4000); run++) {

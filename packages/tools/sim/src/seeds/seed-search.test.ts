@@ -15,20 +15,20 @@ async function search(candidates: Record<string, number[]>, catching: Record<str
   return { runs, caught, uncaught };
 }
 
-test('runs no other simulation seed if the recorded seed catches the injected bug', async () => {
+test('the seed search runs no other simulation seed if the recorded seed catches the injected bug', async () => {
   const { runs, caught, uncaught } = await search({ a: [7, 1, 2] }, { a: [7, 1, 2] });
   expect(runs.map(({ seed }) => seed)).toEqual([7]);
   expect([caught, uncaught]).toEqual([[['a', 7]], []]);
 });
 
-test('replaces a stale seed by searching with all workers, and stops at the first seed that catches the bug', async () => {
+test('the seed search replaces a stale seed using all workers, and stops at the first seed that catches the injected bug', async () => {
   const { runs, caught } = await search({ a: [7, 1, 2, 3, 4, 5, 6] }, { a: [3, 4, 5, 6] });
   expect(caught).toEqual([['a', 3]]);
   expect(new Set(runs.map(({ worker }) => worker)).size).toBe(2);
   expect(runs.map(({ seed }) => seed)).not.toContain(5);
 });
 
-test('returns the injected bugs that no seed catches, and does not let them delay the others', async () => {
+test('the seed search returns the injected bugs that no seed catches, without delaying the search for other bugs', async () => {
   const seeds = [1, 2, 3, 4, 5, 6];
   const { runs, caught, uncaught } = await search({ a: seeds, b: seeds, c: seeds }, { c: [2] });
   expect([caught, uncaught]).toEqual([[['c', 2]], ['a', 'b']]);

@@ -30,14 +30,14 @@ export function testScenario(scenario: Scenario, { seeds = 4 }: ScenarioTestOpti
 
   const run = (options: RunOptions) => runner.run({ scenario: scenario.name, options });
 
-  it('violates no invariant in a few seeds without an injected bug', async () => {
+  it('the simulation violates no invariant for a few seeds when no bug is injected', async () => {
     for (let seed = 1; seed <= seeds; seed++) {
       const { failure } = await run({ seed, events });
       if (failure !== undefined) throw new Error(`seed ${seed}: ${failure.stack}`);
     }
   });
 
-  it('produces the same trace for the same seed, and a different one for another seed', async () => {
+  it('the simulation produces the same trace for the same seed, and a different one for another seed', async () => {
     const [first, second, other] = [
       await run({ seed: 1, events }),
       await run({ seed: 1, events }),
@@ -47,20 +47,20 @@ export function testScenario(scenario: Scenario, { seeds = 4 }: ScenarioTestOpti
     expect(other.hash).not.toBe(first.hash);
   });
 
-  it('has recorded seeds and directed scenarios only for injected bugs that exist', () => {
+  it('every recorded seed and directed scenario belongs to an injected bug that exists', () => {
     const names = scenario.bugs.map(({ name }) => name);
     expect([...Object.keys(recorded), ...directed].filter((name) => !names.includes(name))).toEqual([]);
   });
 
   for (const name of directed) {
-    it(`passes the directed scenario of ${name} without the bug`, async () => {
+    it(`the scripted scenario for the injected bug ${name} passes when the bug is not injected`, async () => {
       const { failure } = await run({ seed: 1, events, directed: name });
       expect(failure?.stack).toBeUndefined();
     });
   }
 
   it.each(scenario.bugs.map((bug) => [bug.name, bug.description, bug] as const))(
-    'catches the injected bug %s: %s',
+    'the simulation catches the injected bug %s: %s',
     async (name, _, { caughtBy }) => {
       const seed = recorded[name] ?? DEFAULT_SEED;
       const { failure } = await run({ seed, events, bug: name });

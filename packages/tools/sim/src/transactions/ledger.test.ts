@@ -35,20 +35,20 @@ test.each([
   ['lost', ['a@0', 'b@1']],
   ['duplicate', ['a@0', 'b@1', 'a@2', 'c@3']],
   ['G0', ['c@0', 'a@1', 'b@2']],
-])('detects a violation of the %s check', (check, places) => {
+])('the transaction checker detects a violation of the %s check', (check, places) => {
   commitTransaction(0, 'a', 'b');
   commitTransaction(0, 'c');
   expect(() => ledger.verify(locationsOf(...places))).toThrow(violationOf(check));
 });
 
-test('detects a dependency cycle (G1c) when a transaction precedes one that was read before it began', () => {
+test('the checker detects a dependency cycle (G1c): a transaction is ordered before one that was read before it began', () => {
   commitTransaction(0, 'a');
   ledger.read('a', { partition: 'p', offset: 5 });
   commitTransaction(1, 'b');
   expect(() => ledger.verify(locationsOf('b@0', 'a@5'))).toThrow(violationOf('G1c'));
 });
 
-test('detects reads of open (precommitted) and aborted (G1a) transactions', () => {
+test('the checker detects reads of open (precommitted) and aborted (G1a) transactions', () => {
   const transaction = ledger.begin(0);
   ledger.wrote(transaction, 'a');
   const where = { partition: 'p', offset: 0 };
@@ -58,7 +58,7 @@ test('detects reads of open (precommitted) and aborted (G1a) transactions', () =
   expect(() => ledger.verify(locationsOf('a@0'))).toThrow(violationOf('G1a'));
 });
 
-test('detects a transaction written after its producer was fenced', () => {
+test('the checker detects a transaction written after its producer was fenced', () => {
   const fenced = ledger.begin(0, ledger.producerStarted(0, [], new Map()));
   ledger.wrote(fenced, 'a');
   // This producer initialized concurrently, so it does not necessarily fence the first.

@@ -46,11 +46,11 @@ test.each([
   expect(replacedByPattern(text, pattern, by, flags)).toBe(expected);
 });
 
-test('regular expressions match nested repetitions and long strings', () => {
+test('SQL regular expressions handle nested repetitions and long input strings', () => {
   expect(matches(`${'a'.repeat(50_000)}!`, '(a+)+$')).toBe(false);
 });
 
-test('rejects an invalid pattern, and one that could block the process', () => {
+test('rejects a regular expression that is invalid or could block the process', () => {
   expect(() => matches('a', '(a')).toThrow('"(a" is not a valid regular expression: missing closing )');
   expect(() => matches('a'.repeat(40), '(?=a)(a+)+$')).toThrow('Remove its lookaround');
   expect(() => matches('a'.repeat(100_000), '(a|b)*a.{999}')).toThrow(

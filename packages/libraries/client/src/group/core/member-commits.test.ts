@@ -29,7 +29,7 @@ function sent(commit: PlannedCommit<Partition> | undefined): string {
 const LOST = new BarnabasError('UNKNOWN_MEMBER_ID', 'lost');
 const RETRIABLE_ERROR = new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'away');
 
-test('coalesces commits while one is in flight, and notifies each caller once', () => {
+test('a group member coalesces offset commits while one is in flight, and notifies each caller once', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a', 0), partition('b', 0)];
   const results: string[] = [];
@@ -51,7 +51,7 @@ test('coalesces commits while one is in flight, and notifies each caller once', 
   expect(commits.isIdle).toBe(true);
 });
 
-test('a commit of a lower offset carries a higher rewind counter, so an earlier commit cannot undo it', () => {
+test('a commit of a lower offset increments the rewind counter, so that a delayed earlier commit cannot overwrite it', () => {
   const commits = new MemberCommits<Partition>();
   const a = partition('a', 5);
   commits.want(a, offsetAt(10));
@@ -71,7 +71,7 @@ test('a commit of a lower offset carries a higher rewind counter, so an earlier 
   ]);
 });
 
-test('does not commit the offset of a cancelled request, unless another request still needs it', () => {
+test('the offset of a cancelled commit request is not sent, unless another commit request still needs it', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a'), partition('b')];
   commits.want(b, offsetAt(1));
@@ -89,7 +89,7 @@ test('does not commit the offset of a cancelled request, unless another request 
   expect(commits.withdraw(b, requester)).toBe(false);
 });
 
-test('retries a failed auto-commit after a backoff', () => {
+test('a group member retries a failed auto-commit after a backoff', () => {
   const commits = new MemberCommits<Partition>();
   const a = partition('a');
   commits.want(a, offsetAt(1));
@@ -100,7 +100,7 @@ test('retries a failed auto-commit after a backoff', () => {
   expect(sent(commits.next(1_099))).toBe('a@1/undefined');
 });
 
-test('does not commit a lost partition, and ignores a late response for a lost membership', () => {
+test('a group member does not commit a lost partition, and ignores a late commit response from a lost membership', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a'), partition('b')];
   const results: (string | undefined)[] = [];
@@ -116,7 +116,7 @@ test('does not commit a lost partition, and ignores a late response for a lost m
   ]);
 });
 
-test('commits a position unless it is already committed with the same metadata, or was rejected', () => {
+test('a position needs a commit unless it was already committed with the same metadata, or its commit was rejected', () => {
   const { progress } = partition('a');
   progress.begin(offsetAt(5, 'half'));
   const rejected = offsetAt(9);

@@ -333,7 +333,7 @@ function toPartition(key: string): FakeTopicPartition {
   return { topic, topicId: `id-${topic}`, partition: Number(number) };
 }
 
-test('under random faults no partition has two owners, and eventually each has one', () => {
+test('under random faults no partition is owned by two group members, and eventually each partition has an owner', () => {
   let moves = 0;
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1_000_000_000 }), (seed) => {

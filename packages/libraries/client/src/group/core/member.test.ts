@@ -76,7 +76,7 @@ function effectOfKind(effects: readonly MemberEffect[], kind: MemberEffect['kind
   return effects.find((effect) => effect.kind === kind);
 }
 
-test('joins with epoch 0 and all of its settings, and owns the assigned partitions', () => {
+test('a member joins the group with epoch 0 and all of its settings, and then owns the assigned partitions', () => {
   const script = new Script().start();
   const { id, heartbeat } = script.sent();
   expect(heartbeat).toMatchObject({
@@ -103,7 +103,7 @@ test('joins with epoch 0 and all of its settings, and owns the assigned partitio
   });
 });
 
-test('cancels a long-poll heartbeat to send an update, but never a heartbeat that carries an update', () => {
+test('a member cancels an idle long-poll heartbeat to send an update, but never cancels one that carries an update', () => {
   const script = new Script();
   const waiting = script.joined([partition(0)]);
   script.member.subscribe({ topics: ['t', 'u'], pattern: '' }, 1);
@@ -119,7 +119,7 @@ test('cancels a long-poll heartbeat to send an update, but never a heartbeat tha
   expect(script.sent().heartbeat).toMatchObject({ kind: 'wait', enforceRebalance: false });
 });
 
-test('sends one heartbeat per interval if the coordinator does not long-poll', () => {
+test('a member sends one heartbeat per interval if the coordinator does not long-poll', () => {
   const script = new Script();
   const waiting = script.joined([]);
   script.respond(waiting);
@@ -132,7 +132,7 @@ test('sends one heartbeat per interval if the coordinator does not long-poll', (
 });
 
 test.each(['answered', 'failed'] as const)(
-  'after stalling for a session timeout, treats its membership as unconfirmed until a heartbeat is %s',
+  'a member that stalled for a session timeout treats its membership as unconfirmed until a new heartbeat has %s',
   (outcome) => {
     const script = new Script();
     const waiting = script.joined([partition(0)]);
@@ -154,7 +154,7 @@ test.each(['answered', 'failed'] as const)(
   },
 );
 
-test('reports a revoked partition as owned until the application releases it', () => {
+test('a member reports a revoked partition as owned until the application releases it', () => {
   const script = new Script();
   const waiting = script.joined([partition(0), partition(1)]);
   script.assign(waiting, 2, [partition(0)]);
@@ -174,7 +174,7 @@ test('reports a revoked partition as owned until the application releases it', (
   });
 });
 
-test('gives up a revoked partition that the application has not released within the grace period', () => {
+test('a member gives up a revoked partition that the application has not released within the grace period', () => {
   const script = new Script();
   script.assign(script.joined([partition(0)]), 2, []);
   script.take();
@@ -194,7 +194,7 @@ test('a member ignores the application’s release of a partition that is not be
   expect(script.member.owns(partition(0))).toBe(true);
 });
 
-test('assigns a recreated topic only after the deleted one is released, but reports it as owned at once', () => {
+test('a member starts a recreated topic only after releasing the deleted topic, but reports it as owned immediately', () => {
   const script = new Script();
   script.assign(script.joined([partition(0, 'old')]), 2, [partition(0, 'new')]);
   const effects = script.take();
@@ -207,7 +207,7 @@ test('assigns a recreated topic only after the deleted one is released, but repo
 });
 
 test.each<ErrorName>(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'])(
-  'after %s, loses all partitions and rejoins with a higher incarnation',
+  'after %s, a member loses all partitions and rejoins with a higher incarnation number',
   (name) => {
     const script = new Script();
     const waiting = script.joined([partition(0)]);
@@ -223,7 +223,7 @@ test.each<ErrorName>(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'])(
   },
 );
 
-test('backs off before rejoining when it is fenced repeatedly', () => {
+test('a member that is fenced repeatedly backs off before rejoining', () => {
   const script = new Script();
   script.fail(script.joined([]), 'UNKNOWN_MEMBER_ID');
   script.fail(script.sent().id, 'FENCED_MEMBER_EPOCH');
@@ -243,7 +243,7 @@ test('a member ignores the response to a heartbeat that it has cancelled', () =>
   expect(script.member.owns(partition(0))).toBe(true);
 });
 
-test('a member reports every change of its epoch', () => {
+test('a member emits an event for every change of its member epoch', () => {
   const script = new Script();
   const waiting = script.joined([partition(0)]);
   script.respond(waiting, { memberEpoch: 2 });
@@ -251,7 +251,7 @@ test('a member reports every change of its epoch', () => {
   expect(script.member.identity.memberEpoch).toBe(2);
 });
 
-test('retries a heartbeat with a backoff after a retriable error', () => {
+test('a member retries a heartbeat with a backoff after a retriable error', () => {
   const script = new Script();
   const waiting = script.joined([]);
   script.fail(waiting, 'COORDINATOR_NOT_AVAILABLE');
@@ -311,7 +311,7 @@ test('a fatal error ends the group membership and notifies the coordinator', () 
 });
 
 describe('rejected subscription changes', () => {
-  test('reverts a rejected subscription change without losing partitions', () => {
+  test('a member reverts a rejected subscription change without losing partitions', () => {
     const script = new Script();
     script.joined([partition(0)]);
     script.member.subscribe({ topics: [], pattern: '(' }, 1);
@@ -344,7 +344,7 @@ describe('rejected subscription changes', () => {
     expect(effectOfKind(effects, 'send')).toMatchObject({ heartbeat: { subscription: { topics: ['u'] } } });
   });
 
-  test('ends the membership if it is fenced, or if the previous subscription is rejected too', () => {
+  test('a membership ends if the member is fenced during a subscription change, or the previous subscription is rejected too', () => {
     const script = new Script();
     script.joined([]);
     script.member.subscribe({ topics: ['u'], pattern: '' }, 1);
@@ -388,7 +388,7 @@ describe('leaving the group', () => {
 describe('resumed membership', () => {
   const resume = { memberId: 'known', memberEpoch: 4, incarnation: 3, owned: [partition(0), partition(1)] };
 
-  test('a resumed member sends its previous incarnation and partitions, and assignment version -1', () => {
+  test('a member that resumes an earlier membership sends its previous incarnation and partitions, and assignment version -1', () => {
     const script = new Script({ resume }).start();
     const { id, heartbeat } = script.sent();
     expect(heartbeat).toMatchObject({
@@ -406,7 +406,7 @@ describe('resumed membership', () => {
     expect(effectOfKind(effects, 'assigned')).toMatchObject({ partitions: [partition(1), partition(2)] });
   });
 
-  test('keeps the partitions that are still assigned when it resumes without topic ids', () => {
+  test('a member that resumes an earlier membership without topic ids keeps the partitions that are still assigned', () => {
     const owned = [partition(0, ''), partition(1, '')];
     const script = new Script({ resume: { ...resume, owned } }).start();
     script.assign(script.sent().id, 6, [partition(1)], 4);
@@ -415,7 +415,7 @@ describe('resumed membership', () => {
     expect(effectOfKind(effects, 'revoked')).toMatchObject({ partitions: [partition(0, '')] });
   });
 
-  test('rejoins under a new member id if the resumed id is fenced, and tries to release the old id', () => {
+  test('a member whose resumed member id is fenced rejoins under a new id, and tries to release the old id', () => {
     const script = new Script({ resume, isResumable: true }).start();
     script.fail(script.sent().id, 'FENCED_MEMBER_EPOCH');
     const effects = script.take();
@@ -424,7 +424,7 @@ describe('resumed membership', () => {
     expect(effects[2]).toMatchObject({ heartbeat: { kind: 'join', memberId: 'm1', incarnation: 1 } });
   });
 
-  test('a resumed static member fails permanently when it is fenced', () => {
+  test('a static member that resumes an earlier membership fails permanently if it is fenced', () => {
     const script = new Script({ resume, isResumable: true, instanceId: 'i' }).start();
     script.fail(script.sent().id, 'FENCED_MEMBER_EPOCH');
     expect(script.kinds()).toEqual(['lost', 'fatal']);

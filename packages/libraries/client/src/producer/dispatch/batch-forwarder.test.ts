@@ -51,7 +51,7 @@ const attempt = (promise: Promise<unknown>): Promise<unknown> =>
     (error: BarnabasError) => error.errorName,
   );
 
-test('requests that wait for replication delay other partitions only briefly', async () => {
+test('produce requests that wait for replication delay other partitions only briefly', async () => {
   await ready();
   // The maximum number of in-flight requests, for a partition whose followers do not replicate.
   harness.cluster.intercept(times(5, onMethod('ProduceStream', { kind: 'drop-answer' })));
@@ -70,7 +70,7 @@ test('requests that wait for replication delay other partitions only briefly', a
   await harness.run(Promise.all(stuck));
 });
 
-test('forwards batches to their leader in order and returns their offsets', async () => {
+test('the forwarder sends batches to their partition leader in order and returns their offsets', async () => {
   await ready();
   const sender = forwarder.forPartition('t', 1, v1.Acks.ALL);
   const results = await harness.run(Promise.all([0, 1, 2].map((value) => sender.append(batch(value), 5_000))));
@@ -78,7 +78,7 @@ test('forwards batches to their leader in order and returns their offsets', asyn
   expect(storedValues(1)).toEqual([0, 1, 2]);
 });
 
-test('appends several batches of one entry together', async () => {
+test('several batches in one partition entry of a produce request are appended together', async () => {
   await ready();
   const sender = forwarder.forPartition('t', 0, v1.Acks.LEADER);
   const both = sender.append(Buffer.concat([batch(0), batch(1)]), 5_000);
@@ -86,7 +86,7 @@ test('appends several batches of one entry together', async () => {
   expect((await harness.run(Promise.all([both, next]))).map(({ baseOffset }) => baseOffset)).toEqual([0, 2]);
 });
 
-test('follows a leader change without reordering batches', async () => {
+test('the forwarder follows a leader change without reordering batches', async () => {
   await ready();
   harness.cluster.freezeMetadata();
   harness.cluster.moveLeader('t', 0, 2);
@@ -98,7 +98,7 @@ test('follows a leader change without reordering batches', async () => {
   expect(storedValues()).toEqual([0, 1, 2]);
 });
 
-test('resends a batch with an unknown outcome only if the leader can deduplicate it', async () => {
+test('the forwarder resends a batch with an unknown outcome only if the leader can deduplicate it', async () => {
   await ready();
   harness.cluster.intercept(times(2, onMethod('ProduceStream', { kind: 'disconnect-after' })));
   const plain = forwarder.forPartition('t', 0, v1.Acks.ALL).append(batch(0), 5_000);
@@ -108,7 +108,7 @@ test('resends a batch with an unknown outcome only if the leader can deduplicate
   expect(storedValues()).toEqual([0, 1]);
 });
 
-test('resends a non-idempotent batch in order if it is known not to be written', async () => {
+test('the forwarder resends a non-idempotent batch in order if the batch is known not to have been written', async () => {
   await ready();
   harness.cluster.intercept(rejectFirst(2, 'NOT_ENOUGH_REPLICAS'));
   const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
@@ -122,7 +122,7 @@ test('resends a non-idempotent batch in order if it is known not to be written',
 });
 
 test.each<ErrorName>(['KAFKA_STORAGE_ERROR', 'NOT_ENOUGH_REPLICAS'])(
-  'reports a persistent %s after a few attempts, well before the timeout',
+  'the forwarder reports a persistent %s after a few attempts, well before the timeout',
   async (name) => {
     await ready();
     const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
@@ -139,7 +139,7 @@ test.each<ErrorName>(['KAFKA_STORAGE_ERROR', 'NOT_ENOUGH_REPLICAS'])(
   },
 );
 
-test('fails only the rejected batch of an entry with several batches', async () => {
+test('only the rejected batch fails when a partition entry of a produce request has several batches', async () => {
   await ready();
   const large = new BatchBuilder({ maxBytes: 3_000_000, maxBatchBytes: 3_000_000 });
   large.tryAppend({ key: null, value: Buffer.alloc(2_000_000), headers: [], timestamp: 1 });
@@ -149,7 +149,7 @@ test('fails only the rejected batch of an entry with several batches', async () 
   expect(storedValues()).toEqual([0, 1, 2]);
 });
 
-test('reports a sequence gap caused by the client, but not one caused by an internal retry', async () => {
+test('the forwarder reports a sequence gap caused by the client, but not one caused by its own retry', async () => {
   await ready();
   const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
   await harness.run(sender.append(batch(0, 0), 5_000));
@@ -161,7 +161,7 @@ test('reports a sequence gap caused by the client, but not one caused by an inte
 });
 
 test.each<ErrorName>(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'MESSAGE_TOO_LARGE'])(
-  'reports an unknown outcome after a lost response, even if the retry fails with %s',
+  'the forwarder reports an unknown outcome after a lost response, even if the retry fails with %s',
   async (error) => {
     await ready();
     const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
@@ -178,7 +178,7 @@ test.each<ErrorName>(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'MESSAGE_TOO_LARGE'])(
   },
 );
 
-test('fails an append at its timeout', async () => {
+test('a forwarded append fails when its timeout expires', async () => {
   await ready();
   harness.cluster.stopBroker(1);
   await settle();
@@ -189,13 +189,13 @@ test('fails an append at its timeout', async () => {
   expect(harness.environment.time.monotonic() - startedMs).toBeLessThan(900);
 });
 
-test('rejects bytes that are not a valid batch before forwarding them', async () => {
+test('the forwarder rejects bytes that are not a valid record batch without sending them', async () => {
   const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
   await expect(sender.append(Buffer.from('no batch'), 1_000)).rejects.toMatchObject({ errorName: 'CORRUPT_MESSAGE' });
   expect(() => forwarder.forPartition('t', 0, 9 as v1.Acks)).toThrow('acks value 9');
 });
 
-test('with acks 0, resolves as soon as the batch is sent', async () => {
+test('with acks 0, a forwarded append resolves as soon as the batch is sent', async () => {
   await ready();
   const result = await harness.run(forwarder.forPartition('t', 0, v1.Acks.NONE).append(batch(5), 1_000));
   expect(result.baseOffset).toBe(-1);

@@ -55,7 +55,7 @@ function sendFive() {
   return { stream, streams, outcomes };
 }
 
-test('requests continue in order on a replacement stream after the old stream has responded', () => {
+test('produce requests continue in order on a replacement stream once the old stream has responded', () => {
   const { stream, streams, outcomes } = sendFive();
   expect([streams.length, streams[0]?.isEnded, stream.isWritable]).toEqual([1, true, false]);
   streams[0]?.finish();
@@ -65,7 +65,7 @@ test('requests continue in order on a replacement stream after the old stream ha
   expect([outcomes, stream.isWritable]).toEqual([['ok', 'ok', 'ok', 'ok'], true]);
 });
 
-test('keeps the request order if the old stream ends without responding', () => {
+test('produce requests keep their order on a replacement stream if the old stream ends without responding', () => {
   const { streams, outcomes } = sendFive();
   streams[0]?.finish(1);
   expect([streams.length, outcomes]).toEqual([1, ['ok', ...Array<string>(4).fill('NETWORK_EXCEPTION')]]);

@@ -83,7 +83,7 @@ function createSender(names: string, isIdempotent = true, maxBatches = 5) {
   return { feed, sender, batch, send, settle };
 }
 
-test('sends batches in order, up to the in-flight limit', () => {
+test('a partition’s batches are sent in order, up to the in-flight limit', () => {
   const { send, settle } = createSender('abcdefgh');
   expect(send(2)).toBe('ab');
   expect(send()).toBe('cde');
@@ -92,7 +92,7 @@ test('sends batches in order, up to the in-flight limit', () => {
   expect(send()).toBe('f');
 });
 
-test('an unacknowledged batch holds the in-flight window, even if later batches have completed', () => {
+test('no further batches are sent while the oldest batch of a full in-flight window is unacknowledged', () => {
   const { send, settle } = createSender('abcdefgh');
   send();
   for (const name of 'bcde') settle(name, APPENDED);
@@ -103,7 +103,7 @@ test('an unacknowledged batch holds the in-flight window, even if later batches 
   expect(send()).toBe('fgh');
 });
 
-test('after a failure, waits for all in-flight batches and then resends them in the original order', () => {
+test('after a failure, the sender waits for all in-flight batches and then resends them in the original order', () => {
   const { send, settle, sender } = createSender('abcde', true, 3);
   send();
   settle('c', rejected);
@@ -117,7 +117,7 @@ test('after a failure, waits for all in-flight batches and then resends them in 
   expect(send()).toBe('de');
 });
 
-test('blames a produce error on a batch only if it is the oldest in flight', () => {
+test('a produce error is attributed to a batch only if that batch is the oldest in flight', () => {
   const { feed, send, settle } = createSender('abc');
   const oldest: string[] = [];
   feed.verdict = (batch, _, isOldest) => {
@@ -131,7 +131,7 @@ test('blames a produce error on a batch only if it is the oldest in flight', () 
   expect(oldest).toEqual(['a']);
 });
 
-test('keeps non-idempotent batches in at most one in-flight request', () => {
+test('a partition has at most one in-flight request with non-idempotent batches', () => {
   const { send, settle } = createSender('abcd', false, Number.POSITIVE_INFINITY);
   expect(send(2)).toBe('ab');
   expect(send()).toBe('');
@@ -141,7 +141,7 @@ test('keeps non-idempotent batches in at most one in-flight request', () => {
   expect(send()).toBe('cd');
 });
 
-test('resends non-idempotent batches one by one after their request fails permanently', () => {
+test('non-idempotent batches are resent one by one after their request fails with a non-retriable error', () => {
   const { send, settle, sender, batch } = createSender('abc', false, Number.POSITIVE_INFINITY);
   send(2);
   sender.unpack([batch('a'), batch('b')]);
@@ -165,7 +165,7 @@ test('the halves of a split batch take its place in the send queue', () => {
   expect(send()).toBe('a12c');
 });
 
-test('keeps the order when the first half of a split batch is rejected and split again', () => {
+test('batches keep their order when the first half of a split batch is rejected and split again', () => {
   const { feed, sender, send, settle } = createSender('abc', false);
   const quarters = [new Batch('1', false), new Batch('2', false)];
   const halves = [new Batch('x', false), new Batch('y', false)];
@@ -187,7 +187,7 @@ test('keeps the order when the first half of a split batch is rejected and split
   expect(send()).toBe('12ybc');
 });
 
-test('applies the retry backoff to the same leader, but not to a new leader', () => {
+test('the retry backoff applies when resending to the same leader, but not to a new leader', () => {
   const { sender, send, settle } = createSender('a');
   send();
   settle('a', rejected);
@@ -196,7 +196,7 @@ test('applies the retry backoff to the same leader, but not to a new leader', ()
   expect(sender.isPausing(0, 'another')).toBe(false);
 });
 
-test('adds no backoff for a batch that was rejected because of an earlier sequence gap', () => {
+test('a batch that was rejected only because an earlier batch left a sequence gap is resent without a backoff', () => {
   const gap = new BarnabasError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'gap');
   const { feed, sender, send, settle } = createSender('abc');
   const halves = [new Batch('1', true), new Batch('2', true)];
@@ -212,7 +212,7 @@ test('adds no backoff for a batch that was rejected because of an earlier sequen
   expect([sender.isPausing(499, LEADER), sender.isPausing(500, LEADER)]).toEqual([true, false]);
 });
 
-test('does not resend batches while the producer has blocked the partition', () => {
+test('the sender does not resend batches while the producer has blocked the partition', () => {
   const { feed, send, settle } = createSender('a');
   send();
   settle('a', rejected);
@@ -222,7 +222,7 @@ test('does not resend batches while the producer has blocked the partition', () 
   expect(send()).toBe('a');
 });
 
-test('notifies the producer when nothing is in flight, with the batches to resend', () => {
+test('the sender notifies the producer once nothing is in flight, and passes it the batches to resend', () => {
   const { feed, send, settle } = createSender('abc');
   send();
   settle('a', APPENDED);
@@ -231,7 +231,7 @@ test('notifies the producer when nothing is in flight, with the batches to resen
   expect(feed.drainedWith).toEqual([['b', 'c']]);
 });
 
-test('fails an in-flight batch at its deadline, but waits for its response before sending more', () => {
+test('an in-flight batch fails at its deadline, but the sender waits for its response before sending more', () => {
   const { feed, sender, send, settle, batch } = createSender('ab', true, 1);
   send();
   expect(sender.expire(999)).toBe(1_000);
@@ -244,7 +244,7 @@ test('fails an in-flight batch at its deadline, but waits for its response befor
   expect(send()).toBe('b');
 });
 
-test('expires a batch that is waiting for a retry', () => {
+test('a batch that is waiting for a retry expires at its deadline', () => {
   const { feed, sender, send, settle, batch } = createSender('a');
   send();
   settle('a', rejected);
@@ -257,7 +257,7 @@ test('expires a batch that is waiting for a retry', () => {
   expect(sender.isIdle).toBe(true);
 });
 
-test('does not cite an earlier, recovered error in a later timeout message', () => {
+test('a delivery timeout message does not cite an earlier error from which the sender has recovered', () => {
   const { sender, send, settle, batch } = createSender('ab', true, 1);
   send();
   settle('a', rejected);
@@ -269,7 +269,7 @@ test('does not cite an earlier, recovered error in a later timeout message', () 
   expect(message).toMatch(/t-0 was not acknowledged in time\. It may or may not have been appended\.$/);
 });
 
-test('marks a batch as possibly written after an ambiguous error', () => {
+test('a batch is marked as possibly written after an error that leaves its outcome unknown', () => {
   const { send, settle, batch } = createSender('ab');
   send();
   settle('a', new BarnabasError('NETWORK_EXCEPTION', 'gone'));

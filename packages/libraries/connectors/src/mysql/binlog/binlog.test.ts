@@ -138,7 +138,7 @@ test('maps TINYINT(1) to a boolean, except in keys, and warns of values other th
   expect(warnings).toEqual(['a', 'b']);
 });
 
-test('tracks transactions and the binlog position to resume from', () => {
+test('the binlog reader tracks transactions and the binlog position to resume from', () => {
   const transactions = new Transactions({ file: 'a', position: 4, gtids: '0-7-6' }, true);
   const seen = read().flatMap((event) => {
     transactions.next(event);
@@ -186,7 +186,7 @@ describe('transactions without an ordinary commit', () => {
   const begin = statement('BEGIN');
   const commit: BinlogEvent = { kind: 'commit' };
 
-  test('treats CREATE TABLE ... SELECT as one transaction', () => {
+  test('the binlog reader treats CREATE TABLE ... SELECT as one transaction', () => {
     const create = statement('CREATE TABLE `report` (\n  `id` int DEFAULT NULL\n) START TRANSACTION');
     const open = follow(gtid, create, rowsEvent(1));
     expect([open.found, open.transactions.current?.events]).toEqual([[], 1]);
@@ -203,13 +203,13 @@ describe('transactions without an ordinary commit', () => {
     ).toEqual([1]);
   });
 
-  test('warns when a transaction that was too large to buffer is rolled back', () => {
+  test('the binlog reader warns when a transaction that was too large to buffer is rolled back', () => {
     const large: BinlogEvent = { kind: 'rows', change: 'insert', table: 1, body: Buffer.alloc(11) };
     const { found, warnings } = follow(gtid, begin, large, rowsEvent(2), statement('ROLLBACK'));
     expect([found, warnings.length]).toEqual([[1], 1]);
   });
 
-  test('emits the rows of a prepared XA transaction only on commit, and holds its position until then', () => {
+  test('the binlog reader emits a prepared XA transaction’s rows only on commit, and holds its resume position until then', () => {
     const prepared = [gtid, statement("XA START X'61',X'',1"), rowsEvent(1), statement("XA END X'61',X'',1")];
     const { found, transactions } = follow(...prepared, { kind: 'prepare' });
     expect(found).toEqual([]);
@@ -225,7 +225,7 @@ describe('transactions without an ordinary commit', () => {
   });
 });
 
-test('decodes MariaDB’s compressed events and columns', () => {
+test('decodes MariaDB’s compressed binlog events and columns', () => {
   const packed = zlib.deflateSync(Buffer.from('a'.repeat(300)));
   const event = Buffer.concat([Buffer.from([0x82, 1, 44]), packed]);
   expect(eventContent(event).toString()).toBe('a'.repeat(300));
@@ -234,7 +234,7 @@ test('decodes MariaDB’s compressed events and columns', () => {
   expect(() => columnContent(Buffer.from([0x90]))).toThrow(BinlogError);
 });
 
-test('decodes the events of a compressed transaction', () => {
+test('decodes the binlog events of a compressed transaction', () => {
   const xid = Buffer.alloc(27);
   xid.writeUInt8(16, 4);
   xid.writeUInt32LE(27, 9);
@@ -255,7 +255,7 @@ test('decodes the events of a compressed transaction', () => {
   expect(payload([0], compress('zstd', concatenated))).toMatchObject(expected);
 });
 
-test('parses GTID sets and encodes the request for later transactions', () => {
+test('parses GTID sets, and encodes the binlog request for the transactions after a GTID set', () => {
   const server = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
   const gtids = new MysqlGtids(`${server.toUpperCase()}:1-5:7`);
   gtids.add(`${server}:6`);
@@ -296,7 +296,7 @@ test("decodes MySQL's binary JSON", () => {
   ]);
 });
 
-test('applies partial JSON updates', () => {
+test('applies MySQL’s partial JSON updates from the binlog', () => {
   // {"a": 1}
   const before = Buffer.from('0001000c000b00010005010061', 'hex');
   const change = (operation: number, path: string, value = '') => {
@@ -314,7 +314,7 @@ test('applies partial JSON updates', () => {
   expect(applyChanges(change(0, '$', '0401'))).toBe('true');
 });
 
-test('corrupt binlog events cause no failure other than a BinlogError', () => {
+test('reading a corrupt binlog event either succeeds or throws a BinlogError, never another error', () => {
   const positions = fc.array(fc.tuple(fc.nat(1e6), fc.nat(255)), { minLength: 1, maxLength: 4 });
   fc.assert(
     fc.property(fc.nat(packets.length - 1), positions, (index, changes) => {

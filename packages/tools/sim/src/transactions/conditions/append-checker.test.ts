@@ -38,17 +38,17 @@ test('the checker accepts conditional appends whose conditions held', () =>
 test.each([
   ['end-condition', [onEnd('a', 0), onEnd('b', 0)]],
   ['key-condition', [onKey('a', -1), onKey('b', -1)]],
-])('detects a violation of the %s check', (check, created) =>
+])('the conditional append checker detects a violation of the %s check', (check, created) =>
   expect(() => verify(created, 'a@0', 'b@1')).toThrow(violationOf(check)),
 );
 
-test('detects a conflict error whose condition held, and a rejected append that is in the log', () => {
+test('the checker detects a conflict error for an append whose condition held, and a rejected append that is in the log', () => {
   const attempt = onEnd('a', 0);
   expect(() => attempts.rejected(attempt, 0)).toThrow(violationOf('conflict'));
   expect(() => verify([attempt], 'a@0')).toThrow(violationOf('conflict'));
 });
 
-test('detects a key history with missing, reordered or foreign records', () => {
+test('the checker detects a key’s history with missing, reordered or foreign records', () => {
   const first = onKey('a', -1);
   verify([first, onKey('b', 0), { ...first, tag: 'c', key: 'other' }], 'a@0', 'b@1');
   attempts.acknowledged(first, 0);
