@@ -516,7 +516,7 @@ describe('failed lookup of the start position', () => {
 });
 
 describe('option validation', () => {
-  test('fails the consume loop if there is no committed offset and auto.offset.reset is none', async () => {
+  test('the consume loop fails if there is no committed offset and auto.offset.reset is none', async () => {
     start();
     append(0, 3);
     const reader = new Reader(consumer({ autoOffsetReset: 'none' }));

@@ -87,7 +87,7 @@ test('a consumer keeps reading after a leader change while its metadata is stale
   expect(offsets([...first, ...(await harness.run(taking))])).toEqual(range(0, 40));
 });
 
-test('fails the consume loop if the consumer is not authorized to read the topic', async () => {
+test('the consume loop fails if the consumer is not authorized to read the topic', async () => {
   const consumer = start();
   append(1);
   await harness.run(consumer.assign([from('earliest')]));

@@ -241,7 +241,7 @@ async function started(
   return task;
 }
 
-test('the object sink reports records that it cannot encode or name a file for, and writes the other records', async () => {
+test('the object sink reports a record that cannot be encoded or gives an invalid file name, and writes the other records', async () => {
   const store = Object.assign(new FailingStore(), {
     faultOf: (name: string) => (name.includes('long') ? 'the name is too long' : undefined),
   });

@@ -145,7 +145,7 @@ const schemas = fc.uniqueArray(
   { selector: ({ name }) => name },
 );
 
-test('Avro compatibility results match those of avsc', () => {
+test('Avro compatibility results match those of the independent avsc library', () => {
   const toSchema = (fields: readonly { name: string; type: string | string[]; hasDefault: boolean }[]) =>
     record(
       ...fields.map(({ name, type, hasDefault }) => {

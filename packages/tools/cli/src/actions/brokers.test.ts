@@ -183,7 +183,7 @@ describe('leader-election', () => {
     [[], 'No partitions specified'],
     [['--all', '-t', 't'], 'No partitions specified'],
     [['--all', '--partition', '1'], '--partition requires --topic NAME'],
-  ])('leader-election rejects the flags %j', async (flags, message) => {
+  ])('leader-election rejects the invalid arguments %j', async (flags, message) => {
     const { code, err } = await cli.run(['leader-election', '--type', 'preferred', ...flags]);
     expect(code).toBe(2);
     expect(err).toContain(message);

@@ -115,7 +115,7 @@ describe('start position', () => {
     [['--offset', '1.5'], 'Must be an offset'],
     [['--offset', '1'], '--offset requires --partition: topic three has 3 partitions'],
     [['--group', 'g', '--last', '1'], 'cannot be used with'],
-  ])('consume rejects %j as a usage error', async (argv, message) => {
+  ])('consume rejects the arguments %j as a usage error', async (argv, message) => {
     const { code, err } = await consume(['three', ...argv]);
     expect(err).toContain(message);
     expect(code).toBe(2);

@@ -360,7 +360,7 @@ describe('reset-offsets', () => {
     [['-t', 'clicks', '--to-offset', '-1'], 'at least 0'],
     [['-t', 'clicks', '--by-duration', 'an hour'], 'Must be a duration'],
     [['-t', 'clicks', '--to-datetime', 'noon'], 'Must be a time'],
-  ])('reset-offsets rejects %j', async (argv, message) => {
+  ])('reset-offsets rejects the invalid arguments %j', async (argv, message) => {
     const { code, err } = await reset(...argv);
     expect([code, err]).toEqual([2, expect.stringContaining(message)]);
   });

@@ -186,7 +186,7 @@ describe('input formats', () => {
   test.each([
     [['--format', '%v%k'], '--format: %v and %k need a separator'],
     [['--encoding', 'klingon'], 'Unknown --encoding klingon'],
-  ])('produce rejects %j as a usage error', async (argv, message) => {
+  ])('produce rejects the arguments %j as a usage error', async (argv, message) => {
     const { code, err } = await produce(['t', ...argv], []);
     expect(err).toContain(message);
     expect(code).toBe(2);

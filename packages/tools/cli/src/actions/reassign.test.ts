@@ -73,7 +73,7 @@ describe('generate', () => {
     [['--brokers', '1,1'], 2, 'distinct broker ids'],
     [['--brokers', '1'], 2, '2 replicas: the number of eligible brokers is 1'],
     [['-t', 'none'], 1, '[UNKNOWN_TOPIC_OR_PARTITION]'],
-  ])('reassign generate rejects %j', async (flags, exit, message) => {
+  ])('reassign generate rejects the invalid arguments %j', async (flags, exit, message) => {
     const { code, out, err } = await reassign('generate', ...flags);
     expect(err).toContain(message);
     expect([code, out]).toEqual([exit, '']);

@@ -109,7 +109,7 @@ test.each([
   [['--initial-controllers', '1@host:7800'], 'distinct id@host:port:directoryId'],
   [['--initial-controllers', `1@a:1:${CLUSTER_ID},1@b:1:${OTHER_CLUSTER_ID}`], 'distinct'],
   [['--role', 'king'], 'Unknown --role king'],
-])('storage format rejects %j', async (argv, message) => {
+])('storage format rejects the invalid arguments %j', async (argv, message) => {
   const { code, out, err } = await format('refused', ...argv);
   expect(err).toContain(message);
   expect([code, out]).toEqual([2, '']);

@@ -46,7 +46,7 @@ test.each([
   ],
   [['t:7', '--all'], 1, 'Topic t has no partition 7'],
   [['--from-file', '/nowhere'], 1, 'Cannot read the file /nowhere (ENOENT)'],
-])('delete-records rejects %j', async (argv, wanted, message) => {
+])('delete-records rejects the invalid arguments %j', async (argv, wanted, message) => {
   const { code, err } = await cli.run(['topics', 'delete-records', ...argv]);
   expect(err).toContain(message);
   expect(code).toBe(wanted);

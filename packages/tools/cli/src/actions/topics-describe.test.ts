@@ -135,7 +135,7 @@ describe('create', () => {
     [['--replica-assignment', '1:1'], 'Must list the brokers of each partition, as in 1:2,2:3; see'],
     [['--replica-assignment', '1:x'], 'Must list the brokers of each partition'],
     [['--replica-assignment', '1:2', '-p', '3'], 'cannot be used with option'],
-  ])('topics create rejects %j', async (flags, message) => {
+  ])('topics create rejects the invalid arguments %j', async (flags, message) => {
     const { code, err } = await cli.run(['topics', 'create', 't', ...flags]);
     expect(code).toBe(2);
     expect(err).toContain(message);

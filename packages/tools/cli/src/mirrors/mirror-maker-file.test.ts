@@ -79,6 +79,6 @@ test.each([
   [{ 'connector.class': 'x' }, undefined, 'Not a MirrorMaker configuration file'],
   [{ ...FILE, 'west.bootstrap.servers': undefined }, undefined, 'no west.bootstrap.servers'],
   [{ ...FILE, 'replication.policy.class': 'com.example.Own' }, undefined, 'topic.prefix'],
-])('rejects an unsupported MirrorMaker file with the reason: case %#', (file, into, reason) => {
+])('rejects an unsupported MirrorMaker file and gives the reason (case %#)', (file, into, reason) => {
   expect(() => planOf(JSON.parse(JSON.stringify(file)) as Record<string, string>, into)).toThrow(reason);
 });

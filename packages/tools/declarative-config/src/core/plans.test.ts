@@ -20,7 +20,7 @@ describe('topic plan', () => {
     config: { 'retention.ms': '1000', 'leader.replication.throttled.replicas': '*' },
   };
 
-  test('a topic plan creates a missing topic with the declared settings', () => {
+  test('applying a topic declaration creates a missing topic with the declared settings', () => {
     const planned = planTopic('t', { partitions: 2, config: { 'cleanup.policy': ['compact', 'delete'] } }, undefined);
     expect(planned).toMatchObject({ exists: false, blockers: [] });
     expect(planned.steps).toMatchObject([
@@ -28,22 +28,22 @@ describe('topic plan', () => {
     ]);
   });
 
-  test('a topic plan adds partitions and sets exactly the declared configs, except reassignment throttles', () => {
+  test('applying a topic declaration adds partitions and sets exactly the declared configs, except reassignment throttles', () => {
     const planned = planTopic('t', { partitions: 4, config: { 'flush.ms': 7 } }, state);
     expect(changesOf(planned)).toEqual(['partitions 3 → 4', 'flush.ms default → 7, retention.ms 1000 → default']);
   });
 
-  test('a topic plan leaves undeclared topic fields unchanged', () => {
+  test('applying a topic declaration leaves undeclared topic fields unchanged', () => {
     expect(planTopic('t', {}, state).steps).toEqual([]);
     expect(changesOf(planTopic('t', { config: {} }, state))).toEqual(['retention.ms 1000 → default']);
   });
 
-  test('a topic plan never reduces the partition count', () => {
+  test('applying a topic declaration never reduces the partition count', () => {
     const { blockers } = planTopic('t', { partitions: 2 }, state);
     expect(blockers).toEqual([expect.stringContaining('Partitions cannot be removed, so declare 3 or more')]);
   });
 
-  test('a topic plan changes the replication factor before it adds partitions', () => {
+  test('applying a topic declaration changes the replication factor before it adds partitions', () => {
     const brokers = [1, 2].map((id) => ({ id, rack: '' }));
     const planned = planTopic('t', { partitions: 4, replicationFactor: 2 }, { ...state, brokers });
     expect(changesOf(planned)).toEqual(['replication factor 1 → 2', 'partitions 3 → 4']);
@@ -62,7 +62,7 @@ describe('topic plan', () => {
     expect(planTopic('t', { replicationFactor: 1 }, state).steps).toEqual([]);
   });
 
-  test('a topic plan deletes a non-empty topic only with consent, and never an internal topic', () => {
+  test('deleting a declared topic needs consent if the topic has records, and an internal topic is never deleted', () => {
     const removal = (more: Partial<TopicState>, consent: boolean) =>
       planTopicRemoval('t', { ...state, ...more }, consent).steps.length;
     expect([removal({ hasRecords: true }, false), removal({}, false), removal({ hasRecords: true }, true)]).toEqual([
@@ -88,7 +88,7 @@ describe('user plan', () => {
     ['has a password that cannot be compared', ['SCRAM-SHA-512'], undefined, 0, 1],
     ['has a password for another mechanism', ['SCRAM-SHA-256'], undefined, 1, 0],
   ] as const)(
-    'a user plan decides whether to set the password of a user that %s',
+    'applying a user declaration decides whether to set the password of a user that %s',
     (_, mechanisms, passwordMatches, steps, notes) => {
       const planned = planUser('ann', { password }, { ...emptyState, mechanisms, passwordMatches });
       expect([planned.steps.length, planned.notes.length]).toEqual([steps, notes]);
@@ -96,7 +96,7 @@ describe('user plan', () => {
     },
   );
 
-  test('a user plan sets exactly the declared ACLs and quotas', () => {
+  test('applying a user declaration sets exactly the declared ACLs and quotas', () => {
     const state = { ...emptyState, quotas: { consumer_byte_rate: '5' }, rules: [rule, { ...rule, resourceName: 'b' }] };
     expect(planUser('ann', {}, state)).toMatchObject({ exists: true, steps: [] });
     const acls = [
@@ -117,7 +117,7 @@ describe('user plan', () => {
     expect(denied.steps).toMatchObject([{ ops: [{ value: 'DENY' }] }]);
   });
 
-  test('a user plan deletes a user together with its credentials, ACLs and quotas', () => {
+  test('deleting a declared user removes it together with its credentials, ACLs and quotas', () => {
     const state = {
       ...emptyState,
       mechanisms: ['SCRAM-SHA-256'],

@@ -4,7 +4,7 @@ import type { Plan } from './index.js';
 const changesOf = ({ steps }: Plan) => steps.map(({ change }) => change);
 const state = { prefix: 'shop.', users: 'ann;bob', 'max.topics': '5', producer_byte_rate: '1000' };
 
-test('a tenant plan creates a tenant with a prefix, and updates only the declared fields', () => {
+test('applying a tenant declaration creates a tenant with a prefix, and updates only the declared fields', () => {
   expect(planTenant('shop', {}, {})).toMatchObject({
     exists: false,
     steps: [{ resource: { type: 'tenant', name: 'shop' }, ops: [{ key: 'prefix', value: 'shop.' }] }],

@@ -76,7 +76,7 @@ test('custom resources reject fields that are valid only in declaration files', 
   expect(text).toContain('[has(self.secretKeyRef), has(self.none)].filter(given, given).size() == 1');
 });
 
-test('a resource’s status drops outdated fields, but keeps them while the cluster is unreachable', () => {
+test('outdated fields are removed from a custom resource’s status, except while the Barnabas cluster is unreachable', () => {
   const resource: Resource = { metadata: { name: 'c', generation: 1 }, status: { name: 'c' } };
   const ready = { isReady: true, reason: 'AsDeclared', message: 'fine' };
   const status = nextStatus(resource, { ...ready, statusFields: { lag: 1, topicId: 't' } }, 'monday');
