@@ -405,7 +405,7 @@ export const brokerConfig = defineConfig(
     }),
     'barnabas.log.journal.bytes': key(long({ min: 0 }), {
       default: 128 * MiB,
-      doc: 'Approximate size limit in bytes of the write-ahead journal of each log directory, on disk and in memory. All partitions of the directory share its syncs. With more than 4,096 partitions in use, the limit grows in proportion. 0 disables it, and each partition syncs for itself.',
+      doc: 'Approximate size limit in bytes of the write-ahead journal of each log directory, on disk and in memory. All partitions of the directory share its syncs. With more than 512 partitions in use, the limit grows in proportion, up to three times this value. 0 disables it, and each partition syncs for itself.',
     }),
     'barnabas.log.min.free.bytes': key(long({ min: -1 }), {
       default: -1,

@@ -12,7 +12,14 @@ import { LevelStore } from './level-store.js';
 import { makeDirectory } from './make-directory.js';
 import { salvage } from './salvage.js';
 import { SharedSync } from './shared-sync.js';
-import type { DiskSpace, KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from './types.js';
+import type {
+  DiskSpace,
+  FingerprintOptions,
+  KeyValueStore,
+  OpenOptions,
+  SalvageOptions,
+  StoreFactory,
+} from './types.js';
 import { DiskValueFiles } from './value-files/disk-value-files.js';
 import { copyDatabase, fingerprintOfDatabase, sizeOfDatabase, syncFile, updateCopy } from './write-ahead-files.js';
 
@@ -46,9 +53,9 @@ export const levelStoreFactory: StoreFactory = {
     }
   },
 
-  async fingerprintOf(location: string): Promise<string | undefined> {
+  async fingerprintOf(location: string, { isCached = false }: FingerprintOptions = {}): Promise<string | undefined> {
     try {
-      return await fingerprintOfDatabase(location);
+      return await fingerprintOfDatabase(location, isCached);
     } catch (error) {
       throw toStoreError(error, location);
     }

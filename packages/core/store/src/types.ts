@@ -134,7 +134,7 @@ export interface StoreFactory {
    */
   appendToClosed?(location: string, puts: readonly StoreOperation[], beginsStretch: boolean): Promise<void> | undefined;
   /** Makes appendToClosed possible for a store whose files are synced, unless `isUnopened` is false by then. */
-  prepareClosedAppends?(location: string, isUnopened: () => boolean): Promise<void>;
+  prepareClosedAppends?(location: string, isEmpty: boolean, isUnopened: () => boolean): Promise<void>;
   /** Whether this factory has closed the store without an error, and no append to it has failed or is in flight. */
   isClosedCleanly?(location: string): boolean;
   /** Durably creates the location of a store, but no database in it. The first open does that. */
@@ -143,7 +143,9 @@ export interface StoreFactory {
    * A text that changes whenever one of the store's files changes, appears or disappears. It is empty if the store has
    * no files, and undefined if its location does not exist.
    */
-  readonly fingerprintOf?: ((location: string) => Promise<string | undefined>) | undefined;
+  readonly fingerprintOf?:
+    | ((location: string, options?: FingerprintOptions) => Promise<string | undefined>)
+    | undefined;
   /** Opens a private snapshot of the store. The original is not modified, and may be locked. */
   openReadOnly(location: string): Promise<KeyValueStore>;
   /** Removes the store, which must be closed. Removing a missing store has no effect. */
@@ -179,6 +181,11 @@ export interface StoreFactory {
   stampOf?(location: string): Promise<string | undefined>;
 }
 
+export interface FingerprintOptions {
+  /** The files were just written, so reading their attributes does not wait for the disk. */
+  readonly isCached?: boolean;
+}
+
 /** The files of one journal. Their names sort in creation order. */
 export interface JournalFiles {
   list(): Promise<readonly string[]>;
@@ -210,6 +217,8 @@ export interface ValueFiles {
   create(name: string): Promise<ValueFile>;
   /** Opens a file to read it or to write its end frame. */
   open(name: string): Promise<ValueFile>;
+  /** Opens or creates a file, writes and syncs the bytes, and closes it, in fewer steps than the other calls need. */
+  writeOnce?(name: string, bytes: readonly Uint8Array[], position: number, isNew: boolean): Promise<void>;
   /** Returns fewer bytes if the file ends first. */
   readSync(name: string, position: number, length: number): Buffer;
   /** Keeps bytes of a file that recovery cannot use, and returns where. Absent if the files have no disk. */

@@ -3,7 +3,7 @@
  * CURRENT names the MANIFEST.
  */
 import { createHash } from 'node:crypto';
-import { constants } from 'node:fs';
+import { constants, readdirSync, statSync } from 'node:fs';
 import { copyFile, link, readdir, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { syncPath } from '@barnabas/common/file-sync';
@@ -72,15 +72,25 @@ export async function sizeOfDatabase(location: string): Promise<number> {
   return files.reduce((sum, file) => sum + (file?.size ?? 0), 0);
 }
 
+/** A few blocking calls cost less than waking threads for them. A store with more files has old ones, which may be cold. */
+const MAX_BLOCKING_STATS = 8;
+
 /** Digests the name, size and modification time of each file. See StoreFactory.fingerprintOf. */
-export async function fingerprintOfDatabase(location: string): Promise<string | undefined> {
-  const all = await readdir(location).catch((error: unknown) => {
+export async function fingerprintOfDatabase(location: string, isCached: boolean): Promise<string | undefined> {
+  let all: string[];
+  try {
+    all = isCached ? readdirSync(location) : await readdir(location);
+  } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined;
     throw error;
-  });
-  if (all === undefined || all.length === 0) return all && '';
+  }
+  if (all.length === 0) return '';
   const names = all.filter((name) => !isOwn(name)).sort();
-  const files = await Promise.all(names.map((name) => stat(join(location, name), { bigint: true })));
+  const paths = names.map((name) => join(location, name));
+  const files =
+    isCached && paths.length <= MAX_BLOCKING_STATS
+      ? paths.map((path) => statSync(path, { bigint: true }))
+      : await Promise.all(paths.map((path) => stat(path, { bigint: true })));
   const lines = files.map(({ size, mtimeNs }, index) => `${names[index]} ${size} ${mtimeNs}`);
   return createHash('sha256').update(lines.join('\n')).digest('base64url');
 }

@@ -459,7 +459,7 @@ export interface LogLimits {
   readonly maxWriteBytes: number;
   /** Smaller writes are stored entirely in LevelDB. The batches of larger writes go to a value file. */
   readonly minValueFileBytes: number;
-  /** The size of a directory's journal per 4,096 logs (barnabas.log.journal.bytes). With 0, each log syncs separately. */
+  /** The size of a directory's journal for 512 logs (barnabas.log.journal.bytes). With 0, each log syncs separately. */
   readonly journalBytes: number;
   /** The maximum segment size. Defaults to a fortieth of the disk. */
   readonly maxSegmentBytes?: number;

@@ -4,11 +4,11 @@
  * POSIX systems sync any descriptor. Windows syncs only a handle that is open for writing, and may not allow one for a
  * directory. Such a directory is skipped, so a new name is only as durable there as the file system makes it.
  */
-import { close, closeSync, fdatasync, fsync, fsyncSync, open, openSync, statSync } from 'node:fs';
+import { closeSync, fdatasync, fsync, fsyncSync, open, openSync, statSync } from 'node:fs';
 import { promisify } from 'node:util';
 
 /** With plain descriptors, because creating a FileHandle costs the event loop more than all three calls. */
-const [openFile, closeFile] = [promisify(open), promisify(close)];
+const openFile = promisify(open);
 const SYNCS = { data: promisify(fdatasync), all: promisify(fsync) };
 
 /** Errors that mean "not supported for a directory". An I/O error is not among them. */
@@ -28,7 +28,7 @@ export async function syncPath(path: string, what: 'data' | 'all' = 'all'): Prom
     try {
       await SYNCS[what](descriptor);
     } finally {
-      await closeFile(descriptor);
+      closeSync(descriptor);
     }
   } catch (error) {
     if (!isUnsyncableDirectory(path, error)) throw error;

@@ -42,7 +42,8 @@ export async function seal<T>(
   const { changes } = database;
   if (!database.isOpen && files.isClosedCleanly?.(location) !== true) return undefined;
   // Without a seal, the next start only takes longer.
-  const read = async (): Promise<string | undefined> => files.fingerprintOf?.(location).catch(() => undefined);
+  const read = async (): Promise<string | undefined> =>
+    files.fingerprintOf?.(location, { isCached: true }).catch(() => undefined);
   // Closing changes the files, so an open database must stay open meanwhile.
   const fingerprint = await (database.isOpen ? database.read(read) : read());
   if (fingerprint === undefined || database.changes !== changes) return undefined;

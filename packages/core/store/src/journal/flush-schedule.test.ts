@@ -20,6 +20,6 @@ test.each([100, 1000, 10_000])(
 );
 
 test('the journal size limit grows with the number of stores, up to its share of the disk', () => {
-  const policy = new JournalPolicy({ maxBytes: 1000, maxGrownBytes: 3000, maxPutBytes: 1, minAppends: 1 });
-  expect([1, 4096, 8192, 100_000].map((stores) => policy.maxBytesFor(stores))).toEqual([1000, 1000, 2000, 3000]);
+  const policy = new JournalPolicy({ maxBytes: 1000, maxGrownBytes: 2500, maxPutBytes: 1, minAppends: 1 });
+  expect([1, 512, 1024, 100_000].map((stores) => policy.maxBytesFor(stores))).toEqual([1000, 1000, 2000, 2500]);
 });

@@ -4,9 +4,9 @@
  */
 
 export interface JournalOptions {
-  /** The approximate size limit of the journal, on disk and in memory, for up to 4,096 stores. 0 disables it. */
+  /** The approximate size limit of the journal, on disk and in memory, for up to 512 stores. 0 disables it. */
   readonly maxBytes: number;
-  /** With more stores the limit grows in proportion, up to this size. Defaults to `maxBytes`. */
+  /** With more stores the limit grows in proportion, threefold at most, and up to this size. Defaults to `maxBytes`. */
   readonly maxGrownBytes?: number;
   /** Appends up to this size always go to the journal. */
   readonly maxPutBytes: number;
@@ -17,7 +17,9 @@ export interface JournalOptions {
 /** At this size a sync of its own costs less than a second write. */
 const DIRECT_BYTES = 256 * 1024;
 /** Each flush costs a sync. A limit that grows with the stores keeps the flushes as large, and so as rare. */
-const STORES_PER_LIMIT = 4096;
+const STORES_PER_LIMIT = 512;
+/** Bounds the memory of pending puts and of a recovery. */
+const MAX_GROWTH = 3;
 /** How many of the latest large appends are considered. */
 const WINDOW = 16;
 
@@ -31,7 +33,7 @@ export class JournalPolicy {
   /** The size limit while this many stores use the journal. */
   maxBytesFor(stores: number): number {
     const { maxBytes, maxGrownBytes = maxBytes } = this.options;
-    return Math.max(maxBytes, Math.min(maxGrownBytes, (maxBytes * stores) / STORES_PER_LIMIT));
+    return Math.max(maxBytes, Math.min(maxGrownBytes, maxBytes * Math.min(MAX_GROWTH, stores / STORES_PER_LIMIT)));
   }
 
   /** A full journal takes nothing. Appends then wait for their stores, which slows producers down. */

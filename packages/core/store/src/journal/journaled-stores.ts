@@ -71,6 +71,8 @@ export class JournaledStores implements StoreFactory {
   #maintenance: Promise<void> | undefined;
   #releasing: Promise<void> | undefined;
   #maintenanceRunsOfFile = 0;
+  /** Since the last maintain(), which adds only as many as they fall short of its share. */
+  #scheduledFlushes = 0;
 
   constructor(
     private readonly factory: StoreFactory,
@@ -255,7 +257,9 @@ export class JournaledStores implements StoreFactory {
   async #maintain(): Promise<void> {
     const { dirty, chunks } = this.#parts;
     chunks.trim();
-    await this.#flushAll([...dirty].slice(0, FLUSHES_PER_MAINTENANCE), () => 1);
+    const count = Math.max(0, FLUSHES_PER_MAINTENANCE - this.#scheduledFlushes);
+    this.#scheduledFlushes = 0;
+    await this.#flushAll([...dirty].slice(0, count), () => 1);
     const { currentBytes } = this.journal;
     const isOld = currentBytes > 0 && ++this.#maintenanceRunsOfFile >= MAINTENANCE_RUNS_PER_FILE;
     // The journal reports its own failure.
@@ -318,6 +322,7 @@ export class JournaledStores implements StoreFactory {
         this.#flushDue();
       });
       this.#flushingDue.add(flush);
+      this.#scheduledFlushes++;
     }
   }
 

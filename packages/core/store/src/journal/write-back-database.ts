@@ -77,7 +77,8 @@ export class WriteBackDatabase {
   #syncedCount = 0;
   /** The lowest recovered key that may be only in the page cache. */
   #unsyncedKey: Buffer | undefined;
-  #isPrepared = false;
+  /** What resume() found, until the first append needs it. */
+  #unprepared: { readonly isEmpty: boolean } | undefined;
   readonly #slot: number;
   #queue: Promise<unknown> = Promise.resolve();
   #queued = 0;
@@ -182,7 +183,7 @@ export class WriteBackDatabase {
       this.#writeOpen((store) => store.write(puts, { sync: 'this', appends: true, beginsStretch }));
     if (!mayStayClosed) return this.#change(appendOpen);
     const appending = this.#change(async () => {
-      if (this.isResumed && !this.#isPrepared) await this.#prepareClosedAppends();
+      if (this.isResumed) await this.#prepareClosedAppends();
       const closed = this.parts.factory.appendToClosed?.(this.location, puts, beginsStretch);
       await (closed?.catch((error: unknown) => this.#fail(error)) ?? appendOpen());
     });
@@ -242,8 +243,8 @@ export class WriteBackDatabase {
   }
 
   /**
-   * Takes the place of replay() for a closed database that is known to have the pending puts below `storedBelow`, and
-   * none of the others (database-fingerprints.ts). Returns false if the journal cannot be written.
+   * Takes the place of replay() for a closed database that is known to have the pending puts below `storedBelow`, or
+   * to have no files without it, and none of the others (database-fingerprints.ts). Returns false if the journal cannot be written.
    */
   async resume(stored: StoredKeys, storedBelow: Buffer | undefined): Promise<boolean> {
     const { pending } = this;
@@ -263,7 +264,7 @@ export class WriteBackDatabase {
     Object.assign(this, { stored, isResumed: true, needsReplay: false });
     this.#unsyncedKey = undefined;
     this.#syncedCount = this.#unsynced;
-    this.#isPrepared = false;
+    this.#unprepared = { isEmpty: storedBelow === undefined };
     return true;
   }
 
@@ -308,8 +309,12 @@ export class WriteBackDatabase {
 
   /** If the files cannot be examined, the append opens the database, which reports the cause. */
   async #prepareClosedAppends(): Promise<void> {
-    this.#isPrepared = true;
-    await this.parts.factory.prepareClosedAppends?.(this.location, () => this.isResumed).catch(() => undefined);
+    const { isEmpty } = this.#unprepared ?? {};
+    if (isEmpty === undefined) return;
+    this.#unprepared = undefined;
+    await this.parts.factory
+      .prepareClosedAppends?.(this.location, isEmpty, () => this.isResumed)
+      .catch(() => undefined);
   }
 
   #writeOpen(work: (store: KeyValueStore) => Promise<void>): Promise<void> {

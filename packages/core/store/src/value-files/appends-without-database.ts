@@ -59,10 +59,12 @@ export class ClosedAppends {
     const isNew = 'number' in target;
     const name = isNew ? nameOf(target.number, puts[0]?.key ?? Buffer.alloc(0)).name : target.name;
     const position = isNew ? 0 : target.end;
-    const file = await (isNew ? files.create(name) : files.open(name));
     const values = puts.map(({ value }) => value).filter(({ length }) => length > 0);
     const chunks = [encodeWrite(puts, position, position), ...values];
-    await file.write(chunks, position, { sync: true }).finally(() => file.close());
+    if (files.writeOnce === undefined) {
+      const file = await (isNew ? files.create(name) : files.open(name));
+      await file.write(chunks, position, { sync: true }).finally(() => file.close());
+    } else await files.writeOnce(name, chunks, position, isNew);
     this.target = { name, end: chunks.reduce((end, { length }) => end + length, position) };
   }
 }

@@ -1,9 +1,10 @@
 /** Value files on disk, in their database's directory. LevelDB ignores files whose names it does not recognize. */
-import { closeSync, constants, fdatasync, openSync, readSync, writev } from 'node:fs';
+import { closeSync, constants, fdatasync, open as openDescriptor, openSync, readSync, writev } from 'node:fs';
 import { open, readdir, rm } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { syncPath } from '@barnabas/common/file-sync';
 import { codeOf, toStoreError } from '../level-errors.js';
 import { setAside } from '../quarantine-files.js';
 import type { ValueFile, ValueFiles } from '../types.js';
@@ -15,7 +16,7 @@ import type { Pointer } from './pointers.js';
 const HAS_DSYNC = process.platform === 'linux';
 const [SYNCED, PLAIN] = [constants.O_RDWR | (HAS_DSYNC ? constants.O_DSYNC : 0), constants.O_RDWR];
 
-const datasync = promisify(fdatasync);
+const [datasync, openFile] = [promisify(fdatasync), promisify(openDescriptor)];
 
 export class DiskValueFiles implements ValueFiles {
   constructor(private readonly location: string) {}
@@ -45,6 +46,25 @@ export class DiskValueFiles implements ValueFiles {
     const path = join(this.location, name);
     try {
       return new DiskValueFile(path, await open(path, SYNCED));
+    } catch (error) {
+      throw toStoreError(error, path);
+    }
+  }
+
+  /** Waking a thread of the pool costs a busy event loop more than opening or closing a file that is in use. */
+  async writeOnce(name: string, bytes: readonly Uint8Array[], position: number, isNew: boolean): Promise<void> {
+    const path = join(this.location, name);
+    try {
+      const fd = isNew
+        ? await openFile(path, SYNCED | constants.O_CREAT | constants.O_EXCL, 0o600)
+        : openSync(path, SYNCED);
+      try {
+        await writeAll(fd, bytes, position);
+        if (!HAS_DSYNC) await datasync(fd);
+      } finally {
+        closeSync(fd);
+      }
+      if (isNew) await syncPath(this.location);
     } catch (error) {
       throw toStoreError(error, path);
     }

@@ -49,7 +49,7 @@ export class ValueFileStores implements StoreFactory {
     private readonly options: ValueFileOptions,
   ) {
     this.reserve = factory.reserve && (async (location) => factory.reserve?.(location));
-    this.fingerprintOf = factory.fingerprintOf && (async (location) => factory.fingerprintOf?.(location));
+    this.fingerprintOf = factory.fingerprintOf && (async (...args) => factory.fingerprintOf?.(...args));
     this.#minValueBytes = Math.min(options.minWriteBytes, MIN_VALUE_BYTES);
   }
 
@@ -64,11 +64,13 @@ export class ValueFileStores implements StoreFactory {
     return this.options.isAllowed() ? this.#closed.get(location)?.append(puts, beginsStretch) : undefined;
   }
 
-  async prepareClosedAppends(location: string, isUnopened: () => boolean): Promise<void> {
+  async prepareClosedAppends(location: string, isEmpty: boolean, isUnopened: () => boolean): Promise<void> {
     await this.#endClosedAppends(location);
     const files = this.factory.valueFiles?.(location);
     if (files === undefined) return;
-    const target = await this.#closedWrites.run(() => this.#appendTargetOf(location, files));
+    const target = isEmpty
+      ? { number: BEFORE_DATABASE }
+      : await this.#closedWrites.run(() => this.#appendTargetOf(location, files));
     if (isUnopened()) this.#closed.set(location, new ClosedAppends(files, target, this.#closedWrites));
   }
 

@@ -47,10 +47,11 @@ export function applyRecord(group: GroupImage, record: GroupRecord): GroupImage 
 function applyOffsetCommit(group: GroupImage, { key, value }: RecordOfType<'offsetCommit'>): GroupImage {
   const { topicId, partition } = key;
   const id = partitionKey(topicId, partition);
-  const [offsets, deletedTopics] = [group.offsets.delete(id), group.deletedTopics.delete(id)];
-  if (value === undefined) return { ...group, offsets, deletedTopics };
+  const deletedTopics = group.deletedTopics.delete(id);
+  if (value === undefined) return { ...group, offsets: group.offsets.delete(id), deletedTopics };
   const committed = { topicId, partition, ...value };
-  if (value.deleted === true) return { ...group, offsets, deletedTopics: deletedTopics.set(id, committed) };
+  if (value.deleted === true)
+    return { ...group, offsets: group.offsets.delete(id), deletedTopics: deletedTopics.set(id, committed) };
   return { ...group, offsets: group.offsets.set(id, committed), deletedTopics };
 }
 

@@ -110,7 +110,8 @@ export function commitOffsets(
   const member = committer(group, request);
   if (transaction !== undefined) checkTransaction(group, transaction);
   const pending: CommittedOffset[] = [];
-  const outcomes = request.offsets.map(({ topicId, partition, mirrored, replaces, ...commit }) => {
+  const outcomes = request.offsets.map((commit) => {
+    const { topicId, partition, offset, leaderEpoch, metadata, mirrored, replaces } = commit;
     try {
       const image = existingTopic(context.image, topicId, partition);
       const topic = image.name;
@@ -121,15 +122,17 @@ export function commitOffsets(
       const before = plan.find(request.groupId)?.offsets.get(partitionKey(topicId, partition));
       const isCounted = member !== undefined && replaces !== true;
       const rewinds = isCounted ? (commit.rewinds ?? before?.rewinds ?? 0) : rewindsOfReset(commit, before);
-      const committed = {
+      const local = {
         topicId,
         partition,
         topic,
-        ...commit,
+        offset,
+        leaderEpoch,
+        metadata,
         rewinds,
         commitTimestampMs: now.wallMs,
-        ...(isCopy && { mirrored }),
       };
+      const committed = isCopy ? { ...local, mirrored } : local;
       if (transaction !== undefined) pending.push(committed);
       else if (before === undefined || !isLate(committed, before)) plan.add(offsetCommitRecord(groupId, committed));
       return { topicId, partition, error: undefined };

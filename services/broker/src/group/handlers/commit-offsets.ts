@@ -55,9 +55,13 @@ function toCommit(
 ): { offsets: OffsetToCommit[]; errors: ReadonlyMap<number, BarnabasError> } {
   const offsets: OffsetToCommit[] = [];
   const errors = new Map<number, BarnabasError>();
-  for (const [index, { partition, offset, leaderEpoch = -1, ...others }] of requested.entries()) {
+  for (const [
+    index,
+    { partition: requestedPartition, offset, leaderEpoch = -1, metadata, rewinds, mirrored, replaces },
+  ] of requested.entries()) {
     try {
-      offsets.push({ ...resolvePartition(partition ?? NO_PARTITION, image), offset, leaderEpoch, ...others });
+      const { topicId, partition } = resolvePartition(requestedPartition ?? NO_PARTITION, image);
+      offsets.push({ topicId, partition, offset, leaderEpoch, metadata, rewinds, mirrored, replaces });
     } catch (error) {
       errors.set(index, rejectionOf(error));
     }
