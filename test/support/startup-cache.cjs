@@ -75,17 +75,17 @@ Module.prototype._compile = function compileWithCache(source, filename, ...rest)
   return result;
 };
 
-const isOurs = (file) => WORKSPACES.some((folder) => file.startsWith(folder)) && !file.includes('node_modules');
+const isProjectFile = (file) => WORKSPACES.some((folder) => file.startsWith(folder)) && !file.includes('node_modules');
 const workspaceEntries = new Map();
 const { _resolveFilename: resolveFilename } = Module;
 Module._resolveFilename = function resolveOurs(request, parent, isMain, options) {
   const resolve = () => resolveFilename.call(this, request, parent, isMain, options);
-  if (options !== undefined || !isOurs(parent?.filename ?? '')) return resolve();
+  if (options !== undefined || !isProjectFile(parent?.filename ?? '')) return resolve();
   if (request.startsWith('@barnabas/')) {
     if (!workspaceEntries.has(request)) workspaceEntries.set(request, resolve());
     return workspaceEntries.get(request);
   }
   if (!request.startsWith('.') || !request.endsWith('.js')) return resolve();
   const file = path.join(path.dirname(parent.filename), request);
-  return isOurs(file) && (file in Module._cache || fs.existsSync(file)) ? file : resolve();
+  return isProjectFile(file) && (file in Module._cache || fs.existsSync(file)) ? file : resolve();
 };

@@ -61,7 +61,7 @@ class LeaderWriter implements Writer {
         'A batch must specify its partition. The gateway chooses partitions only for individual records.',
       );
     }
-    this.#inTurn(entry.topic, terms, receipt, (topic) => {
+    this.#runInOrder(entry.topic, terms, receipt, (topic) => {
       checkPartition(topic, partition);
       checkNotBehind(topic, partition, currentLeaderEpoch);
       const timeoutMs = terms.deadlineMs - this.#parts.clock.monotonic();
@@ -111,7 +111,7 @@ class LeaderWriter implements Writer {
 
   appendRecords(entry: v1.ProduceEntry, records: readonly v1.Record[], terms: WriteTerms, receipt: Receipt): void {
     const { partition, currentLeaderEpoch } = entry;
-    this.#inTurn(entry.topic, terms, receipt, (topic) => {
+    this.#runInOrder(entry.topic, terms, receipt, (topic) => {
       if (partition !== undefined) {
         checkPartition(topic, partition);
         checkNotBehind(topic, partition, currentLeaderEpoch);
@@ -149,7 +149,8 @@ class LeaderWriter implements Writer {
         compression: 'none',
       })
       .then(
-        (result) => receipt.answerParts([{ partition, outcome: { kind: 'appended', ...result }, recordIndexes: [] }]),
+        (result) =>
+          receipt.respondToParts([{ partition, outcome: { kind: 'appended', ...result }, recordIndexes: [] }]),
         (error: unknown) => receipt.answer({ kind: 'refused', error: toBarnabasError(error) }),
       );
   }
@@ -157,7 +158,7 @@ class LeaderWriter implements Writer {
   /**
    * Runs immediately if the topic is known. Otherwise, runs after the topic is created and earlier entries have run.
    */
-  #inTurn(topic: string, terms: WriteTerms, receipt: Receipt, run: (topic: TopicMetadata) => void): void {
+  #runInOrder(topic: string, terms: WriteTerms, receipt: Receipt, run: (topic: TopicMetadata) => void): void {
     const { view, clock } = this.#parts;
     const known = view.topic(topic);
     const before = this.#turns.get(topic);

@@ -100,7 +100,7 @@ export class RecordOutcomes {
     this.#hasResponded = true;
     const parts = [...this.#parts.values()];
     if (parts.length === 1) {
-      this.#receipt.answerParts(parts.map(whole));
+      this.#receipt.respondToParts(parts.map(whole));
       return;
     }
     // Order the parts by their first records. Sorting would cost more than the rest of the response.
@@ -109,7 +109,7 @@ export class RecordOutcomes {
       if (!isAscending(part.recordIndexes)) part.recordIndexes.sort(ascending);
       byFirstRecord[part.recordIndexes[0] ?? 0] = part;
     }
-    this.#receipt.answerParts(byFirstRecord.filter((part) => part !== undefined));
+    this.#receipt.respondToParts(byFirstRecord.filter((part) => part !== undefined));
   }
 }
 

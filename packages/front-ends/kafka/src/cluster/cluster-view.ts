@@ -8,7 +8,7 @@
  */
 import type { Address } from '@barnabas/common/config';
 import { BarnabasError, coordinatorPartition } from '@barnabas/protocol';
-import { rendezvousNode } from './rendezvous.js';
+import { rendezvousNode } from './rendezvous-hashing.js';
 
 export interface KafkaNode extends Address {
   readonly id: number;

@@ -1,6 +1,6 @@
 import type { Address } from '@barnabas/common/config';
 import { knownGateways } from './gateway-nodes.js';
-import { rendezvousNode } from './rendezvous.js';
+import { rendezvousNode } from './rendezvous-hashing.js';
 import { ClusterView } from './cluster-view.js';
 
 const gatewayAddress = (number: number): Address => ({ host: `gateway-${number}`, port: 9092 });

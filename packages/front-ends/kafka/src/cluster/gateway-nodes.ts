@@ -5,7 +5,7 @@
 import { present } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
-import { hashOf } from './rendezvous.js';
+import { hashOf } from './rendezvous-hashing.js';
 import type { KafkaGateways, KafkaNode } from './cluster-view.js';
 
 /** Ids have six digits, so that they are not mistaken for broker ids. */

@@ -1,6 +1,6 @@
 /** Incremental fetch sessions (KIP-227). */
 import { FetchSessions } from './fetch-sessions.js';
-import type { FetchRefusal, FetchTurn } from './fetch-sessions.js';
+import type { FetchRejection, FetchRound } from './fetch-sessions.js';
 
 let ids: number;
 let sessions: FetchSessions;
@@ -26,7 +26,7 @@ function fetchRequest(
     replicaDirectoryId: '',
     highWatermark: -1,
   });
-  return sessions.turn({
+  return sessions.round({
     clusterId: null,
     replicaId: -1,
     replicaState: { replicaId: -1, replicaEpoch: -1 },
@@ -42,11 +42,11 @@ function fetchRequest(
   });
 }
 
-const turnOf = (turn: FetchTurn | FetchRefusal): FetchTurn => {
-  if ('errorCode' in turn) throw new Error(`refused with ${turn.errorCode}`);
-  return turn;
+const roundOf = (round: FetchRound | FetchRejection): FetchRound => {
+  if ('errorCode' in round) throw new Error(`refused with ${round.errorCode}`);
+  return round;
 };
-const partitionsOf = (turn: FetchTurn | FetchRefusal) => turnOf(turn).named.map(({ partition }) => partition);
+const partitionsOf = (round: FetchRound | FetchRejection) => roundOf(round).named.map(({ partition }) => partition);
 
 test('an incremental fetch lists only the added and forgotten partitions', () => {
   expect(fetchRequest(0, 0, [0, 1, 2])).toMatchObject({ sessionId: 1, isIncremental: false });
@@ -59,22 +59,22 @@ test('rejects an unknown fetch session ID or a wrong session epoch, and lets the
   fetchRequest(0, 0, [0]);
   expect(fetchRequest(1, 2, [])).toEqual({ errorCode: 71 });
   expect(partitionsOf(fetchRequest(1, 1, [0]))).toEqual([0]);
-  expect(turnOf(fetchRequest(1, 0, [4])).sessionId).toBe(2);
+  expect(roundOf(fetchRequest(1, 0, [4])).sessionId).toBe(2);
   expect(fetchRequest(1, 2, [])).toEqual({ errorCode: 70 });
 });
 
 test('closes a fetch session that exceeds the partition limit', () => {
   const many = (from: number) => Array.from({ length: 6_000 }, (_, index) => from + index);
-  expect(turnOf(fetchRequest(0, 0, many(0))).sessionId).toBe(1);
+  expect(roundOf(fetchRequest(0, 0, many(0))).sessionId).toBe(1);
   expect(fetchRequest(1, 1, many(6_000))).toEqual({ errorCode: 70 });
   expect(fetchRequest(1, 2, [])).toEqual({ errorCode: 70 });
-  const all = turnOf(fetchRequest(0, 0, [...many(0), ...many(6_000)]));
+  const all = roundOf(fetchRequest(0, 0, [...many(0), ...many(6_000)]));
   expect([all.sessionId, all.named.length]).toEqual([0, 12_000]);
 });
 
 test('a Fetch with session epoch -1 closes the fetch session and is handled as a full fetch', () => {
   fetchRequest(0, 0, [0]);
-  const last = turnOf(fetchRequest(1, -1, [1, 2]));
+  const last = roundOf(fetchRequest(1, -1, [1, 2]));
   expect([last.sessionId, partitionsOf(last)]).toEqual([0, [1, 2]]);
   expect(last.isIncremental).toBe(false);
   expect(fetchRequest(1, 1, [])).toEqual({ errorCode: 70 });

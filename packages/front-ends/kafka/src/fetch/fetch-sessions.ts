@@ -8,7 +8,7 @@ import type { Requests } from '../messages/types.js';
 
 type Request = Requests[typeof KEYS.fetch];
 
-export interface AskedPartition {
+export interface RequestedPartition {
   /** Identifies the partition as the client names it. */
   readonly key: string;
   /** The name that the client sent; empty if it uses the topic id. */
@@ -22,18 +22,18 @@ export interface AskedPartition {
 }
 
 /** A request's changes to the set of partitions that the client fetches. */
-export interface FetchTurn {
+export interface FetchRound {
   /** 0 if there is no session. */
   readonly sessionId: number;
   /** Whether the partitions of earlier requests still apply. Otherwise `named` is the whole set. */
   readonly isIncremental: boolean;
-  readonly named: readonly AskedPartition[];
+  readonly named: readonly RequestedPartition[];
   /** The keys of partitions that leave the session. */
   readonly forgotten: readonly string[];
 }
 
 /** A session error, after which the client starts a new session. */
-export interface FetchRefusal {
+export interface FetchRejection {
   readonly errorCode: number;
 }
 
@@ -52,7 +52,7 @@ export class FetchSessions {
   /** `newId` returns a positive number that no other session uses. */
   constructor(private readonly newId: () => number) {}
 
-  turn(request: Request): FetchTurn | FetchRefusal {
+  round(request: Request): FetchRound | FetchRejection {
     const named = partitionsOf(request);
     const { sessionId, sessionEpoch, forgottenTopicsData } = request;
     if (sessionEpoch === NO_SESSION || sessionEpoch === NEW_SESSION) {
@@ -89,7 +89,7 @@ export class FetchSessions {
 const keyOf = (topic: string, topicId: string, partition: number): string =>
   `${topicId === '' ? topic : topicId}/${partition}`;
 
-function partitionsOf({ topics }: Request): AskedPartition[] {
+function partitionsOf({ topics }: Request): RequestedPartition[] {
   return topics.flatMap(({ topic, topicId, partitions }) =>
     partitions.map(({ partition, fetchOffset, currentLeaderEpoch, lastFetchedEpoch, partitionMaxBytes }) => ({
       key: keyOf(topic, topicId, partition),

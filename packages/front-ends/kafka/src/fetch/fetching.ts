@@ -11,7 +11,7 @@ import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { codeAndMessageOf } from '../listener/apis.js';
 import { FetchSessions } from './fetch-sessions.js';
-import type { AskedPartition, FetchTurn } from './fetch-sessions.js';
+import type { RequestedPartition, FetchRound } from './fetch-sessions.js';
 import { FetchStreams } from './fetch-streams.js';
 import { LeaderHints } from '../cluster/leader-hints.js';
 import type { MessageInput } from '../messages/codec.js';
@@ -58,7 +58,7 @@ type PartitionResponse = NonNullable<NonNullable<Response['responses']>[number][
 
 /** A partition that the client fetches, or fetched recently. */
 interface Slot {
-  asked: AskedPartition;
+  requested: RequestedPartition;
   /** Empty if the topic id is unknown. */
   topic: string;
   reader: PartitionReader | undefined;
@@ -98,21 +98,21 @@ export class Fetching {
 
   async fetch(request: Request): Promise<Response> {
     const { clock, timers } = this.ports;
-    const turn = this.#sessions.turn(request);
-    if ('errorCode' in turn) return turn;
+    const round = this.#sessions.round(request);
+    if ('errorCode' in round) return round;
     const now = clock.monotonic();
-    const opening = this.#prepare(turn, request, now);
+    const opening = this.#prepare(round, request, now);
     await this.#until(() => {
       while (opening.at(-1)?.isOpening === false) opening.pop();
       return opening.length === 0;
     }, OPENING_MS);
     // A request without partitions, such as one that closes a session, does not wait.
-    if (turn.isIncremental || turn.named.length > 0) {
+    if (round.isIncremental || round.named.length > 0) {
       const waiting = this.#until(() => this.#isReady(request.minBytes), now + request.maxWaitMs - clock.monotonic());
       // One write commits many partitions, and the first of them ends the wait.
       await waiting?.then(() => new Promise<void>((resolve) => atEndOfTurn(timers, resolve)));
     }
-    return this.#respond(turn, request.maxBytes);
+    return this.#respond(round, request.maxBytes);
   }
 
   close(): void {
@@ -122,16 +122,16 @@ export class Fetching {
   }
 
   /** Applies the request to the set of partitions, and returns the readers that it has opened. */
-  #prepare({ isIncremental, named, forgotten }: FetchTurn, request: Request, now: number): PartitionReader[] {
+  #prepare({ isIncremental, named, forgotten }: FetchRound, request: Request, now: number): PartitionReader[] {
     if (!isIncremental) for (const slot of this.#slots.values()) this.#unwant(slot, now);
     for (const key of forgotten) {
       const slot = this.#slots.get(key);
       if (slot !== undefined) this.#unwant(slot, now);
     }
-    for (const asked of named) {
-      let slot = this.#slots.get(asked.key);
-      if (slot === undefined) this.#slots.set(asked.key, (slot = newSlot(asked)));
-      slot.asked = asked;
+    for (const requested of named) {
+      let slot = this.#slots.get(requested.key);
+      if (slot === undefined) this.#slots.set(requested.key, (slot = newSlot(requested)));
+      slot.requested = requested;
       if (!slot.isWanted) this.#changed.add(slot);
       slot.isWanted = true;
       this.#unconfirmed.add(slot);
@@ -142,7 +142,7 @@ export class Fetching {
     this.#sweep(now);
     const opened: PartitionReader[] = [];
     for (const slot of this.#unconfirmed) {
-      if (!slot.isWanted || slot.reader?.isAt(slot.asked, isCommitted) === true) continue;
+      if (!slot.isWanted || slot.reader?.isAt(slot.requested, isCommitted) === true) continue;
       this.#open(slot, request.rackId);
       if (slot.reader !== undefined) opened.push(slot.reader);
     }
@@ -156,7 +156,7 @@ export class Fetching {
     slot.wantedAtMs = now;
     slot.reported = undefined;
     this.#changed.delete(slot);
-    if (slot.reader === undefined) this.#slots.delete(slot.asked.key);
+    if (slot.reader === undefined) this.#slots.delete(slot.requested.key);
   }
 
   /** Closes idle readers, and returns those that have caught up to the shared stream. */
@@ -169,12 +169,12 @@ export class Fetching {
       if (slot.isWanted) slot.reader?.shareIfCaughtUp();
       if (slot.isWanted || now - slot.wantedAtMs <= IDLE_MS) continue;
       this.#closeReader(slot);
-      this.#slots.delete(slot.asked.key);
+      this.#slots.delete(slot.requested.key);
     }
   }
 
   #open(slot: Slot, rack: string): void {
-    const { topic: name, topicId } = slot.asked;
+    const { topic: name, topicId } = slot.requested;
     const topic = topicId === '' ? name : this.ports.cluster.metadata.topicName(topicId);
     this.#closeReader(slot);
     this.#changed.add(slot);
@@ -192,7 +192,7 @@ export class Fetching {
   #newReader(slot: Slot, rack: string): PartitionReader {
     const { cluster, open } = this.ports;
     const direct = this.#directStreams;
-    const { asked, topic } = slot;
+    const { requested, topic } = slot;
     if (this.#readers >= MAX_PARTITIONS) {
       throw new BarnabasError(
         'INVALID_REQUEST',
@@ -201,7 +201,7 @@ export class Fetching {
     }
     const share = Math.floor(TOTAL_BYTES / (open.count + 1));
     const windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(MAX_WINDOW_BYTES, share));
-    const isDirect = direct !== undefined && cluster.isDirect(topic, asked.partition);
+    const isDirect = direct !== undefined && cluster.isDirect(topic, requested.partition);
     // A client can only be sent to a nearer replica that it can reach.
     const isNearest = isDirect && rack !== '' && cluster.metadata.brokers?.isComplete() === true;
     const onChange = (): void => {
@@ -210,7 +210,7 @@ export class Fetching {
       this.#onChange?.();
     };
     // In Node 20, a spread would give each reader's terms a different object shape, which slows down every request.
-    const { topicId, partition, offset, leaderEpoch, lastFetchedEpoch } = asked;
+    const { topicId, partition, offset, leaderEpoch, lastFetchedEpoch } = requested;
     const terms = {
       topic,
       topicId,
@@ -243,14 +243,14 @@ export class Fetching {
     return false;
   }
 
-  #respond({ sessionId, isIncremental }: FetchTurn, maxBytes: number): Response {
+  #respond({ sessionId, isIncremental }: FetchRound, maxBytes: number): Response {
     const hints = new LeaderHints(this.ports.cluster);
     const topics = new Map<string, { topic: string; topicId: string; partitions: PartitionResponse[] }>();
     const served: Slot[] = [];
     let left = maxBytes;
     for (const slot of this.#changed) {
-      const { reader, asked } = slot;
-      const { pieces, size } = reader?.take(Math.min(left, asked.maxBytes), left === maxBytes) ?? NOTHING;
+      const { reader, requested } = slot;
+      const { pieces, size } = reader?.take(Math.min(left, requested.maxBytes), left === maxBytes) ?? NOTHING;
       const hasFailed = reader === undefined || (size === 0 && reader.bytes === 0 && reader.hasEnded);
       left -= size;
       if (size > 0) served.push(slot);
@@ -259,7 +259,7 @@ export class Fetching {
       if (isIncremental && size === 0 && !hasFailed && isReported(slot, reader)) continue;
       const { highWatermark = -1, lastStableOffset = -1, logStartOffset = -1 } = reader ?? {};
       const response = {
-        partitionIndex: asked.partition,
+        partitionIndex: requested.partition,
         highWatermark,
         lastStableOffset,
         logStartOffset,
@@ -267,7 +267,7 @@ export class Fetching {
         errorCode: 0,
       };
       slot.reported = { highWatermark, lastStableOffset, logStartOffset };
-      const { topic, topicId } = asked;
+      const { topic, topicId } = requested;
       let entry = topics.get(topicId || topic);
       if (entry === undefined) topics.set(topicId || topic, (entry = { topic, topicId, partitions: [] }));
       entry.partitions.push(hasFailed ? { ...response, ...failureOf(slot, hints) } : response);
@@ -297,8 +297,16 @@ export class Fetching {
 
 const NOTHING: ReturnType<PartitionReader['take']> = { pieces: [], size: 0 };
 
-function newSlot(asked: AskedPartition): Slot {
-  return { asked, topic: '', reader: undefined, error: undefined, isWanted: false, wantedAtMs: 0, reported: undefined };
+function newSlot(requested: RequestedPartition): Slot {
+  return {
+    requested,
+    topic: '',
+    reader: undefined,
+    error: undefined,
+    isWanted: false,
+    wantedAtMs: 0,
+    reported: undefined,
+  };
 }
 
 function isReported({ reported }: Slot, reader: PartitionReader): boolean {
@@ -310,13 +318,13 @@ function isReported({ reported }: Slot, reader: PartitionReader): boolean {
 }
 
 /** The fields that say why a partition cannot be read here. */
-function failureOf({ asked, topic, reader, error }: Slot, hints: LeaderHints): Partial<PartitionResponse> {
+function failureOf({ requested, topic, reader, error }: Slot, hints: LeaderHints): Partial<PartitionResponse> {
   if (reader === undefined) return { errorCode: codeAndMessageOf(error).code };
   const { diverging, preferredReplica } = reader;
   if (preferredReplica !== undefined) return { preferredReadReplica: preferredReplica };
-  if (diverging !== undefined && asked.lastFetchedEpoch >= 0) {
+  if (diverging !== undefined && requested.lastFetchedEpoch >= 0) {
     return { divergingEpoch: { epoch: diverging.leaderEpoch, endOffset: diverging.endOffset } };
   }
   const errorCode = reader.error === undefined ? 0 : codeAndMessageOf(reader.error).code;
-  return { errorCode, preferredReadReplica: NO_REPLICA, ...hints.of(errorCode, topic, asked.partition) };
+  return { errorCode, preferredReadReplica: NO_REPLICA, ...hints.of(errorCode, topic, requested.partition) };
 }

@@ -15,11 +15,11 @@ import {
   toBarnabasError,
   v1,
 } from '@barnabas/protocol';
-import type { AskedPartition } from './fetch-sessions.js';
+import type { RequestedPartition } from './fetch-sessions.js';
 import { MAX_SHARED_MESSAGE_BYTES } from './fetch-streams.js';
 import type { FetchStream, FetchStreams, Subscriber } from './fetch-streams.js';
 
-interface ReaderTerms extends Omit<AskedPartition, 'key' | 'maxBytes'> {
+interface ReaderTerms extends Omit<RequestedPartition, 'key' | 'maxBytes'> {
   /** The leader's epoch must match the one that the client knows. */
   readonly checksEpoch: boolean;
   readonly isCommitted: boolean;
@@ -82,7 +82,7 @@ export class PartitionReader implements Subscriber {
   }
 
   /** Whether the client's fetch position matches this reader's. */
-  isAt({ offset, leaderEpoch }: Pick<AskedPartition, 'offset' | 'leaderEpoch'>, isCommitted: boolean): boolean {
+  isAt({ offset, leaderEpoch }: Pick<RequestedPartition, 'offset' | 'leaderEpoch'>, isCommitted: boolean): boolean {
     const terms = this.#terms;
     return this.#position === offset && terms.isCommitted === isCommitted && terms.leaderEpoch >= leaderEpoch;
   }

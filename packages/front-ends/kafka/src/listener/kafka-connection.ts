@@ -19,7 +19,7 @@ import { isFlexible, readRequest, writeResponse } from '../messages/codec.js';
 import { KEYS } from '../messages/table.js';
 import { MovedProducers } from '../transactions/moved-producers.js';
 import type { SeenSequences } from '../transactions/moved-producers.js';
-import { refuseMessages, WITH_BATCHES } from '../produce/old-messages.js';
+import { rejectMessages, WITH_BATCHES } from '../produce/legacy-messages.js';
 import { Producing } from '../produce/producing.js';
 import type { ClusterView } from '../cluster/cluster-view.js';
 import type { ShareMembers } from '../share-groups/share-members.js';
@@ -165,7 +165,7 @@ export class KafkaConnection {
     }
     switch (header.key) {
       case KEYS.produce: {
-        if (header.version < WITH_BATCHES) return refuseMessages(header.version, reader, writer);
+        if (header.version < WITH_BATCHES) return rejectMessages(header.version, reader, writer);
         const request = readRequest(KEYS.produce, version, reader);
         const response = await session.moved.produce(version, request, producing.receive(version, request));
         return response && writeResponse(KEYS.produce, header.version, writer, response);

@@ -36,7 +36,7 @@ export interface Aggregate {
   readonly remove?: (state: never, value: unknown) => unknown;
   /** Combines the states of two merging sessions. */
   readonly merge: (earlier: never, later: never) => unknown;
-  readonly give: (state: never) => unknown;
+  readonly finalize: (state: never) => unknown;
   /** Undefined if values must be added one by one. */
   readonly batch?: Batch | undefined;
 }
@@ -72,7 +72,7 @@ const count: AggregateFactory = () =>
     add: (state: number) => state + 1,
     remove: (state: number) => state - 1,
     merge: (a: number, b: number) => a + b,
-    give: identity,
+    finalize: identity,
   });
 
 /** An integer sum that overflows 64 bits is NULL. */
@@ -116,7 +116,7 @@ const sum: AggregateFactory = (type, at) => {
     add: (state: Sum, value) => ({ sum: add(state.sum, value as Integer), count: state.count + 1 }),
     remove: (state: Sum, value) => ({ sum: add(state.sum, negative(value)), count: state.count - 1 }),
     merge: (a: Sum, b: Sum) => ({ sum: add(a.sum, b.sum), count: a.count + b.count }),
-    give: (state: Sum) => (state.count === 0 ? null : state.sum),
+    finalize: (state: Sum) => (state.count === 0 ? null : state.sum),
   };
   const finite: WithoutBatch = {
     ...aggregate,
@@ -130,7 +130,7 @@ const average: AggregateFactory = (type, at) => {
   const isInteger = type.kind === 'INTEGER' || type.kind === 'BIGINT';
   const of = sum(isInteger ? DOUBLE : type, at);
   const result = isInteger || variantOf(type) === 'numeric' ? NUMERIC : DOUBLE;
-  return { ...of, result, give: (state: Sum) => (state.count === 0 ? null : Number(state.sum) / state.count) };
+  return { ...of, result, finalize: (state: Sum) => (state.count === 0 ? null : Number(state.sum) / state.count) };
 };
 
 /** Totally ordered types. This excludes JSON and, because of NaN, DOUBLE. */
@@ -151,7 +151,7 @@ const extreme =
       if (order === undefined) return isOrderedNumber(b) || Number.isNaN(a) ? b : a;
       return order * sign < 0 ? b : a;
     };
-    const aggregate = { result: type, state: type, empty: null, add: better, merge: better, give: identity };
+    const aggregate = { result: type, state: type, empty: null, add: better, merge: better, finalize: identity };
     if (type.kind === 'DOUBLE') return withListedBatch(aggregate, type);
     return IN_ORDER.has(type.kind) ? withOwnBatch(aggregate) : aggregate;
   };
@@ -169,7 +169,7 @@ const listed =
         ? items
         : [...items, value];
     const merge = (a: readonly unknown[], b: readonly unknown[]): readonly unknown[] => b.reduce(add, a);
-    return withOwnBatch({ result: array, state: array, empty: [], add, merge, give: identity } as WithoutBatch);
+    return withOwnBatch({ result: array, state: array, empty: [], add, merge, finalize: identity } as WithoutBatch);
   };
 
 const distinct: AggregateFactory = (type) =>
@@ -179,7 +179,7 @@ const distinct: AggregateFactory = (type) =>
     empty: NO_VALUES,
     add: (state: Buffer, value) => countValue(state, stringifyJson(toJson(value, type))),
     merge: mergeCounts,
-    give: distinctCount,
+    finalize: distinctCount,
   });
 
 const booleanAggregate =
@@ -189,7 +189,7 @@ const booleanAggregate =
       throw new SqlError(`expected BOOLEAN, got ${typeText(type)}`, at);
     const add = (a: unknown, b: unknown): unknown =>
       a === null || b === null ? (a ?? b) : both(a === true, b === true);
-    return withOwnBatch({ result: BOOLEAN, state: BOOLEAN, empty: null, add, merge: add, give: identity });
+    return withOwnBatch({ result: BOOLEAN, state: BOOLEAN, empty: null, add, merge: add, finalize: identity });
   };
 
 const first: AggregateFactory = (type) =>
@@ -197,7 +197,7 @@ const first: AggregateFactory = (type) =>
     result: type,
     state: type,
     empty: null,
-    give: identity,
+    finalize: identity,
     add: (state: unknown, value) => state ?? value,
     merge: (a: unknown, b: unknown) => a ?? b,
   });
@@ -207,7 +207,7 @@ const last: AggregateFactory = (type) =>
     result: type,
     state: type,
     empty: null,
-    give: identity,
+    finalize: identity,
     add: (_state: unknown, value) => value,
     merge: (a: unknown, b: unknown) => b ?? a,
   });

@@ -159,10 +159,10 @@ export function groupingOf(
     rowOf: (key, of, states) => [
       ...key,
       ...(of === undefined ? [] : [of.start, of.end]),
-      ...calls.map(({ aggregate }, index) => aggregate.give(states[index] as never)),
+      ...calls.map(({ aggregate }, index) => aggregate.finalize(states[index] as never)),
     ],
     emptyInputRow: isGlobalAggregate
-      ? calls.map(({ aggregate }) => aggregate.give(aggregate.empty as never))
+      ? calls.map(({ aggregate }) => aggregate.finalize(aggregate.empty as never))
       : undefined,
     key: {
       columns: [...keyColumns, ...windowColumns.slice(0, window?.kind === 'SESSION' ? 2 : 1)],

@@ -65,7 +65,7 @@ function collected(call: Call, scope: Scope, memory: Memory): ReturnType<ReadAgg
     empty: null,
     add: (state: Map<string, Row> | null, row) => add(state, row as Row),
     merge: (a: Map<string, Row> | null, b: Map<string, Row> | null) => [...(b?.values() ?? [])].reduce(add, a),
-    give: (state: Map<string, Row> | null) => {
+    finalize: (state: Map<string, Row> | null) => {
       if (state === null) return own === undefined ? compute([], types) : null;
       const rows = [...state.values()];
       // DISTINCT values are sorted.
@@ -84,9 +84,9 @@ interface Computed {
 
 /** An aggregate that folds its values one by one. */
 function folded(call: Call, type: SqlType): Computed {
-  const { result, empty, add, give } = aggregateOf({ ...call, isDistinct: false }, type);
+  const { result, empty, add, finalize } = aggregateOf({ ...call, isDistinct: false }, type);
   return {
     result,
-    compute: (rows) => give(rows.reduce<unknown>((state, [value]) => add(state as never, value), empty) as never),
+    compute: (rows) => finalize(rows.reduce<unknown>((state, [value]) => add(state as never, value), empty) as never),
   };
 }

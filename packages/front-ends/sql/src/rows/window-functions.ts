@@ -81,7 +81,7 @@ function readFunction(call: Call, scope: Scope, memory: Memory): Pick<WindowFunc
         const found = input === undefined ? 1 : input.evaluate(rows[next] as Row);
         if (found !== null) state = aggregate.add(state as never, found);
       }
-      given = aggregate.give(state as never);
+      given = aggregate.finalize(state as never);
       return given;
     };
   };

@@ -7,7 +7,7 @@ const SHARE = 0.8;
 
 export function timeToTry(
   { timeoutMs }: Partial<Pick<CallContext, 'timeoutMs'>>,
-  mostMs: number = DEFAULT_TIMEOUT_MS,
+  maxMs: number = DEFAULT_TIMEOUT_MS,
 ): number {
-  return timeoutMs === undefined ? mostMs : Math.min(mostMs, timeoutMs * SHARE);
+  return timeoutMs === undefined ? maxMs : Math.min(maxMs, timeoutMs * SHARE);
 }

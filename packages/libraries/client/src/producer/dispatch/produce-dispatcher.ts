@@ -183,7 +183,7 @@ export class ProduceDispatcher {
       // Metadata is refreshed continually while there is no leader, so an older error may be stale.
       if (rejection !== undefined && rejection.atMs >= nowMs - retryBackoffMaxMs) giveUp(sender, rejection.error);
       else {
-        this.#tellOfWaiting(sender, undefined);
+        this.#reportWaiting(sender, undefined);
         this.#wakeAt(nowMs + retryBackoffMaxMs);
       }
       return false;
@@ -299,13 +299,13 @@ export class ProduceDispatcher {
     }
     const { options, environment } = this.#router;
     if (error.errorName === 'KAFKA_STORAGE_ERROR') this.#warnOfDisk(error);
-    else if (error.retriable) this.#tellOfWaiting(sender, error);
+    else if (error.retriable) this.#reportWaiting(sender, error);
     const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
     const pauseUntilMs = this.#now() + backoffMs(policy, sender.failures + 1, environment.random);
     for (const batch of batches) sender.settle(batch, error, leaderName(leader), pauseUntilMs);
   }
 
-  #tellOfWaiting(sender: PartitionSender, error: BarnabasError | undefined): void {
+  #reportWaiting(sender: PartitionSender, error: BarnabasError | undefined): void {
     waitsOf(this.#router).failed(waitName(sender), () => ({
       message: `Records for ${partitionName(sender.topic, sender.partition)} are waiting to be written`,
       error: error?.message ?? 'the leader is unreachable',

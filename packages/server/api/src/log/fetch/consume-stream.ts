@@ -47,7 +47,7 @@ const PASSING = new Set([
 ]);
 const PAUSE = { minMs: 100, maxMs: 10_000 };
 /** A failure that the next attempt resolves is not reported to the client. */
-const FAILURES_TO_TELL = 2;
+const FAILURES_BEFORE_REPORT = 2;
 const NOBODY_NAMED: v1.ConsumedPartition[] = [];
 /** How long positions wait to be sent with records, since a simple client expects records in its first message. */
 const POSITIONS_DELAY_MS = 1_000;
@@ -136,7 +136,7 @@ export class ConsumeStream {
       onDrain: () =>
         this.#guarded(() => {
           this.#isBlocked = false;
-          this.#tellOutages();
+          this.#reportOutages();
           this.#flow();
           this.#reportPositionsIn(POSITIONS_DELAY_MS);
         }),
@@ -170,7 +170,7 @@ export class ConsumeStream {
       this.#from,
     );
     this.#find([...outages], this.#startAfterOutage());
-    this.#tellOutages();
+    this.#reportOutages();
     this.#reportPositionsIn(POSITIONS_DELAY_MS);
     this.#endIfRead();
   }
@@ -281,7 +281,7 @@ export class ConsumeStream {
     const pauseMs = growingPauseMs(PAUSE, reading.failures);
     reading.retryAtMs = this.#log.clock.monotonic() + pauseMs;
     this.#armRetry();
-    this.#tellOutages();
+    this.#reportOutages();
     this.#endIfRead();
   }
 
@@ -327,12 +327,12 @@ export class ConsumeStream {
     }
     this.#addNewPartitions(partitionCount);
     this.#retry();
-    this.#tellOutages();
+    this.#reportOutages();
     this.#endIfRead();
   }
 
   /** Notifies the client of partitions that have become unavailable, and of those that have recovered. */
-  #tellOutages(): void {
+  #reportOutages(): void {
     if (this.#isOver || this.#isBlocked) return;
     const partitions: v1.ConsumedPartition[] = [];
     for (const reading of this.#readings.values()) {
@@ -349,7 +349,7 @@ export class ConsumeStream {
   #outageOf({ partition, isDone, failure, failures }: Reading): BarnabasError | undefined {
     if (isDone) return undefined;
     const outage = this.#log.outage(this.#request.topic, partition);
-    const isTold = failures >= FAILURES_TO_TELL || failure?.errorName === 'KAFKA_STORAGE_ERROR';
+    const isTold = failures >= FAILURES_BEFORE_REPORT || failure?.errorName === 'KAFKA_STORAGE_ERROR';
     return outage ?? (isTold ? failure : undefined);
   }
 
@@ -419,7 +419,7 @@ export class ConsumeStream {
     if (reading.failure !== undefined && (batches.length > 0 || nextOffset >= end)) {
       reading.failure = undefined;
       reading.failures = 0;
-      this.#tellOutages();
+      this.#reportOutages();
       this.#endIfRead();
     }
     this.#flow();

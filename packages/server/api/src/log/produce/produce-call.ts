@@ -15,7 +15,7 @@ export interface Submission {
   readonly writer: Writer;
   readonly account: ByteAccount;
   /** The request came over the network, so no in-process caller holds its buffer and the log may retain it. */
-  readonly isOurs: boolean;
+  readonly ownsBuffers: boolean;
   /** Monotonic. */
   readonly startedMs: number;
   /** The time from `startedMs` until the response is due. Default: the request's timeout. */
@@ -122,7 +122,7 @@ export class EntryReceipt implements Receipt {
 
   written(): void {
     this.#writtenMs = this.clock.monotonic();
-    this.account.give(this.bytes);
+    this.account.release(this.bytes);
   }
 
   answer(outcome: WriteOutcome): void {
@@ -133,7 +133,7 @@ export class EntryReceipt implements Receipt {
     this.call.entryDone();
   }
 
-  answerParts(parts: readonly WrittenPart[]): void {
+  respondToParts(parts: readonly WrittenPart[]): void {
     this.#release();
     const failed = this.span && parts.find(({ outcome }) => outcome.kind === 'refused')?.outcome;
     this.span?.end(failed?.kind === 'refused' ? failed.error.errorName : undefined);
@@ -154,7 +154,7 @@ export class EntryReceipt implements Receipt {
 
   /** Memory that is retained after the response is released once the entry is written. */
   #release(): void {
-    if (!this.#isKept) this.account.give(this.bytes);
+    if (!this.#isKept) this.account.release(this.bytes);
   }
 
   #result(partition: number, outcome: WriteOutcome, recordIndexes: number[]): v1.ProduceResult {

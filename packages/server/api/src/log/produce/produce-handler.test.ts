@@ -85,7 +85,7 @@ describe('produce responses', () => {
     rig.handler.submit(request([0, 1, 2, 3].map(() => batchEntry(Buffer.alloc(1)))), {
       writer: rig,
       account: rig.budget.of(CALLER),
-      isOurs: false,
+      ownsBuffers: false,
       startedMs: rig.time.monotonic(),
       done: note('last'),
       early: isEarly ? note('early') : undefined,

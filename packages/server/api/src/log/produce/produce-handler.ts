@@ -53,7 +53,7 @@ export class ProduceHandler {
   readonly #streams = new Set<ProduceStreamSession>();
   /** The error for new calls, once the node is shutting down. */
   #refusal: BarnabasError | undefined;
-  #streamsGone: Deferred<void> | undefined;
+  #streamsClosed: Deferred<void> | undefined;
 
   constructor(parts: ProduceHandlerParts) {
     this.#parts = parts;
@@ -74,15 +74,15 @@ export class ProduceHandler {
     const startedMs = this.now();
     const bytes = this.check(request);
     const account = this.#parts.budget.of(caller);
-    const turn = account.admit(bytes);
+    const admission = account.admit(bytes);
     // Respond before the deadline, so that the client learns the cause instead of just timing out.
     const timeoutMs = Math.floor(timeToTry(context, timeoutOf(request)));
-    if (turn !== undefined) {
-      const timeUp = this.#parts.timers.after(timeoutMs, () => turn.refuse(waitedTooLong(timeoutMs)));
-      await turn.comes.finally(() => timeUp.cancel());
+    if (admission !== undefined) {
+      const timeUp = this.#parts.timers.after(timeoutMs, () => admission.refuse(waitedTooLong(timeoutMs)));
+      await admission.granted.finally(() => timeUp.cancel());
       // Timers fire late on a busy node. The client has given up, so it would resend anything written now.
       if (this.now() >= startedMs + timeoutMs) {
-        account.give(bytes);
+        account.release(bytes);
         throw waitedTooLong(timeoutMs);
       }
     }
@@ -91,10 +91,10 @@ export class ProduceHandler {
       const traceparent = this.#traceparentOf(context);
       this.submit(
         request,
-        { writer, account, isOurs: isOurs(context), startedMs, timeoutMs, done, traceparent },
+        { writer, account, ownsBuffers: ownsBuffers(context), startedMs, timeoutMs, done, traceparent },
         context.internalTopic,
       );
-      if (turn !== undefined) account.give(bytes);
+      if (admission !== undefined) account.release(bytes);
     });
   }
 
@@ -106,11 +106,11 @@ export class ProduceHandler {
       intake: this,
       writer: this.#parts.port.writer(caller),
       share: (pausable) => this.#parts.budget.of(caller).stream(pausable),
-      isOurs: isOurs(context),
+      ownsBuffers: ownsBuffers(context),
       traceparent: this.#traceparentOf(context),
       onClose: () => {
         this.#streams.delete(session);
-        if (this.#streams.size === 0) this.#streamsGone?.resolve();
+        if (this.#streams.size === 0) this.#streamsClosed?.resolve();
       },
     });
     this.#streams.add(session);
@@ -122,8 +122,8 @@ export class ProduceHandler {
    */
   stop(error: BarnabasError): Promise<void> {
     this.#refusal = error;
-    const gone = (this.#streamsGone = deferred<void>());
-    this.#parts.budget.refuseWaiting(error);
+    const gone = (this.#streamsClosed = deferred<void>());
+    this.#parts.budget.rejectWaiting(error);
     for (const stream of [...this.#streams]) stream.stop();
     if (this.#streams.size === 0) gone.resolve();
     return gone.promise;
@@ -146,7 +146,16 @@ export class ProduceHandler {
 
   /** Dispatches every entry of a validated request, synchronously and in order. */
   submit(request: v1.ProduceRequest, submission: Submission, internalTopic?: string): void {
-    const { writer, account, isOurs, startedMs, timeoutMs = timeoutOf(request), done, early, traceparent } = submission;
+    const {
+      writer,
+      account,
+      ownsBuffers,
+      startedMs,
+      timeoutMs = timeoutOf(request),
+      done,
+      early,
+      traceparent,
+    } = submission;
     const { clock, timers, metrics, tracer } = this.#parts;
     const finished: Answer = (response) => {
       metrics.recordRequestTime(clock.monotonic() - startedMs);
@@ -160,7 +169,7 @@ export class ProduceHandler {
       transactionalId: request.transactionalId ?? '',
       registersPartitions: request.registersPartitions,
       deadlineMs: startedMs + timeoutMs,
-      isHandedOver: isOurs && fillsItsBuffer(request),
+      isHandedOver: ownsBuffers && fillsItsBuffer(request),
     };
     request.entries.forEach((entry, index) => {
       const span = tracer && beginEntry(tracer, entry, traceparent);
@@ -187,7 +196,7 @@ export class ProduceHandler {
 }
 
 /** Whether the request's buffers may be kept, because no caller in this process still holds them. */
-const isOurs = ({ peer, givesMessages }: WriteContext): boolean => peer !== LOCAL_PEER || givesMessages === true;
+const ownsBuffers = ({ peer, givesMessages }: WriteContext): boolean => peer !== LOCAL_PEER || givesMessages === true;
 
 function timeoutOf({ timeoutMs }: v1.ProduceRequest): number {
   return timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : timeoutMs;

@@ -34,7 +34,7 @@ export interface ProduceStreamParts {
   readonly writer: Writer;
   readonly share: (stream: Pausable) => StreamShare;
   /** Requests came over the network, so no in-process caller holds their buffers and the log may retain them. */
-  readonly isOurs: boolean;
+  readonly ownsBuffers: boolean;
   /** The trace context of the call. */
   readonly traceparent?: string | undefined;
   readonly onClose: () => void;
@@ -95,7 +95,7 @@ export class ProduceStreamSession {
   }
 
   #submit(correlationId: number, request: v1.ProduceRequest, answerEarly: boolean): void {
-    const { intake, writer, isOurs, traceparent } = this.#parts;
+    const { intake, writer, ownsBuffers, traceparent } = this.#parts;
     const isSilent = request.acks === v1.Acks.NONE;
     this.#unanswered += 1;
     const done = (response: v1.ProduceResponse): void => {
@@ -107,7 +107,7 @@ export class ProduceStreamSession {
       this.#write({ correlationId, response, error: undefined, more: true });
     intake.submit(request, {
       writer,
-      isOurs,
+      ownsBuffers,
       account: this.#share,
       startedMs: intake.now(),
       done,

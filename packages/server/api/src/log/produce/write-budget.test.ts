@@ -1,7 +1,7 @@
 import { BarnabasError } from '@barnabas/protocol';
 import fc from 'fast-check';
 import { WriteBudget } from './write-budget.js';
-import type { ByteAccount, Pausable, Turn } from './write-budget.js';
+import type { ByteAccount, Pausable, Admission } from './write-budget.js';
 
 class Stream implements Pausable {
   paused = false;
@@ -55,13 +55,13 @@ describe('per-caller limits', () => {
     greedy.take(700);
     const entered: number[] = [];
     const waiting = [200, 100].map(async (bytes, index) => {
-      await greedy.admit(bytes)?.comes;
+      await greedy.admit(bytes)?.granted;
       entered.push(index);
-      greedy.give(bytes);
+      greedy.release(bytes);
     });
     expect(() => greedy.admit(500)).toThrow(throttled);
     expect(modest.admit(10)).toBeUndefined();
-    greedy.give(700);
+    greedy.release(700);
     await Promise.all(waiting);
     expect(entered).toEqual([0, 1]);
     expect(budget.usedBytes).toBe(0);
@@ -81,8 +81,8 @@ describe('per-caller limits', () => {
     greedy.take(600);
     const [large, small] = [greedy.admit(300), greedy.admit(10)];
     large?.refuse(new Error('time is up') as never);
-    await expect(large?.comes).rejects.toThrow('time is up');
-    await small?.comes;
+    await expect(large?.granted).rejects.toThrow('time is up');
+    await small?.granted;
     expect(budget.usedBytes).toBe(610);
     small?.refuse(new Error('too late') as never);
     expect(budget.usedBytes).toBe(610);
@@ -92,8 +92,8 @@ describe('per-caller limits', () => {
     const { budget, caller } = createBudget();
     const greedy = caller();
     greedy.take(1_000);
-    const waiting = greedy.admit(10)?.comes;
-    budget.refuseWaiting(new Error('stopping') as never);
+    const waiting = greedy.admit(10)?.granted;
+    budget.rejectWaiting(new Error('stopping') as never);
     await expect(waiting).rejects.toThrow('stopping');
   });
 });
@@ -107,9 +107,9 @@ describe('per-stream limits', () => {
     owner.stream(modest);
     for (const bytes of [50, 50, 1]) share.take(bytes);
     expect([greedy.paused, modest.paused]).toEqual([true, false]);
-    share.give(50);
+    share.release(50);
     expect(greedy.paused).toBe(true);
-    share.give(1);
+    share.release(1);
     expect(greedy.paused).toBe(false);
   });
 
@@ -122,7 +122,7 @@ describe('per-stream limits', () => {
     for (const bytes of [666, 1]) share.take(bytes);
     greedy.stream(late);
     expect([early.paused, late.paused, other.paused]).toEqual([true, true, false]);
-    share.give(666);
+    share.release(666);
     expect([early.paused, late.paused]).toEqual([false, false]);
   });
 
@@ -134,7 +134,7 @@ describe('per-stream limits', () => {
     first.take(900);
     share.take(70);
     expect(paused.paused).toBe(true);
-    first.give(900);
+    first.release(900);
     expect(paused.paused).toBe(false);
   });
 });
@@ -150,12 +150,12 @@ describe('the total budget', () => {
     share.take(0);
     account.take(10);
     budget.whenEmpty(() => (notifications += 1));
-    account.give(10);
+    account.release(10);
     expect(notifications).toBe(1);
-    share.give(0);
+    share.release(0);
     expect(notifications).toBe(2);
     account.take(1);
-    account.give(1);
+    account.release(1);
     expect(notifications).toBe(2);
   });
 
@@ -167,18 +167,18 @@ describe('the total budget', () => {
       throw new Error('was told');
     });
     stop();
-    account.give(1);
+    account.release(1);
     expect(budget.usedBytes).toBe(0);
   });
 
   it('the write memory budget detects that more memory is released than was acquired (B1)', () => {
     const account = createBudget().caller();
     account.take(2);
-    expect(() => account.give(3)).toThrow('B1');
+    expect(() => account.release(3)).toThrow('B1');
     const weightless = createBudget().caller();
     weightless.take(0);
-    weightless.give(0);
-    expect(() => weightless.give(0)).toThrow('B1');
+    weightless.release(0);
+    expect(() => weightless.release(0)).toThrow('B1');
   });
 
   it('the write memory budget stays within the memory limit, and leaves no paused stream or queued call after all is released (B3)', async () => {
@@ -197,7 +197,7 @@ describe('the total budget', () => {
         });
         const reservations: { readonly account: ByteAccount; readonly bytes: number }[] = [];
         const line: Promise<unknown>[] = [];
-        const admissions: Turn[] = [];
+        const admissions: Admission[] = [];
         const take = (account: ByteAccount, bytes: number): void => {
           account.take(bytes);
           reservations.push({ account, bytes });
@@ -212,7 +212,9 @@ describe('the total budget', () => {
               else {
                 admissions.push(admission);
                 line.push(
-                  admission.comes.then(() => calls.give(bytes)).catch((error: unknown) => expect(error).toBe(left)),
+                  admission.granted
+                    .then(() => calls.release(bytes))
+                    .catch((error: unknown) => expect(error).toBe(left)),
                 );
               }
             } catch (error) {
@@ -221,11 +223,11 @@ describe('the total budget', () => {
           }
           if (kind === 'leave') admissions.pop()?.refuse(left);
           const oldest = kind === 'give' ? reservations.shift() : undefined;
-          oldest?.account.give(oldest.bytes);
+          oldest?.account.release(oldest.bytes);
           // Each stream may exceed the limit by one message.
           expect(budget.usedBytes).toBeLessThanOrEqual(1_000 + 3 * 400);
         }
-        for (const { account, bytes } of reservations) account.give(bytes);
+        for (const { account, bytes } of reservations) account.release(bytes);
         await Promise.all(line);
         expect(callers.map(({ stream }) => stream.paused)).toEqual([false, false, false]);
         expect(budget.usedBytes).toBe(0);

@@ -22,10 +22,10 @@ export interface Pausable {
   resume(): void;
 }
 
-/** The account to which a request's bytes are charged. Each `take` is matched by a `give` of the same size. */
+/** The account to which a request's bytes are charged. Each `take` is matched by a `release` of the same size. */
 export interface ByteAccount {
   take(bytes: number): void;
-  give(bytes: number): void;
+  release(bytes: number): void;
 }
 
 export interface WriteBudgetLimits {
@@ -41,12 +41,12 @@ export interface WriteBudgetLimits {
 const SHARE_OF_FREE = 2;
 
 /** A call's place in the queue. */
-export interface Turn {
+export interface Admission {
   /**
    * Resolves when the call may proceed. Its bytes are reserved by then, and the call releases that reservation once it
    * has acquired its own. Rejects if the call is rejected.
    */
-  readonly comes: Promise<void>;
+  readonly granted: Promise<void>;
   /** Leaves the queue. Has no effect once the call has been admitted. */
   refuse(error: BarnabasError): void;
 }
@@ -60,7 +60,7 @@ interface InLine {
 export class WriteBudget {
   readonly limits: Required<WriteBudgetLimits>;
   #used = 0;
-  /** The number of `take` calls without a matching `give`. Counted separately, because a request may weigh 0 bytes. */
+  /** The number of `take` calls without a matching `release`. Counted separately, because a request may weigh 0 bytes. */
   #taken = 0;
   lineBytes = 0;
   readonly #shares = new WeakMap<object, CallerShare>();
@@ -91,8 +91,8 @@ export class WriteBudget {
   }
 
   /** Fails all queued calls. */
-  refuseWaiting(error: BarnabasError): void {
-    for (const share of [...this.#held]) share.refuseWaiting(error);
+  rejectWaiting(error: BarnabasError): void {
+    for (const share of [...this.#held]) share.rejectWaiting(error);
   }
 
   /**
@@ -155,14 +155,14 @@ export class CallerShare implements ByteAccount {
     if (!this.#isFull && this.#used > this.#allowance) this.#setFull(true);
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.#used -= bytes;
     this.budget.given(bytes);
   }
 
   /** Undefined if the call may acquire its bytes immediately. Throws THROTTLING_QUOTA_EXCEEDED if the queue is full. */
-  admit(bytes: number): Turn | undefined {
-    if (this.#line.length === 0 && this.#hasRoomFor(bytes)) return undefined;
+  admit(bytes: number): Admission | undefined {
+    if (this.#line.length === 0 && this.#hasCapacityFor(bytes)) return undefined;
     const { limits, lineBytes } = this.budget;
     const lineAllowance = (limits.totalBytes - lineBytes - bytes) * SHARE_OF_FREE;
     if (this.#lineBytes + bytes > lineAllowance) throw throttled(this.#used, limits.totalBytes);
@@ -177,7 +177,7 @@ export class CallerShare implements ByteAccount {
       // The calls queued after it may need fewer bytes.
       this.update();
     };
-    return { comes: promise, refuse };
+    return { granted: promise, refuse };
   }
 
   /** The share of one of the caller's streams. */
@@ -194,7 +194,7 @@ export class CallerShare implements ByteAccount {
   /** Called after bytes are released. Resumes streams and calls as far as capacity allows. */
   update(): void {
     if (this.#isFull && this.#used <= this.#allowance / 2) this.#setFull(false);
-    for (let next = this.#line[0]; next !== undefined && this.#hasRoomFor(next.bytes); next = this.#line[0]) {
+    for (let next = this.#line[0]; next !== undefined && this.#hasCapacityFor(next.bytes); next = this.#line[0]) {
       this.#leaveLine(next);
       this.take(next.bytes);
       next.enter();
@@ -202,7 +202,7 @@ export class CallerShare implements ByteAccount {
     this.#updateHold();
   }
 
-  refuseWaiting(error: BarnabasError): void {
+  rejectWaiting(error: BarnabasError): void {
     for (const place of [...this.#line]) this.#refuse(place, error);
     this.#updateHold();
   }
@@ -212,7 +212,7 @@ export class CallerShare implements ByteAccount {
     return Math.min(this.budget.limits.callerBytes, this.budget.freeBytes * SHARE_OF_FREE);
   }
 
-  #hasRoomFor(bytes: number): boolean {
+  #hasCapacityFor(bytes: number): boolean {
     const { freeBytes, usedBytes, limits } = this.budget;
     if (usedBytes === 0) return true;
     if (this.#used === 0) return bytes <= freeBytes;
@@ -261,10 +261,10 @@ export class StreamShare implements ByteAccount {
     this.update();
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.#used -= bytes;
     if (this.#used <= this.limitBytes / 2) this.#isFull = false;
-    this.caller.give(bytes);
+    this.caller.release(bytes);
     this.update();
   }
 

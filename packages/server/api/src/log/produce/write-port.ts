@@ -69,5 +69,5 @@ export interface Receipt {
   /** Reports the entry's result. Called once. */
   answer(outcome: WriteOutcome): void;
   /** Replaces `answer` for an entry whose records had different outcomes. */
-  answerParts(parts: readonly WrittenPart[]): void;
+  respondToParts(parts: readonly WrittenPart[]): void;
 }

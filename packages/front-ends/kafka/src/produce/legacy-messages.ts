@@ -11,7 +11,7 @@ export const WITH_BATCHES = 3;
 const [WITH_THROTTLE, WITH_TIMES] = [1, 2];
 
 /** Returns undefined if no response is expected. */
-export function refuseMessages(version: number, reader: KafkaReader, writer: KafkaWriter): KafkaWriter | undefined {
+export function rejectMessages(version: number, reader: KafkaReader, writer: KafkaWriter): KafkaWriter | undefined {
   const acks = reader.int16();
   reader.int32(); // timeout
   const topics = reader.array(() => {
