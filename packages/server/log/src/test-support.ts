@@ -9,7 +9,7 @@ import type {
   Record as LogRecord,
   TransactionMarker,
 } from '@barnabas/protocol';
-import { MemoryStoreFactory } from '@barnabas/store';
+import { MemoryStoreFactory, StoreError } from '@barnabas/store';
 import type { MemoryStore, ObjectStore, StoreFactory } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG, openLogManager, RemoteStore } from './index.js';
 import type { LogConfig, LogLimits, LogManager, LogManagerOptions, PartitionLog, TopicPartition } from './index.js';
@@ -103,7 +103,7 @@ export class World {
       directory: this.directory,
       clusterId: owner.clusterId ?? 'cluster-a',
       nodeId: owner.nodeId ?? 1,
-      factory: this.options.factory ?? this.memory,
+      factory: this.options.factory ?? this.#memoryUntilCrash(),
       mayUseStateCheckpoints: this.options.mayUseStateCheckpoints ?? (() => true),
       ...(this.options.encrypt === undefined ? {} : { encrypt: this.options.encrypt }),
       // Disable the journal, which would repair the corruption that tests inject into a log's database.
@@ -115,6 +115,18 @@ export class World {
       onOffline: (_log, error) => generation === this.#generation && this.offline.push(error),
     });
     return this.#manager;
+  }
+
+  /** The calls that a crashed broker still has in flight must not open a database. */
+  #memoryUntilCrash(): StoreFactory {
+    const generation = this.#generation;
+    const open: StoreFactory['open'] = (location, options) =>
+      generation === this.#generation
+        ? this.memory.open(location, options)
+        : Promise.reject(new StoreError('closed', 'the simulated machine has crashed', location));
+    return new Proxy(this.memory, {
+      get: (memory, key) => (key === 'open' ? open : Reflect.get(memory, key)?.bind(memory)),
+    });
   }
 
   async open(config: Partial<LogConfig> = {}, partition: TopicPartition = ORDERS): Promise<PartitionLog> {

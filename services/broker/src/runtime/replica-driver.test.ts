@@ -33,7 +33,7 @@ const assignment = {
   config: { 'min.insync.replicas': 1 },
 };
 
-async function createDriver(): Promise<DriverFixture> {
+async function createDriver({ opensDatabasesAtOnce = false } = {}): Promise<DriverFixture> {
   const faults: Error[] = [];
   const time = new VirtualTime();
   const environment = { clock: time, timers: time, logger: silentLogger };
@@ -45,6 +45,7 @@ async function createDriver(): Promise<DriverFixture> {
     directory: 'logs',
     clusterId: 'a',
     nodeId: 1,
+    mayUseStateCheckpoints: () => !opensDatabasesAtOnce,
   });
   const config = brokerConfig.parse({ 'node.id': 1, 'log.dir': 'logs', 'controller.quorum.voters': '1@a:1' });
   const configs = new TopicConfigs(configuredBroker(1, brokerConfigEntries(config)));
@@ -115,7 +116,7 @@ describe('a log with batches from a future leader epoch', () => {
 
 describe('a replica that is removed and assigned again', () => {
   it('a replica that is removed and assigned again starts with an empty log, despite pending appends', async () => {
-    const fixture = await createDriver();
+    const fixture = await createDriver({ opensDatabasesAtOnce: true });
     const { driver, factory } = fixture;
     driver.startReplication(noReplication);
     await produceBatches(fixture, createBatch());
