@@ -135,7 +135,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     return batch;
   }
 
-  classifyError(batch: B, error: BarnabasError, isOldest: boolean, isBehind = false): Verdict<B> {
+  judge(batch: B, error: BarnabasError, isOldest: boolean, isBehind = false): Verdict<B> {
     switch (error.errorName) {
       case 'DUPLICATE_SEQUENCE_NUMBER':
         return { kind: 'accept', result: APPENDED_AT_UNKNOWN_OFFSET };

@@ -151,12 +151,7 @@ class ForwardFeed implements BatchFeed<ForwardedBatch> {
     return this.#queue.shift() as ForwardedBatch;
   }
 
-  classifyError(
-    batch: ForwardedBatch,
-    error: BarnabasError,
-    isOldest: boolean,
-    isBehind = false,
-  ): Verdict<ForwardedBatch> {
+  judge(batch: ForwardedBatch, error: BarnabasError, isOldest: boolean, isBehind = false): Verdict<ForwardedBatch> {
     // A sequence gap after a batch that awaits a retry was caused here, not by the client.
     const isGap = error.errorName === 'OUT_OF_ORDER_SEQUENCE_NUMBER' || error.errorName === 'UNKNOWN_PRODUCER_ID';
     const isOwnGap = isGap && !isOldest;

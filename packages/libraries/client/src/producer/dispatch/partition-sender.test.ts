@@ -47,7 +47,7 @@ class Feed implements BatchFeed<Batch> {
     return this.queue.shift() as Batch;
   }
 
-  classifyError(batch: Batch, error: BarnabasError, isOldest: boolean): Verdict<Batch> {
+  judge(batch: Batch, error: BarnabasError, isOldest: boolean): Verdict<Batch> {
     return this.verdict(batch, error, isOldest);
   }
 

@@ -41,7 +41,7 @@ export interface BatchFeed<B extends OutboundBatch> {
    * `isOldest` means that all earlier batches are settled, so the error concerns this batch alone. `isBehind` means
    * that an earlier batch is still in flight, and nothing is retried until it completes.
    */
-  classifyError(batch: B, error: BarnabasError, isOldest: boolean, isBehind?: boolean): Verdict<B>;
+  judge(batch: B, error: BarnabasError, isOldest: boolean, isBehind?: boolean): Verdict<B>;
   /** Called when a sent batch has failed and the leader has not confirmed the later ones. */
   failed(batch: B): void;
   accepted(batch: B): void;
@@ -255,7 +255,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     const isAbandoned = batch.isSettled;
     const verdict: Verdict<B> = this.#isDamagedForGood(batch, error)
       ? { kind: 'fail', error }
-      : this.#feed.classifyError(batch, error, isOldest, this.isBehind(batch));
+      : this.#feed.judge(batch, error, isOldest, this.isBehind(batch));
     if (verdict.kind === 'accept') {
       this.#accepted(batch, index, verdict.result);
       return;
