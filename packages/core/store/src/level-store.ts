@@ -49,6 +49,8 @@ export class LevelStore implements KeyValueStore {
   constructor(
     private readonly database: Level,
     private readonly onClosed: () => Promise<void> = async () => undefined,
+    /** See OpenOptions. */
+    private readonly isCached = false,
   ) {
     // The database may have been opened with the log of a killed process, whose last writes may be unsynced.
     this.#unsynced = true;
@@ -60,7 +62,7 @@ export class LevelStore implements KeyValueStore {
 
   get(key: Uint8Array): Promise<Buffer | undefined> {
     return this.#guard(async () => {
-      const value = await this.database.get(key);
+      const value = this.isCached ? this.database.getSync(key) : await this.database.get(key);
       return value === undefined ? undefined : asBuffer(value);
     });
   }

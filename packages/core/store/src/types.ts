@@ -115,6 +115,8 @@ export interface OpenOptions {
   readonly isBehind?: boolean;
   /** Reads all data once to verify it. For a small store whose values have no checksums of their own. */
   readonly verifiesTables?: boolean;
+  /** The store is small and stays in memory, so `get` may block. That costs far less than a call to the thread pool. */
+  readonly isCached?: boolean;
   /** Called with the path of each file in which opening has kept bytes that it could not use. */
   readonly onSetAside?: (path: string) => void;
 }

@@ -21,7 +21,8 @@ export async function openCheckpointStore(
   location: string,
   asideLocation: string,
 ): Promise<OpenedCheckpoints> {
-  const open = (): Promise<KeyValueStore> => factory.open(location, { ...OPTIONS, verifiesTables: true });
+  const open = (): Promise<KeyValueStore> =>
+    factory.open(location, { ...OPTIONS, verifiesTables: true, isCached: true });
   let damage: string;
   try {
     return { store: await open(), damage: undefined };
