@@ -1,7 +1,7 @@
 /**
  * 10,000 partitions on one broker, with 1 KiB records offered at 5,000 a second, first to a tenth of the partitions and
  * then to all, and a consumer reading along. Measures latency, memory and open files, and then the time from a restart
- * after `kill -9` until every partition has accepted a record. Takes about five minutes, and needs Linux.
+ * after `kill -9` until every partition has accepted a record. Takes about two minutes, and needs Linux.
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Producer } from '@barnabas/client';

@@ -1,6 +1,5 @@
 /**
- * Overrides of Node.js defaults that are unsuitable for high-throughput I/O. The measurements are in
- * docs/performance.md.
+ * Overrides of Node.js defaults that are unsuitable for high-throughput I/O.
  */
 import { executionAsyncResource } from 'node:async_hooks';
 import { setFlagsFromString } from 'node:v8';
