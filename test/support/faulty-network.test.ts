@@ -148,7 +148,7 @@ it('the fault-injecting network refuses connections to a node that is not listen
   await until(() => rejected.closed);
 });
 
-(canFindSocketOwners ? it : it.skip)('is told which process dials', async () => {
+(canFindSocketOwners ? it : it.skip)('finds the process that opened a connection', async () => {
   const owners: (number | undefined)[] = [];
   const server = createServer((socket) => {
     owners.push(ownerOf(socket, [1, process.pid]), ownerOf(socket, [1]));
