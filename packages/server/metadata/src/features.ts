@@ -12,6 +12,7 @@
  *   6  tenants
  *   7  groups of users, the audit log topic, request ids that are scoped to their principal and content
  *   8  the controller's own state: deleted topics, self-healing
+ *   9  identities of metadata histories and of the voters' disks, unclean elections that compare logs
  * A broker's registration includes its supported features and its machine at every level. No decision of an older
  * release depends on them, and losing the machine field only affects how replicas are spread across machines.
  */
@@ -76,9 +77,11 @@ export const TENANTS_METADATA_VERSION = 6;
 export const ACCESS_METADATA_VERSION = 7;
 /** The level at which the log may hold the controller's own state. */
 export const CONTROLLER_STATE_METADATA_VERSION = 8;
+/** The level at which histories and the voters' disks have identities, and unclean elections compare logs. */
+export const IDENTITY_METADATA_VERSION = 9;
 
 /** The level that this release uses for a new cluster, and the highest that it supports. */
-export const SUPPORTED_METADATA_VERSION = 8;
+export const SUPPORTED_METADATA_VERSION = 9;
 
 /** The range of a feature's levels that a node supports. */
 export interface FeatureRangeImage {
