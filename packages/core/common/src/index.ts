@@ -3,6 +3,7 @@ export * from './backoff.js';
 export * from './binary-search.js';
 export * from './concurrency-limit.js';
 export * from './deferred.js';
+export * from './destruction.js';
 export * from './event-queue.js';
 export * from './logger.js';
 export * from './broker-machines.js';
