@@ -15,6 +15,11 @@ export function sampleLogs(metrics: Metrics, stats: () => LogManagerStats): void
   gauge('barnabas_log_open_databases', 'Open partition databases.', (now) => now.openDatabases);
   gauge('barnabas_log_tail_cache_bytes', 'Bytes of recent batches in memory.', (now) => now.tailCacheBytes);
   gauge('barnabas_log_offline_partitions', 'Partition logs that are offline.', (now) => now.offlineLogs);
+  gauge(
+    'barnabas_log_set_aside_copies',
+    'Unused copies of partition logs that are kept until an operator removes them.',
+    (now) => now.setAsideLogs,
+  );
 }
 
 export function logMetrics(metrics: Metrics): LogMetrics {

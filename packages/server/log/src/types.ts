@@ -335,6 +335,8 @@ export interface LogManagerStats {
   readonly openDatabases: number;
   readonly tailCacheBytes: number;
   readonly offlineLogs: number;
+  /** Copies of logs that are out of use and never expire. */
+  readonly setAsideLogs: number;
 }
 
 export interface OpenLogOptions {
@@ -369,6 +371,11 @@ export interface LogManager {
   closeLog(topicId: string, partition: number): Promise<void>;
   /** Removes the log immediately. By default its files are deleted after `fileDeleteDelayMs`. */
   deleteLog(topicId: string, partition: number, options?: DeleteLogOptions): Promise<void>;
+  /**
+   * Durably copies an open log's local records from `fromOffset` on to a directory that only an operator removes, and
+   * returns its location. Nothing may be appended meanwhile.
+   */
+  copyAside(partition: TopicPartition, fromOffset?: number): Promise<string>;
   /** Every log on disk, open or not. The broker compares them with its metadata to find stray logs. */
   storedLogs(): Promise<readonly StoredLog[]>;
   /** Describes the contents of each directory, optionally only for some topics. */

@@ -1,7 +1,8 @@
 /**
  * The names of partition directories within log.dir: `<topic>-<partition>.<topicId>`. A deleted log whose files await
  * removal has the suffix `.deleted`. A stray log has `.stray-<time>`, where the time is when it will be removed, in
- * milliseconds since the epoch. A copy that recovery has moved aside has `.damaged-<time>`. The key index is a sibling directory with the suffix `.keys`. Pure.
+ * milliseconds since the epoch. A copy that recovery has moved aside has `.damaged-<time>`, and records that the rule
+ * for destroying data has kept are in `.aside-<time>`. The key index is a sibling directory with the suffix `.keys`. Pure.
  *
  * The topic id makes the name unique, so a recreated topic gets new directories. The topic name is only for humans, and
  * is truncated to fit the file system's length limit.
@@ -13,6 +14,10 @@ import type { TopicPartition } from '../types.js';
 const MAX_TOPIC_CHARACTERS = 180;
 const DELETED = '.deleted';
 const KEYS = '.keys';
+const UNFINISHED = '.unfinished';
+const KEPT_COPY = /\.(?:aside|damaged)-\d+$/;
+/** A stray whose time is later than this, in the year 5138, is kept indefinitely. */
+const NEVER_MS = 1e14;
 const TOPIC = /^[A-Za-z0-9._-]{1,249}$/;
 const TOPIC_ID = /^[A-Za-z0-9_-]{16,36}$/;
 const NAME = /^([A-Za-z0-9._-]+)-(\d{1,10})\.([A-Za-z0-9_-]{16,36})(?:(\.deleted)|\.stray-(\d{1,15}))?$/;
@@ -58,6 +63,29 @@ export function logOfDamagedCopy(name: string): TopicPartition | undefined {
   return log === undefined ? undefined : parseDirectoryName(log);
 }
 
+export function setAsideName(partition: TopicPartition, now: number): string {
+  return `${directoryName(partition)}.aside-${Math.floor(now)}`;
+}
+
+export function unfinishedCopyName(partition: TopicPartition): string {
+  return directoryName(partition) + UNFINISHED;
+}
+
+export function isUnfinishedCopy(name: string): boolean {
+  return name.endsWith(UNFINISHED) && parseDirectoryName(name.slice(0, -UNFINISHED.length)) !== undefined;
+}
+
+/** The log whose records a directory holds, even if they are damaged or set aside. */
+export function logOfAnyCopy(name: string): ParsedName | undefined {
+  return parseDirectoryName(name.replace(KEPT_COPY, ''));
+}
+
+/** Whether a directory holds records that are out of use and never expire. */
+export function isSetAside(name: string): boolean {
+  const log = logOfAnyCopy(name);
+  return log !== undefined && (KEPT_COPY.test(name) || (log.strayUntil ?? 0) >= NEVER_MS);
+}
+
 export function keyIndexName(partition: TopicPartition): string {
   return directoryName(partition) + KEYS;
 }
@@ -70,11 +98,14 @@ export function logOfKeyIndex(name: string): string | undefined {
 
 /** Whether a subdirectory of log.dir holds a log or a key index, as opposed to something else. */
 export function isDatabaseOfLog(name: string): boolean {
-  return parseDirectoryName(name) !== undefined || logOfKeyIndex(name) !== undefined;
+  const isIntactLog = logOfAnyCopy(name) !== undefined && logOfDamagedCopy(name) === undefined;
+  return isIntactLog || logOfKeyIndex(name) !== undefined;
 }
 
 /** Returns undefined if the directory is not a log. A long topic name is returned truncated. */
 export function parseDirectoryName(name: string): ParsedName | undefined {
+  // Such a suffix could pass for a topic id.
+  if (KEPT_COPY.test(name)) return undefined;
   const [, topic, partition, topicId, deleted, until] = NAME.exec(name) ?? [];
   if (topic === undefined || partition === undefined || topicId === undefined) return undefined;
   const strayUntil = until === undefined ? undefined : Number(until);

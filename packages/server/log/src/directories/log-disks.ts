@@ -181,6 +181,13 @@ class LogDisks implements LogManager {
     await Promise.all(this.disks.map((disk) => disk.destroyDamagedCopies({ topicId, partition })));
   }
 
+  async copyAside(partition: TopicPartition, fromOffset?: number): Promise<string> {
+    await this.#changing.get(idOf(partition));
+    const disk = this.managersByLog.get(idOf(partition));
+    if (disk === undefined) throw new BarnabasError('KAFKA_STORAGE_ERROR', `${nameOf(partition)} is closed`);
+    return disk.copyAside(partition, fromOffset);
+  }
+
   async storedLogs(): Promise<readonly StoredLog[]> {
     return (await Promise.all(this.disks.map((disk) => disk.storedLogs()))).flat();
   }
@@ -220,6 +227,7 @@ class LogDisks implements LogManager {
       openDatabases: sum(({ openDatabases }) => openDatabases),
       tailCacheBytes: sum(({ tailCacheBytes }) => tailCacheBytes),
       offlineLogs: sum(({ offlineLogs }) => offlineLogs),
+      setAsideLogs: sum(({ setAsideLogs }) => setAsideLogs),
     };
   }
 

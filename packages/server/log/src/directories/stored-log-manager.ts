@@ -19,6 +19,7 @@ import {
   damagedName,
   deletedName,
   directoryName,
+  isUnfinishedCopy,
   keyIndexName,
   logOfDamagedCopy,
   logOfKeyIndex,
@@ -34,6 +35,7 @@ import { logMetrics, sampleLogs } from '../log-metrics.js';
 import type { LogMetrics } from '../log-metrics.js';
 import type { OpenStores } from './open-stores.js';
 import { LogOpener } from './log-opener.js';
+import { SetAsideLogs } from './set-aside-logs.js';
 import { StateCheckpointer } from './state-checkpointer.js';
 import { failedStorage, nameOf, noSuchDirectory, moveInDoubt } from '../storage-errors.js';
 import type { LogEnvironment, StoredPartitionLog } from '../stored-partition-log.js';
@@ -82,7 +84,8 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
       beforeReplay: async (location) => (await created.promise).flushUnopened(location),
     }));
   const stores = journaled === undefined ? encrypted : encrypt(journaled.stores, directory);
-  manager = new StoredLogManager(options, stores, checkpoints, journaled);
+  const setAside = new SetAsideLogs({ directory, factory: encrypted, clock: options.clock });
+  manager = new StoredLogManager(options, stores, checkpoints, journaled, setAside);
   created.resolve(manager);
   await manager.sweepIncomingMoves();
   await manager.sweepDeleted();
@@ -134,6 +137,7 @@ export class StoredLogManager implements LogManager {
     private readonly factory: StoreFactory,
     readonly checkpoints: Checkpoints,
     private readonly journaled: LogJournal | undefined,
+    private readonly setAside: SetAsideLogs,
   ) {
     this.directory = options.directory;
     this.identity = new DiskIdentity([checkpoints]);
@@ -272,6 +276,7 @@ export class StoredLogManager implements LogManager {
       await this.factory.rename(stored.directory, newLocation).catch((error: unknown) => {
         throw failedStorage(target, error);
       });
+      this.setAside.note(this.#nameAt(newLocation));
       if (keepMs === undefined) this.#deleted.destroyAfter(newLocation, log?.config.fileDeleteDelayMs ?? 0);
       else this.#deleted.addStray({ topicId, partition, location: newLocation, until });
     });
@@ -288,11 +293,20 @@ export class StoredLogManager implements LogManager {
       throw failedStorage(log, error);
     });
     this.#deleted.addDamaged(log, location);
+    this.setAside.note(this.#nameAt(location));
     this.options.logger.warn('Moved an unusable copy of a partition log aside', {
       partition: nameOf(log),
       location,
       action: 'keep it until the partition is in sync and has the records that you expect; then it only takes space',
     });
+  }
+
+  copyAside(partition: TopicPartition, fromOffset = 0): Promise<string> {
+    return this.#runSerialized(partition, () =>
+      this.setAside.copy(this.#requireLog(partition), fromOffset).catch((error: unknown) => {
+        throw failedStorage(partition, error);
+      }),
+    );
   }
 
   destroyDamagedCopies(log: LogId): Promise<void> {
@@ -362,7 +376,11 @@ export class StoredLogManager implements LogManager {
   }
 
   #parse(location: string): TopicPartition | undefined {
-    return parseDirectoryName(location.slice(this.directory.length + 1));
+    return parseDirectoryName(this.#nameAt(location));
+  }
+
+  #nameAt(location: string): string {
+    return location.slice(this.directory.length + 1);
   }
 
   #logAt(location: string): StoredPartitionLog | undefined {
@@ -522,6 +540,7 @@ export class StoredLogManager implements LogManager {
       openDatabases: (this.journaled?.databases ?? this.#stores).size,
       tailCacheBytes: this.#cache.bytes,
       offlineLogs: [...this.#logs.values()].filter((log) => log.offline !== undefined).length,
+      setAsideLogs: this.setAside.count,
     };
   }
 
@@ -573,7 +592,8 @@ export class StoredLogManager implements LogManager {
       }
       const original = logOfDamagedCopy(name);
       if (original !== undefined) this.#deleted.addDamaged(original, location);
-      if (parsed?.isDeleted === true) await this.#deleted.destroy(location);
+      this.setAside.note(name);
+      if (parsed?.isDeleted === true || isUnfinishedCopy(name)) await this.#deleted.destroy(location);
       if (parsed?.strayUntil !== undefined) this.#deleted.addStray({ ...parsed, location, until: parsed.strayUntil });
     }
   }
@@ -639,6 +659,7 @@ export class StoredLogManager implements LogManager {
         .finally(() => {
           if (this.#closed) return;
           void this.journaled?.stores.maintain();
+          void this.setAside.recount();
           this.#scheduleCheckpoint();
         });
     });

@@ -7,7 +7,7 @@ import { BarnabasError, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
 import type { Entry, StoreFactory } from '@barnabas/store';
 import { decodeKey } from '../segments/keys.js';
-import { parseDirectoryName } from '../directories/log-directory.js';
+import { logOfAnyCopy } from '../directories/log-directory.js';
 import { offlineLogStores } from '../directories/log-journal.js';
 import { decodeSegmentEnd } from '../segments/segment-end.js';
 import type { SegmentEnd } from '../segments/segment-end.js';
@@ -49,7 +49,7 @@ const CHUNK_BYTES = 1024 * 1024;
 
 /** Parses a directory's name. Returns undefined if it is not a partition directory. */
 export function partitionOfDirectory(directory: string): TopicPartition | undefined {
-  return parseDirectoryName(basename(directory));
+  return logOfAnyCopy(basename(directory));
 }
 
 /** Yields all entries in order, checking each batch's CRC. Throws StoreError if the directory has no database. */

@@ -1,0 +1,44 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { levelStoreFactory } from '@barnabas/store';
+import { dumpLog, partitionOfDirectory } from '../recovery/dump-log.js';
+import { batchOf, ORDERS, valuesOf, World } from '../test-support.js';
+
+test('records that are set aside can be dumped, and outlive truncation, deletion and a restart', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'barnabas-aside-'));
+  const world = new World({ directory, factory: levelStoreFactory, limits: { journalBytes: 1 << 20 } });
+  try {
+    const log = await world.open();
+    for (const values of [['a'], ['b', 'c'], ['d']])
+      log.appendAsLeader(batchOf(values), { leaderEpoch: 0, now: world.time.now() });
+    const manager = await world.manager();
+    const location = await manager.copyAside(ORDERS, 2);
+    await log.truncateTo(1);
+    expect(await manager.copyAside(ORDERS)).not.toBe(location);
+    await manager.deleteLog(ORDERS.topicId, ORDERS.partition);
+    await world.stop();
+
+    expect((await world.manager()).stats().setAsideLogs).toBe(2);
+    expect(await (await world.manager()).storedLogs()).toEqual([]);
+    const batches: Buffer[] = [];
+    for await (const entry of dumpLog(location)) if (entry.kind === 'batch') batches.push(entry.bytes);
+    expect(valuesOf(batches)).toEqual(['b', 'c', 'd']);
+    expect(partitionOfDirectory(location)).toMatchObject(ORDERS);
+  } finally {
+    await world.stop();
+    await rm(directory, { recursive: true });
+  }
+});
+
+test('the count drops once an operator has removed a copy', async () => {
+  const world = new World();
+  await world.open();
+  const manager = await world.manager();
+  await world.memory.destroy(await manager.copyAside(ORDERS));
+  expect(manager.stats().setAsideLogs).toBe(1);
+  world.time.advance(60_000);
+  await new Promise(setImmediate);
+  expect(manager.stats().setAsideLogs).toBe(0);
+  await world.stop();
+});
