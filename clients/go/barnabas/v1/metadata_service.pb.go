@@ -778,8 +778,10 @@ type DescribeClusterResponse struct {
 	Controllers []*ControllerNode `protobuf:"bytes,4,rep,name=controllers,proto3" json:"controllers,omitempty"`
 	// The metadata log offset that this response reflects.
 	MetadataOffset int64 `protobuf:"varint,5,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The metadata history that `metadata_offset` belongs to. Absent below metadata.version 9.
+	History       *MetadataHistory `protobuf:"bytes,6,opt,name=history,proto3,oneof" json:"history,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeClusterResponse) Reset() {
@@ -847,6 +849,114 @@ func (x *DescribeClusterResponse) GetMetadataOffset() int64 {
 	return 0
 }
 
+func (x *DescribeClusterResponse) GetHistory() *MetadataHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// Identifies a history of the metadata. Founding a cluster starts a history, and so does each recovery of its quorum.
+type MetadataHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The current history and its ancestors, oldest first. Each is the parent of the next.
+	Branches      []*HistoryBranch `protobuf:"bytes,1,rep,name=branches,proto3" json:"branches,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MetadataHistory) Reset() {
+	*x = MetadataHistory{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetadataHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetadataHistory) ProtoMessage() {}
+
+func (x *MetadataHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetadataHistory.ProtoReflect.Descriptor instead.
+func (*MetadataHistory) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *MetadataHistory) GetBranches() []*HistoryBranch {
+	if x != nil {
+		return x.Branches
+	}
+	return nil
+}
+
+// The start of a metadata history.
+type HistoryBranch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A random UUID in base64url.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The first metadata offset of the parent that this history does not include; 0 if the cluster was founded with it.
+	BranchOffset  int64 `protobuf:"varint,2,opt,name=branch_offset,json=branchOffset,proto3" json:"branch_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryBranch) Reset() {
+	*x = HistoryBranch{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryBranch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryBranch) ProtoMessage() {}
+
+func (x *HistoryBranch) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryBranch.ProtoReflect.Descriptor instead.
+func (*HistoryBranch) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *HistoryBranch) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *HistoryBranch) GetBranchOffset() int64 {
+	if x != nil {
+		return x.BranchOffset
+	}
+	return 0
+}
+
 // A controller.
 type ControllerNode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -862,7 +972,7 @@ type ControllerNode struct {
 
 func (x *ControllerNode) Reset() {
 	*x = ControllerNode{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +984,7 @@ func (x *ControllerNode) String() string {
 func (*ControllerNode) ProtoMessage() {}
 
 func (x *ControllerNode) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +997,7 @@ func (x *ControllerNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerNode.ProtoReflect.Descriptor instead.
 func (*ControllerNode) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ControllerNode) GetId() int32 {
@@ -981,14 +1091,22 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\theartbeat\x18d \x01(\bH\x00R\theartbeat\x88\x01\x01B\f\n" +
 	"\n" +
 	"_heartbeat\"\x18\n" +
-	"\x16DescribeClusterRequest\"\xf4\x01\n" +
+	"\x16DescribeClusterRequest\"\xbd\x02\n" +
 	"\x17DescribeClusterResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12#\n" +
 	"\rcontroller_id\x18\x02 \x01(\x05R\fcontrollerId\x12-\n" +
 	"\abrokers\x18\x03 \x03(\v2\x13.barnabas.v1.BrokerR\abrokers\x12=\n" +
 	"\vcontrollers\x18\x04 \x03(\v2\x1b.barnabas.v1.ControllerNodeR\vcontrollers\x12'\n" +
-	"\x0fmetadata_offset\x18\x05 \x01(\x03R\x0emetadataOffset\"H\n" +
+	"\x0fmetadata_offset\x18\x05 \x01(\x03R\x0emetadataOffset\x12;\n" +
+	"\ahistory\x18\x06 \x01(\v2\x1c.barnabas.v1.MetadataHistoryH\x00R\ahistory\x88\x01\x01B\n" +
+	"\n" +
+	"\b_history\"I\n" +
+	"\x0fMetadataHistory\x126\n" +
+	"\bbranches\x18\x01 \x03(\v2\x1a.barnabas.v1.HistoryBranchR\bbranches\"D\n" +
+	"\rHistoryBranch\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12#\n" +
+	"\rbranch_offset\x18\x02 \x01(\x03R\fbranchOffset\"H\n" +
 	"\x0eControllerNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
@@ -1011,7 +1129,7 @@ func file_barnabas_v1_metadata_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_metadata_service_proto_rawDescData
 }
 
-var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_barnabas_v1_metadata_service_proto_goTypes = []any{
 	(*Broker)(nil),                  // 0: barnabas.v1.Broker
 	(*Topic)(nil),                   // 1: barnabas.v1.Topic
@@ -1023,30 +1141,34 @@ var file_barnabas_v1_metadata_service_proto_goTypes = []any{
 	(*WatchMetadataResponse)(nil),   // 7: barnabas.v1.WatchMetadataResponse
 	(*DescribeClusterRequest)(nil),  // 8: barnabas.v1.DescribeClusterRequest
 	(*DescribeClusterResponse)(nil), // 9: barnabas.v1.DescribeClusterResponse
-	(*ControllerNode)(nil),          // 10: barnabas.v1.ControllerNode
-	(*Error)(nil),                   // 11: barnabas.v1.Error
+	(*MetadataHistory)(nil),         // 10: barnabas.v1.MetadataHistory
+	(*HistoryBranch)(nil),           // 11: barnabas.v1.HistoryBranch
+	(*ControllerNode)(nil),          // 12: barnabas.v1.ControllerNode
+	(*Error)(nil),                   // 13: barnabas.v1.Error
 }
 var file_barnabas_v1_metadata_service_proto_depIdxs = []int32{
 	2,  // 0: barnabas.v1.Topic.partitions:type_name -> barnabas.v1.Partition
-	11, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
+	13, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
 	3,  // 2: barnabas.v1.Partition.lost_replicas:type_name -> barnabas.v1.LostReplica
 	0,  // 3: barnabas.v1.GetMetadataResponse.brokers:type_name -> barnabas.v1.Broker
 	1,  // 4: barnabas.v1.GetMetadataResponse.topics:type_name -> barnabas.v1.Topic
 	0,  // 5: barnabas.v1.WatchMetadataResponse.brokers:type_name -> barnabas.v1.Broker
 	1,  // 6: barnabas.v1.WatchMetadataResponse.topics:type_name -> barnabas.v1.Topic
 	0,  // 7: barnabas.v1.DescribeClusterResponse.brokers:type_name -> barnabas.v1.Broker
-	10, // 8: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
-	4,  // 9: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
-	6,  // 10: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
-	8,  // 11: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
-	5,  // 12: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
-	7,  // 13: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
-	9,  // 14: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
-	12, // [12:15] is the sub-list for method output_type
-	9,  // [9:12] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	12, // 8: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
+	10, // 9: barnabas.v1.DescribeClusterResponse.history:type_name -> barnabas.v1.MetadataHistory
+	11, // 10: barnabas.v1.MetadataHistory.branches:type_name -> barnabas.v1.HistoryBranch
+	4,  // 11: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
+	6,  // 12: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
+	8,  // 13: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
+	5,  // 14: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
+	7,  // 15: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
+	9,  // 16: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
+	14, // [14:17] is the sub-list for method output_type
+	11, // [11:14] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_metadata_service_proto_init() }
@@ -1058,13 +1180,14 @@ func file_barnabas_v1_metadata_service_proto_init() {
 	file_barnabas_v1_metadata_service_proto_msgTypes[0].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[5].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[7].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_metadata_service_proto_rawDesc), len(file_barnabas_v1_metadata_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -7,6 +7,7 @@
  *   healing/mode                     `paused` or `off`; absent while self-healing is on
  *   healing/moves                    HealingMoves as JSON
  *   healing/left/TOPIC_ID/N/BROKER   empty; present for a while after self-healing has moved a replica off the broker
+ *   history/…                        see history.ts; requires metadata.version 9
  */
 import type { internal } from '@barnabas/protocol';
 import { CONTROLLER_STATE_METADATA_VERSION, METADATA_VERSION } from './features.js';

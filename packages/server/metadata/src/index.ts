@@ -7,6 +7,7 @@ export * from './descriptions.js';
 export * from './effective-config.js';
 export * from './features.js';
 export * from './group-config.js';
+export * from './history.js';
 export * from './image.js';
 export * from './image-file.js';
 export * from './mirror-config.js';

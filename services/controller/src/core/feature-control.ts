@@ -23,6 +23,8 @@ import {
   STORAGE_VERSION,
   STREAMS_VERSION,
   HEALING_MODE_KEY,
+  HISTORY_PREFIX,
+  IDENTITY_METADATA_VERSION,
   hasControllerState,
   stateRecord,
   supportsLevel,
@@ -70,9 +72,11 @@ export function updateFeatures(
 
 /** An upgrade leaves self-healing off until it is enabled. A downgrade drops the controller's own state. */
 function stateChanges(image: MetadataImage, level: number): readonly internal.MetadataRecord[] {
-  if (level >= CONTROLLER_STATE_METADATA_VERSION)
-    return hasControllerState(image) ? [] : [stateRecord(HEALING_MODE_KEY, 'off')];
-  return [...image.controllerState].map(([key]) => stateRecord(key, undefined));
+  if (level >= CONTROLLER_STATE_METADATA_VERSION && !hasControllerState(image))
+    return [stateRecord(HEALING_MODE_KEY, 'off')];
+  const levelOf = (key: string): number =>
+    key.startsWith(HISTORY_PREFIX) ? IDENTITY_METADATA_VERSION : CONTROLLER_STATE_METADATA_VERSION;
+  return [...image.controllerState].filter(([key]) => level < levelOf(key)).map(([key]) => stateRecord(key, undefined));
 }
 
 function checkShape(updates: readonly v1.FeatureUpdate[]): void {

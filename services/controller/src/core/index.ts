@@ -32,3 +32,4 @@ export * from './tenant-usage.js';
 export * from './metadata-timeline.js';
 export * from './topic-control.js';
 export * from './topic-rules.js';
+export { withActivation, withFirstHistory } from './history-control.js';

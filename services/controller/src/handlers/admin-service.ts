@@ -15,6 +15,7 @@ import {
   describeOwnConfig,
   describeTopicConfig,
   remoteBroker,
+  randomUuid,
 } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { ADMIN_METHODS } from '@barnabas/metadata/follower';
@@ -38,6 +39,7 @@ import {
   rememberDeletions,
   unregisterBroker,
   updateFeatures,
+  withFirstHistory,
 } from '../core/index.js';
 import type { Decision } from '../core/index.js';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
@@ -112,7 +114,9 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
     updateFeatures: async (request, context) => {
       runtime.checkActive();
       const controllers = await featuresOfQuorum(runtime.raft, connector);
-      await submit(request, context, (image) => updateFeatures(image, request, controllers));
+      await submit(request, context, (image) =>
+        withFirstHistory(image, updateFeatures(image, request, controllers), randomUuid(runtime.random)),
+      );
       return offset();
     },
     alterMirrors: (request, context) => change(request, context, (image) => alterMirrors(image, request)),

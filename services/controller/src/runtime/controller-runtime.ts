@@ -9,7 +9,7 @@
  */
 import { deferred } from '@barnabas/common';
 import type { Logger, Random } from '@barnabas/common';
-import { SnapshotLoader } from '@barnabas/metadata';
+import { SnapshotLoader, randomUuid } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal, toBarnabasError } from '@barnabas/protocol';
 import type { AppliedEntry, RaftNode, StateMachine, StoredSnapshot } from '@barnabas/raft';
@@ -27,6 +27,7 @@ import {
   electionsIn,
   leaderlessIn,
   rebalanceLeaders,
+  withActivation,
 } from '../core/index.js';
 import type { CommittedBatch, ControllerSettings, Decision, FirstUser, Rebalance } from '../core/index.js';
 import { BrokerWatch } from './dead-broker-detector.js';
@@ -276,7 +277,11 @@ export class ControllerRuntime implements StateMachine {
     const clusterId = this.#clusterId;
     // The queue is empty, so these run in order and before any client request.
     const first = [
-      this.submit((image) => bootstrapCluster(image, clusterId, this.options.firstUsers), NO_DEADLINE_MS),
+      this.submit(
+        (image) =>
+          withActivation(image, bootstrapCluster(image, clusterId, this.options.firstUsers), randomUuid(this.random)),
+        NO_DEADLINE_MS,
+      ),
       this.submit((image) => this.cluster.repair(image), NO_DEADLINE_MS),
     ];
     Promise.all(first)

@@ -217,6 +217,7 @@ export class Admin {
       controllerId: response.controllerId,
       brokers: response.brokers.map(describeBroker),
       controllers: response.controllers.map((node) => ({ id: node.id, address: addressOf(node) })),
+      ...(response.history && { metadata: { history: response.history.branches, offset: response.metadataOffset } }),
     };
   }
 

@@ -20,6 +20,14 @@ export interface ClusterDescription {
   readonly brokers: readonly BrokerDescription[];
   /** The voting controllers. */
   readonly controllers: readonly { readonly id: number; readonly address: string }[];
+  /**
+   * The responding node's position in the metadata. `history` has one entry for the cluster's founding and one for each
+   * recovery of its quorum, oldest first. Absent below metadata.version 9.
+   */
+  readonly metadata?: {
+    readonly history: readonly { readonly id: string; readonly branchOffset: number }[];
+    readonly offset: number;
+  };
 }
 
 export interface PartitionDescription extends PartitionMetadata {

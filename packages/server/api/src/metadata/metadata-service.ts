@@ -14,7 +14,7 @@ import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import type { ControllerClient, ControllerDirectory } from '@barnabas/metadata/follower';
 import type { MetadataPublisher, MetadataSource } from '@barnabas/metadata';
-import { topicNameProblem } from '@barnabas/metadata';
+import { historyOf, topicNameProblem } from '@barnabas/metadata';
 import { MetadataWatches } from './metadata-watch.js';
 import {
   allBrokers,
@@ -63,7 +63,9 @@ export function createMetadataService(options: MetadataServiceOptions): Metadata
     describeCluster: async (_request, { caller }) => {
       const { image, controllerId } = source;
       assertLoaded(image);
+      const branches = [...historyOf(image)];
       return {
+        ...(branches.length > 0 && { history: { branches } }),
         clusterId: image.clusterId,
         controllerId,
         brokers: allBrokers(image, caller.listener),

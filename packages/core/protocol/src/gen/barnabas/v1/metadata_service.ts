@@ -163,6 +163,22 @@ export interface DescribeClusterResponse {
   controllers: ControllerNode[];
   /** The metadata log offset that this response reflects. */
   metadataOffset: number;
+  /** The metadata history that `metadata_offset` belongs to. Absent below metadata.version 9. */
+  history?: MetadataHistory | undefined;
+}
+
+/** Identifies a history of the metadata. Founding a cluster starts a history, and so does each recovery of its quorum. */
+export interface MetadataHistory {
+  /** The current history and its ancestors, oldest first. Each is the parent of the next. */
+  branches: HistoryBranch[];
+}
+
+/** The start of a metadata history. */
+export interface HistoryBranch {
+  /** A random UUID in base64url. */
+  id: string;
+  /** The first metadata offset of the parent that this history does not include; 0 if the cluster was founded with it. */
+  branchOffset: number;
 }
 
 /** A controller. */
@@ -1079,7 +1095,7 @@ export const DescribeClusterRequest = {
 };
 
 function createBaseDescribeClusterResponse(): DescribeClusterResponse {
-  return { clusterId: "", controllerId: 0, brokers: [], controllers: [], metadataOffset: 0 };
+  return { clusterId: "", controllerId: 0, brokers: [], controllers: [], metadataOffset: 0, history: undefined };
 }
 
 export const DescribeClusterResponse = {
@@ -1098,6 +1114,9 @@ export const DescribeClusterResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(40).int64(message.metadataOffset);
+    }
+    if (message.history !== undefined) {
+      MetadataHistory.encode(message.history, writer.uint32(50).fork()).ldelim();
     }
     return writer;
   },
@@ -1144,6 +1163,13 @@ export const DescribeClusterResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.history = MetadataHistory.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1163,6 +1189,110 @@ export const DescribeClusterResponse = {
     message.brokers = object.brokers?.map((e) => Broker.fromPartial(e)) || [];
     message.controllers = object.controllers?.map((e) => ControllerNode.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.history = (object.history !== undefined && object.history !== null)
+      ? MetadataHistory.fromPartial(object.history)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseMetadataHistory(): MetadataHistory {
+  return { branches: [] };
+}
+
+export const MetadataHistory = {
+  encode(message: MetadataHistory, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.branches) {
+      HistoryBranch.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): MetadataHistory {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseMetadataHistory();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.branches.push(HistoryBranch.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<MetadataHistory>): MetadataHistory {
+    return MetadataHistory.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<MetadataHistory>): MetadataHistory {
+    const message = createBaseMetadataHistory();
+    message.branches = object.branches?.map((e) => HistoryBranch.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseHistoryBranch(): HistoryBranch {
+  return { id: "", branchOffset: 0 };
+}
+
+export const HistoryBranch = {
+  encode(message: HistoryBranch, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.branchOffset !== 0) {
+      writer.uint32(16).int64(message.branchOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HistoryBranch {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHistoryBranch();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.branchOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<HistoryBranch>): HistoryBranch {
+    return HistoryBranch.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<HistoryBranch>): HistoryBranch {
+    const message = createBaseHistoryBranch();
+    message.id = object.id ?? "";
+    message.branchOffset = object.branchOffset ?? 0;
     return message;
   },
 };
