@@ -29,7 +29,7 @@ export const controllerConfig = defineConfig(
     }),
     'controller.quorum.voters': key(quorumVoters(), {
       default: null,
-      doc: 'The initial voters of a new cluster. Used only while this controller’s storage is empty; after that, the quorum tracks its own membership (see barnabas quorum). If neither this nor controller.quorum.bootstrap.servers is set, the controller runs standalone.',
+      doc: 'The initial voters of a new cluster. They bootstrap it once all of them are running with empty storage. After that, the quorum tracks its own membership (see barnabas quorum), and the key can stay set. If neither this nor controller.quorum.bootstrap.servers is set, the controller runs standalone.',
     }),
     'controller.quorum.bootstrap.servers': key(addresses(), {
       default: null,

@@ -3,7 +3,8 @@
  * shutdown and makes no metadata decisions.
  *
  * A sole voter starts serving once it is active and the cluster has an id. One of several voters serves as soon as it
- * joins, because the others may need its vote to elect a leader. An observer serves once a leader has contacted it.
+ * joins, because the others may need its vote to elect a leader. So does a founder of a new cluster. An observer serves
+ * once a leader has contacted it and, if it replaces a voter, once it votes.
  */
 import { deferred } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
@@ -11,9 +12,11 @@ import { BarnabasError } from '@barnabas/protocol';
 import {
   createGrpcTransport,
   damagedMetadataLog,
+  formatStore,
   isSuperseded,
   markSuperseded,
   readIdentity,
+  readUnusedStore,
   startRaft,
 } from '@barnabas/raft';
 import type { RaftConfig, RaftNode } from '@barnabas/raft';
@@ -23,6 +26,7 @@ import type { KeyValueStore, StoreFactory } from '@barnabas/store';
 import { settingsOf } from './config.js';
 import type { ControllerConfig } from './config.js';
 import type { FirstUser } from './core/index.js';
+import { prepareFirstStart } from './first-start.js';
 import { adminService } from './handlers/admin-service.js';
 import { controllerService } from './handlers/controller-service.js';
 import { registerMetrics } from './metrics.js';
@@ -30,6 +34,7 @@ import { membershipOf } from './membership.js';
 import { CustomPolicies } from './policies.js';
 import { ControllerRuntime } from './runtime/controller-runtime.js';
 import { RecoveryFence, superseded } from './runtime/recovery-fence.js';
+import { setAsideLog } from './set-aside-log.js';
 
 export interface ControllerOptions {
   readonly config: ControllerConfig;
@@ -50,6 +55,8 @@ export interface ControllerOptions {
 const ANNOUNCEMENT_MS = 500;
 /** Interval at which a joining controller checks whether it has joined. */
 const JOIN_POLL_MS = 20;
+/** Interval of the warning that a controller with an empty log is in no quorum. */
+const EMPTY_LOG_WARNING_MS = 10_000;
 
 export function createController(options: ControllerOptions): Role {
   const { config, environment } = options;
@@ -66,6 +73,10 @@ class ControllerRole implements Role {
   readonly #fence: RecoveryFence;
   readonly #fault = deferred<never>();
   readonly #stopped = deferred<never>();
+  /** Resolves if the controller is ready although its startup continues, because it waits for other founders. */
+  readonly #waiting = deferred<void>();
+  readonly #abort = new AbortController();
+  #emptyLogWarning: Timer | undefined;
   #starting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
   #store: KeyValueStore | undefined;
@@ -106,7 +117,10 @@ class ControllerRole implements Role {
   }
 
   start(bound: BoundAddress): Promise<void> {
-    this.#starting ??= Promise.race([this.#start(bound), this.#fault.promise, this.#stopped.promise]);
+    if (this.#starting !== undefined) return this.#starting;
+    const started = this.#start(bound);
+    this.#waiting.promise.then(() => started).catch((fault: Error) => this.#fault.reject(fault));
+    this.#starting = Promise.race([started, this.#waiting.promise, this.#fault.promise, this.#stopped.promise]);
     return this.#starting;
   }
 
@@ -123,10 +137,18 @@ class ControllerRole implements Role {
     const identity = await readIdentity(this.#store);
     if (await isSuperseded(this.#store)) throw superseded(config['metadata.log.dir']);
     const membership = membershipOf(config, { identity, bound, random: environment.random });
+    const log = this.#store;
+    const nodeId = config['node.id'];
+    if (identity === undefined) await formatStore(log, { ...membership, nodeId, random: environment.random });
+    const peers = membership.bootstrapServers.filter((address) => address !== membership.endpoint);
+    const part = await this.#prepareEmptyLog(log, peers);
+    if (this.#stopping !== undefined) return this.#closeStore();
     const raft = await startRaft({
-      nodeId: config['node.id'],
+      nodeId,
       ...membership,
-      store: this.#store,
+      joinsOnly: part === 'observer',
+      setAside: () => setAsideLog(store, log, config['metadata.log.dir'], environment.clock.now()),
+      store: log,
       transport: this.#quorum.transport,
       ...environment,
       stateMachine: this.#runtime,
@@ -140,13 +162,39 @@ class ControllerRole implements Role {
     this.#announceQuorum();
     if (this.options.watchesRecoveries === true) this.#fence.watch(raft);
     if (isAlone(raft)) await this.#runtime.active;
-    else if (!isVoter(raft)) await this.#followed(raft);
+    else if (part === 'observer') await this.#until(() => hasJoined(raft));
+    else if (part === undefined && !isVoter(raft)) await this.#until(() => raft.status.leaderId !== undefined);
   }
 
-  /** Resolves once a leader is known. The leader then lists this controller, so it can be added as a voter. */
-  async #followed(raft: RaftNode): Promise<void> {
+  /** Returns undefined if the log is not empty. */
+  async #prepareEmptyLog(store: KeyValueStore, peers: readonly string[]): Promise<'founder' | 'observer' | undefined> {
+    const { config, connector, environment } = this.options;
+    const unused = await readUnusedStore(store);
+    this.#runtime.hadLogAtStart = unused === undefined;
+    if (unused === undefined || this.#stopping !== undefined) return undefined;
+    this.#warnWhileEmpty();
+    const timeoutMs = 2 * config['controller.quorum.election.timeout.ms'];
+    const onWaiting = (): void => this.#waiting.resolve();
+    const { signal } = this.#abort;
+    return prepareFirstStart({ store, unused, peers, timeoutMs, connector, environment, signal, onWaiting });
+  }
+
+  #warnWhileEmpty(): void {
+    const { timers, logger } = this.options.environment;
+    this.#emptyLogWarning = timers.after(EMPTY_LOG_WARNING_MS, () => {
+      if (this.#runtime.hasLog === true) return;
+      logger.warn('This controller has an empty metadata log, and is waiting for the other controllers', {
+        action:
+          'to bootstrap a new cluster, start all initial voters; in an existing one, start a majority of the voters ' +
+          'with their disks and check that node.id is unique; if those disks are lost, see docs/recovery.md',
+      });
+      this.#warnWhileEmpty();
+    });
+  }
+
+  async #until(isDone: () => boolean): Promise<void> {
     const { timers } = this.options.environment;
-    while (this.#stopping === undefined && raft.status.leaderId === undefined) {
+    while (this.#stopping === undefined && !isDone()) {
       await new Promise<void>((resolve) => timers.after(JOIN_POLL_MS, resolve));
     }
   }
@@ -161,6 +209,8 @@ class ControllerRole implements Role {
   async #stop(): Promise<void> {
     this.#fence.stop();
     this.#stopped.reject(new BarnabasError('NOT_CONTROLLER', 'The controller was stopped during startup'));
+    this.#abort.abort();
+    this.#emptyLogWarning?.cancel();
     this.#announcement?.cancel();
     this.#runtime.stop();
     await this.#closeStore();
@@ -199,6 +249,13 @@ async function openMetadataLog(store: StoreFactory, directory: string): Promise<
 /** Whether this is the only voter, which becomes active without the votes of others. */
 function isAlone(raft: RaftNode): boolean {
   return raft.status.voters.length === 1 && isVoter(raft);
+}
+
+/** A replacement is not ready before it votes, so that a rolling restart does not stop a second voter meanwhile. */
+function hasJoined(raft: RaftNode): boolean {
+  const { nodeId, leaderId, lastIndex, voters, observers } = raft.status;
+  const isReplacing = [...voters, ...observers].some(({ id }) => id === nodeId);
+  return isVoter(raft) || (leaderId !== undefined && lastIndex > 0 && !isReplacing);
 }
 
 function isVoter({ status }: RaftNode): boolean {

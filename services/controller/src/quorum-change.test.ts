@@ -123,20 +123,16 @@ test('the quorum grows to three, and clients configured with only the first cont
   expect(controllers.voters.map(({ id }) => id).sort()).toEqual([2, 3]);
 });
 
-test('a controller with a new disk rejoins as a voter once its old directory id is removed', async () => {
+test('a controller with a new disk replaces its former self, and can then be removed and added again', async () => {
   const client = clientOf();
   await grow(client);
   const before = await client.describeQuorum({});
   const lost = before.voters.find(({ id }) => id === 3)?.directoryId ?? '';
   await stop(3);
-  // Startup completes once the old voter is removed.
-  const joined = start(3, JOINING, 'a-new-disk');
-  const seen = await quorumWhen(client, ({ observers }) => observers.some(({ id }) => id === 3));
-  const fresh = seen.observers.find(({ id }) => id === 3)?.directoryId ?? '';
+  await start(3, JOINING, 'a-new-disk');
+  const fresh = (await client.describeQuorum({})).voters.find(({ id }) => id === 3)?.directoryId ?? lost;
   expect(fresh).not.toBe(lost);
-  await expect(add(client, 3, { directoryId: fresh })).rejects.toMatchObject({ errorName: 'DUPLICATE_VOTER' });
-  await remove(client, 3, lost);
-  await joined;
+  await remove(client, 3);
   await add(client, 3, { directoryId: fresh });
   const { voters } = await client.describeQuorum({});
   expect(voters.map(({ directoryId }) => directoryId)).toContain(fresh);

@@ -42,7 +42,8 @@ export class Controllers {
     });
     const controllers = new Controllers(cluster, { 'controller.quorum.voters': cluster.voters, ...set });
     try {
-      await controllers.leader();
+      // The quorum is founded only once all three are running.
+      if (absent === undefined) await controllers.leader();
     } catch (error) {
       await controllers.close();
       throw error;

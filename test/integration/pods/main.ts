@@ -167,9 +167,7 @@ async function play(release: Release, pods: Pods, authority: string): Promise<vo
   await pods.stop('castle-controller-1');
   pods.loseVolume('castle-controller-1');
   await release.start('controller', [1]);
-  await release.shell('barnabas quorum remove-voter 1');
   await pods.ready('castle-controller-1');
-  await release.shell('barnabas quorum add-voter 1');
   step('a controller whose volume was lost is back');
 
   await pods.stop('castle-broker-0');

@@ -42,6 +42,14 @@ export interface Announce {
   readonly toEndpoint: string;
   /** The sender's address. */
   readonly endpoint: string;
+  /** Absent if the sender runs an earlier release. */
+  readonly log?: AnnouncedLog;
+}
+
+/** Shows whether the sender's log can belong to the recipient's quorum. */
+export interface AnnouncedLog {
+  readonly isEmpty: boolean;
+  readonly voterDirectoryIds: readonly string[];
 }
 
 /** Names the voters that the sender knows of. The node that announced itself then announces itself to them too. */

@@ -1,9 +1,11 @@
 /** Starts a node: validates the options, formats a new disk, recovers the log, and restores the state machine. */
+import { DestructionRule } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { checkedConfig, ticksOf } from './config.js';
 import { isPlainText, RaftCore, Rules } from './core/index.js';
 import { RaftDriver } from './driver/raft-driver.js';
-import { formatStore } from './storage/format.js';
+import { formatStore, readFounders } from './storage/format.js';
+import { OverwriteGuard } from './storage/overwrite-guard.js';
 import { RaftStorage } from './storage/raft-storage.js';
 import { readIdentity } from './storage/recovery.js';
 import type { RaftNode, RaftOptions } from './types.js';
@@ -53,13 +55,25 @@ export async function startRaft(options: RaftOptions, parts: RaftParts = {}): Pr
   if (transport === undefined && !isAlone) {
     throw new BarnabasError('INVALID_CONFIG', 'A node that is not the only voter requires a transport');
   }
-  const { clock, timers, logger, bootstrapServers = [] } = options;
+  const { clock, timers, logger, setAside, bootstrapServers = [], initialVoters = [] } = options;
+  const rule = new DestructionRule(options);
+  const guard = await OverwriteGuard.open({ store, clusterId, rule, setAside }, storage.lastIndex);
+  const stored = await readFounders(store);
+  // A list that was corrected after a failed first start takes precedence.
+  const listed = initialVoters.length > 1 ? initialVoters.toSorted((a, b) => a.id - b.id) : stored;
+  const isFounder = [stored, listed].every((voters) => voters.some(({ id }) => id === nodeId));
+  const addresses =
+    core.status.configuration.voters.length > 0
+      ? []
+      : listed.filter(({ id }) => id !== nodeId).map((voter) => voter.endpoint);
   const driver = new RaftDriver({
     clusterId,
     self: { id: nodeId, directoryId, endpoint },
-    bootstrapServers,
+    bootstrapServers: [...bootstrapServers, ...addresses],
+    founders: isFounder && options.joinsOnly !== true ? listed : [],
     core,
     storage,
+    guard,
     transport,
     stateMachine,
     config,

@@ -9,7 +9,7 @@
  *   RT4  a proposal that did not resolve may still be committed, unless it was rejected with NOT_CONTROLLER
  * Protocol: docs/protocols/raft.md.
  */
-import type { Clock, Logger, Random, Timers } from '@barnabas/common';
+import type { Clock, Logger, Metrics, Random, Timers } from '@barnabas/common';
 import type { KeyValueStore } from '@barnabas/store';
 import type { RaftTransport } from './transport/types.js';
 
@@ -19,8 +19,8 @@ export interface Voter {
   readonly id: number;
   /**
    * The id of the voter's metadata directory: a UUID in base64url, generated when the disk was formatted. A node that
-   * returns with an empty disk has a new id and is a different voter. If omitted for an initial voter, it is derived
-   * from the cluster id and node id, identically on all nodes (`directoryIdOf`).
+   * returns with an empty disk has a new id and is a different voter. If omitted for an initial voter, all ids are
+   * random, and the quorum is founded once all initial voters are running with empty logs.
    */
   readonly directoryId?: string;
   /** `host:port` where its RaftService is served. */
@@ -147,12 +147,12 @@ export interface RaftNode {
   readBarrier(): Promise<number>;
   /**
    * Turns an observer into a voter: adds it as a learner, waits for it to catch up, and promotes it. Resolves when the
-   * promotion is committed. A late failure may leave the node as a learner, which is harmless: call again to resume, or
-   * call `removeVoter` to remove it.
+   * promotion is committed. A late failure may leave the node as a learner, which the leader promotes once it has
+   * caught up. Call `removeVoter` to prevent that.
    *
    * Rejects with
    *   NOT_CONTROLLER     this node is not the leader, or lost leadership before the change started
-   *   DUPLICATE_VOTER    a voter with that id exists; remove it before adding the node with a new disk
+   *   DUPLICATE_VOTER    a voter with that id exists; a node with a new disk replaces it without this call
    *   VOTER_NOT_FOUND    no such observer has announced itself to this leader
    *   INVALID_REQUEST    another membership change or a leadership transfer is in progress
    *   REQUEST_TIMED_OUT  the node did not catch up in time, or the outcome of the change is unknown
@@ -161,8 +161,8 @@ export interface RaftNode {
   /**
    * Removes a voter or learner, and resolves when the removal is committed. A leader that removes itself steps down.
    *
-   * Like addVoter, rejects with NOT_CONTROLLER, VOTER_NOT_FOUND, INVALID_REQUEST (the node is the last voter, or
-   * another change is in progress) or REQUEST_TIMED_OUT.
+   * Like addVoter, rejects with NOT_CONTROLLER, VOTER_NOT_FOUND, INVALID_REQUEST (the node is the last voter, too
+   * few of the others respond, or another change is in progress) or REQUEST_TIMED_OUT.
    */
   removeVoter(voter: ReplicaKey, options: MembershipOptions): Promise<void>;
   /**
@@ -216,6 +216,14 @@ export interface RaftOptions {
    * configuration on disk applies. A node that is not in the list, or has no list, is formatted as an observer.
    */
   readonly initialVoters?: readonly Voter[];
+  /** The quorum is known to exist, so this node founds none, even if it was formatted as an initial voter. */
+  readonly joinsOnly?: boolean;
+  /**
+   * Copies the store durably and returns the copy's location. Called before a leader overwrites committed entries. If
+   * it is missing, the node fails instead.
+   */
+  readonly setAside?: () => Promise<string>;
+  readonly metrics?: Metrics;
   /** The `host:port` addresses of controllers through which a non-voter discovers the leader. */
   readonly bootstrapServers?: readonly string[];
   /** This node's own store; nothing else may be in it. */

@@ -146,7 +146,7 @@ async function reportOfflineReplicas(
   return { metadataOffset: runtime.timeline.committed.offset };
 }
 
-function describeQuorum({ raft, quorum, timeline }: ControllerRuntime): internal.DescribeQuorumResponse {
+function describeQuorum({ raft, quorum, timeline, hasLog }: ControllerRuntime): internal.DescribeQuorumResponse {
   const { clusterId, recovery } = timeline.committed;
   const features = announcedFeatures();
   const { leaderId, voters } = quorum;
@@ -158,6 +158,7 @@ function describeQuorum({ raft, quorum, timeline }: ControllerRuntime): internal
     committedOffset: commitIndex + 1,
     voters: [...voters],
     features,
+    hasLog,
     ...(recovery && { recoveryEpoch: recovery.epoch }),
   };
 }

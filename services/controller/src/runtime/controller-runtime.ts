@@ -69,6 +69,8 @@ export class ControllerRuntime implements StateMachine {
   readonly feeds: MetadataFeeds;
   readonly brokerWatch: BrokerWatch;
   readonly healer: Healer;
+  /** Whether the disk had a log when it was opened. Undefined until then. */
+  hadLogAtStart: boolean | undefined;
   readonly #queue: WriteQueue;
   readonly #watch: SessionWatch;
   readonly #balance: LeaderBalance;
@@ -157,6 +159,10 @@ export class ControllerRuntime implements StateMachine {
 
   get raft(): RaftNode | undefined {
     return this.#raft;
+  }
+
+  get hasLog(): boolean | undefined {
+    return this.#raft === undefined ? this.hadLogAtStart : this.#raft.status.lastIndex > 0;
   }
 
   get random(): Random {

@@ -25,7 +25,7 @@ export type ChangeRejection =
   /** The learner is too far behind to vote. */
   | 'behind';
 
-export const isMembershipChange = (kind: EntryKind): kind is MembershipChange['kind'] =>
+export const isMembershipChange = (kind: EntryKind): kind is Exclude<EntryKind, 'command' | 'noop'> =>
   kind !== 'command' && kind !== 'noop';
 
 export const isSame = (a: ReplicaId, b: ReplicaId): boolean => a.id === b.id && a.directoryId === b.directoryId;
@@ -53,6 +53,11 @@ export function changed(from: Configuration, change: MembershipChange): Configur
       if (memberOf(from, change.id) === undefined) return 'unknown';
       if (voters.length === 1 && voters[0]?.id === change.id) return 'lastVoter';
       return { voters: withoutMember(voters, change.id), learners: withoutMember(learners, change.id) };
+    }
+    case 'replace': {
+      const { member } = change;
+      const remaining = changed(from, { kind: 'remove', id: member.id });
+      return typeof remaining === 'string' ? remaining : changed(remaining, { kind: 'addLearner', member });
     }
     case 'update': {
       const existingMember = memberOf(from, change.member.id);

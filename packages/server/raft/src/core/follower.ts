@@ -68,6 +68,7 @@ export class Follower implements Role {
     const { log } = this.node;
     if (message.prevIndex < log.commitIndex) {
       // Committed entries match every leader's log, so this stale message carries nothing new.
+      log.checkAgrees([{ index: message.prevIndex, term: message.prevTerm }, ...message.entries]);
       this.#acknowledge(message, log.commitIndex);
     } else if (log.termAt(message.prevIndex) !== message.prevTerm) {
       this.#reject(message);

@@ -47,8 +47,14 @@ export class Leader implements Role {
     const { node } = this;
     node.leaderId = node.id;
     node.electionElapsed = 0;
-    // Entries of earlier terms commit only together with an entry of this term, which the no-op provides.
-    this.#termStartIndex = this.#append('noop', NO_COMMAND);
+    // Entries of earlier terms commit only together with an entry of this term, which the no-op provides. The
+    // founder of a quorum records the voters in its place.
+    const { founders } = node;
+    this.#termStartIndex =
+      founders === undefined
+        ? this.#append('noop', NO_COMMAND)
+        : this.#append('update', encodeConfiguration({ voters: founders.members, learners: [] }));
+    this.followers.reconcile();
     return this.#advanceCommit();
   }
 
@@ -99,7 +105,7 @@ export class Leader implements Role {
     const next = changed(log.configuration, change);
     if (typeof next === 'string') return next;
     if (change.kind === 'promote' && this.followers.get(change.id)?.isCaughtUp !== true) return 'behind';
-    const index = this.#append(change.kind, encodeConfiguration(next));
+    const index = this.#append(change.kind === 'replace' ? 'remove' : change.kind, encodeConfiguration(next));
     this.followers.reconcile();
     return index;
   }

@@ -10,7 +10,7 @@ import { isSame, NO_MEMBERS } from './configuration.js';
 import { Persistence } from './persistence.js';
 import { RaftLog } from './raft-log.js';
 import type { Rules } from './rules.js';
-import type { Configuration, Entry, HardState, Message, NodeId, ReplicaId, SnapshotMark } from './types.js';
+import type { Configuration, Entry, HardState, Member, Message, NodeId, ReplicaId, SnapshotMark } from './types.js';
 import { Voters } from './voters.js';
 
 export interface CoreOptions {
@@ -64,6 +64,7 @@ export class NodeState implements ReplicaId {
   #votedFor: NodeId | undefined;
   #voters: Voters;
   #votersOf: Configuration;
+  #founders: Voters | undefined;
 
   constructor(
     readonly options: CoreOptions,
@@ -93,8 +94,18 @@ export class NodeState implements ReplicaId {
     return this.#votedFor;
   }
 
-  /** The voters of the current configuration. */
+  /** The voters of the founding election. Undefined once this node has a log, and if it may not found a quorum. */
+  get founders(): Voters | undefined {
+    return this.log.lastIndex === 0 ? this.#founders : undefined;
+  }
+
+  setFounders(members: readonly Member[]): void {
+    this.#founders = new Voters(members, this.rules.foundingQuorumOf(members.length));
+  }
+
+  /** The voters of the current configuration, or of the founding election. */
   get voters(): Voters {
+    if (this.founders !== undefined) return this.founders;
     if (this.#votersOf !== this.log.configuration) {
       this.#votersOf = this.log.configuration;
       this.#voters = this.#currentVoters();

@@ -111,6 +111,14 @@ export class RaftCore {
     return proposal && { ...proposal, term: this.#node.term };
   }
 
+  /** Names the disks of a new quorum's initial voters. This node campaigns among them while its log is empty. */
+  setFounders(members: readonly Member[]): void {
+    if (this.#node.log.lastIndex > 0) return;
+    this.#node.setFounders(members);
+    // Votes from a disk that has since been replaced must not count for its successor.
+    if (this.#role.name !== 'follower') this.#follow('follower');
+  }
+
   /** Appends a membership change, which takes effect immediately. */
   changeMembership(change: MembershipChange): { index: number; term: number } | ChangeRejection {
     if (!(this.#role instanceof Leader)) return 'notLeader';

@@ -123,6 +123,18 @@ export class RaftLog {
     return { index: at, term: this.termAt(at) ?? 0 };
   }
 
+  /** A leader can differ from committed entries only if voters have forgotten them; see overwrite-guard.ts. */
+  checkAgrees(marks: readonly SnapshotMark[]): void {
+    const conflict = marks.find(
+      ({ index, term }) => index <= this.#commitIndex && (this.termAt(index) ?? term) !== term,
+    );
+    assert(
+      conflict === undefined,
+      'the leader must have every committed entry; restart this controller to set its log aside and follow the leader',
+      { index: conflict?.index, commitIndex: this.#commitIndex },
+    );
+  }
+
   /** Appends an entry created by this node as leader. */
   append(entry: Entry): void {
     this.#push(entry);

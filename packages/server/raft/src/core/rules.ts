@@ -22,6 +22,14 @@ export class Rules {
     return majorityOf(voters);
   }
 
+  /**
+   * The votes that found a quorum: all of them. The candidate's log is empty, so a node with a log rejects it. A
+   * majority would let two replaced disks found a second quorum while the only copy of the first is unreachable.
+   */
+  foundingQuorumOf(founders: number): number {
+    return founders;
+  }
+
   /** One vote per term, for a log at least as up to date as this one (Raft paper, 5.2 and 5.4.1). */
   grantsVote(node: Elector, request: Vote): boolean {
     const free = node.votedFor === undefined && node.leaderId === undefined;

@@ -34,10 +34,13 @@ export type MembershipChange =
   | { readonly kind: 'promote'; readonly id: NodeId }
   /** A voter or learner leaves the quorum. */
   | { readonly kind: 'remove'; readonly id: NodeId }
+  /** A member leaves, and the same node joins as a learner with another disk. */
+  | { readonly kind: 'replace'; readonly member: Member }
   /** A member's endpoint changes. */
   | { readonly kind: 'update'; readonly member: Member };
 
-export type EntryKind = 'command' | 'noop' | MembershipChange['kind'];
+/** A replacement is stored as `remove` and the founding as `update`, so that earlier releases can read both. */
+export type EntryKind = 'command' | 'noop' | Exclude<MembershipChange['kind'], 'replace'>;
 
 /**
  * A log entry. `noop` is each leader's first entry and has no command. A membership change carries the whole resulting

@@ -11,7 +11,7 @@
 import type { Timer, Timers } from '@barnabas/common';
 import { isSame } from '../core/index.js';
 import type { Configuration, Member } from '../core/index.js';
-import type { Announce, AnnounceResponse } from '../peer-message.js';
+import type { Announce, AnnouncedLog, AnnounceResponse } from '../peer-message.js';
 import type { DialTarget } from '../transport/types.js';
 
 export interface DiscoveryPorts {
@@ -22,6 +22,7 @@ export interface DiscoveryPorts {
   readonly connect: (targets: readonly DialTarget[]) => void;
   readonly send: (message: Announce) => void;
   readonly term: () => number;
+  readonly log: () => AnnouncedLog;
   readonly knowsLeader: () => boolean;
 }
 
@@ -61,7 +62,7 @@ export class Discovery {
   }
 
   onResponse({ voters }: AnnounceResponse): void {
-    this.#reportedVoters = voters;
+    if (voters.length > 0) this.#reportedVoters = voters;
     this.#connect();
   }
 
@@ -96,14 +97,14 @@ export class Discovery {
   }
 
   #announce(): void {
-    const { self, timers, intervalMs, send, term, knowsLeader } = this.ports;
+    const { self, timers, intervalMs, send, term, log, knowsLeader } = this.ports;
     this.#timer = timers.after(intervalMs, () => this.#announce());
     this.#intervalsWithoutLeader = knowsLeader() ? 0 : this.#intervalsWithoutLeader + 1;
     this.#connect();
     if (this.#isActiveVoter) return;
     for (const { endpoint: toEndpoint } of this.#dialTargets()) {
       const sender = { from: self.id, fromDirectory: self.directoryId, endpoint: self.endpoint };
-      send({ type: 'announce', ...sender, term: term(), toEndpoint });
+      send({ type: 'announce', ...sender, term: term(), log: log(), toEndpoint });
     }
   }
 }

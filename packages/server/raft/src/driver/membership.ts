@@ -7,9 +7,9 @@
  *   MEM2  each call settles exactly once, no later than its deadline
  */
 import { deferred } from '@barnabas/common';
-import type { Deferred, Timers } from '@barnabas/common';
+import type { Clock, Deferred, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { isPlainText, isSame, memberOf } from '../core/index.js';
+import { isPlainText, isSame, majorityOf, memberOf } from '../core/index.js';
 import type { ChangeRejection, Member, MembershipChange, RaftCore, TransferRejection } from '../core/index.js';
 import type { MembershipOptions, ReplicaKey } from '../types.js';
 
@@ -17,6 +17,9 @@ export interface MembershipPorts {
   readonly self: Member;
   readonly core: RaftCore;
   readonly timers: Timers;
+  readonly clock: Clock;
+  readonly electionTimeoutMs: number;
+  readonly hasResponded: (member: Member, withinMs: number) => boolean;
   /** Nodes that recently announced themselves to this node. */
   readonly observers: () => readonly Member[];
   readonly notController: () => BarnabasError;
@@ -37,6 +40,10 @@ export class Membership {
   #isExpired = false;
 
   constructor(readonly ports: MembershipPorts) {}
+
+  get isBusy(): boolean {
+    return this.#isBusy;
+  }
 
   add(voter: ReplicaKey & { readonly endpoint?: string }, { timeoutMs }: MembershipOptions): Promise<void> {
     return this.#runExclusive(timeoutMs, async () => {
@@ -59,6 +66,7 @@ export class Membership {
       const { term } = await this.#waitForLeadership();
       const existingMember = memberOf(this.ports.core.status.configuration, voter.id);
       if (existingMember === undefined || !isTarget(voter, existingMember)) throw notFound(voter);
+      await this.#checkMajorityWithout(existingMember);
       await this.#applyChange({ kind: 'remove', id: voter.id }, term);
     });
   }
@@ -128,8 +136,25 @@ export class Membership {
     if (!isLeader()) return Promise.reject(this.ports.notController());
     return this.#until(() => {
       if (!isLeader()) throw this.ports.notController();
-      const { termStartIndex = 0, commitIndex, term } = core.status;
-      return commitIndex >= termStartIndex ? { term } : undefined;
+      const { termStartIndex = 0, configurationIndex, commitIndex, term } = core.status;
+      return commitIndex >= Math.max(termStartIndex, configurationIndex) ? { term } : undefined;
+    });
+  }
+
+  /** A removal takes effect at once, and cannot be undone without a majority of the remaining voters. */
+  async #checkMajorityWithout(removed: Member): Promise<void> {
+    const { self, core, clock, electionTimeoutMs, hasResponded } = this.ports;
+    const remaining = core.status.configuration.voters.filter((voter) => !isSame(voter, removed));
+    const startMs = clock.monotonic();
+    await this.#until(() => {
+      const waitedMs = Math.ceil(clock.monotonic() - startMs);
+      const silent = remaining.filter((voter) => !isSame(voter, self) && !hasResponded(voter, waitedMs));
+      if (silent.length === 0 || remaining.length - silent.length >= majorityOf(remaining.length)) return true;
+      if (core.status.role !== 'leader') throw this.ports.notController();
+      if (waitedMs < 2 * electionTimeoutMs) return undefined;
+      throw invalid(
+        `Cannot remove voter ${removed.id}: the quorum would lose its majority. First start or remove the voters that do not respond: ${silent.map(({ id }) => id).join(', ')}.`,
+      );
     });
   }
 
@@ -180,7 +205,7 @@ export class Membership {
     if (!isTarget(voter, known) || endpoint === undefined || endpoint === known.endpoint) {
       throw new BarnabasError(
         'DUPLICATE_VOTER',
-        `Node ${voter.id} is already a voter, with directory id ${known.directoryId}. If that disk is lost, remove the voter first.`,
+        `Node ${voter.id} is already a voter, with directory id ${known.directoryId}. If that disk is lost, start the node with an empty one, and it replaces the voter automatically.`,
         { id: known.id, directoryId: known.directoryId },
       );
     }

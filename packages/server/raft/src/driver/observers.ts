@@ -1,6 +1,6 @@
 /**
- * Tracks when this node last heard from each peer, and which non-voters announced themselves recently. Used only for
- * status: the core tracks which nodes a leader replicates to.
+ * Tracks when this node last heard from each peer, and which non-voters announced themselves recently. The core
+ * tracks which nodes a leader replicates to.
  */
 import type { Clock } from '@barnabas/common';
 import type { Member, ReplicaId } from '../core/index.js';
@@ -27,6 +27,11 @@ export class Observers {
   lastContactMs(replica: ReplicaId): number {
     const lastContact = this.#lastContact.get(keyOf(replica));
     return lastContact === undefined ? -1 : Math.max(0, Math.round(this.clock.monotonic() - lastContact));
+  }
+
+  hasResponded(replica: ReplicaId, withinMs: number): boolean {
+    const elapsedMs = this.lastContactMs(replica);
+    return elapsedMs >= 0 && elapsedMs <= withinMs;
   }
 
   get announced(): readonly Member[] {

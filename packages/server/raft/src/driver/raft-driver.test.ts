@@ -1,4 +1,3 @@
-import { directoryIdOf } from '../storage/format.js';
 import { RecordingStateMachine } from '../test-kit/recording-state-machine.js';
 import { TestQuorum, turn } from '../test-kit/test-quorum.js';
 
@@ -23,9 +22,8 @@ describe('a quorum of one', () => {
       appliedIndex: 3,
       lastIndex: 3,
       snapshotIndex: 0,
-      directoryId: directoryIdOf('test', 1),
       voters: [
-        { id: 1, directoryId: directoryIdOf('test', 1), endpoint: 'host-1:7800', matchIndex: 3, lastContactMs: 0 },
+        { id: 1, directoryId: node.status.directoryId, endpoint: 'host-1:7800', matchIndex: 3, lastContactMs: 0 },
       ],
       observers: [],
     });

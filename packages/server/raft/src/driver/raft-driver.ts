@@ -15,6 +15,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { isPlainText, isSame } from '../core/index.js';
 import type { InstallSnapshot, Member, PersistGroup, RaftCore, Ready, ReplicaId, SnapshotMark } from '../core/index.js';
 import type { Announce, PeerMessage } from '../peer-message.js';
+import type { OverwriteGuard } from '../storage/overwrite-guard.js';
 import type { RaftStorage } from '../storage/raft-storage.js';
 import type { RaftTransport } from '../transport/types.js';
 import type {
@@ -27,10 +28,12 @@ import type {
   ReplicaKey,
   ReplicaStatus,
   StateMachine,
+  Voter,
 } from '../types.js';
 import { Applier } from './applier.js';
 import { Barriers } from './barriers.js';
 import { Discovery } from './discovery.js';
+import { Founding } from './founding.js';
 import { HeldProposals } from './held-proposals.js';
 import { Membership } from './membership.js';
 import { Observers } from './observers.js';
@@ -38,13 +41,17 @@ import { Proposals } from './proposals.js';
 import { Snapshotter } from './snapshotter.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
+import { VoterReplacement } from './voter-replacement.js';
 
 export interface DriverParts {
   readonly clusterId: string;
   readonly self: Member;
   readonly bootstrapServers: readonly string[];
+  /** The nodes with which this one may found a quorum, including itself. */
+  readonly founders: readonly Voter[];
   readonly core: RaftCore;
   readonly storage: RaftStorage;
+  readonly guard: OverwriteGuard;
   readonly transport: RaftTransport | undefined;
   readonly stateMachine: StateMachine;
   readonly config: RaftConfig;
@@ -69,11 +76,15 @@ export class RaftDriver implements RaftNode {
   readonly #receiver: SnapshotReceiver;
   readonly #discovery: Discovery;
   readonly #membership: Membership;
+  readonly #founding: Founding;
+  readonly #replacement: VoterReplacement;
   readonly #observers: Observers;
   readonly #heldProposals = new HeldProposals();
   #state: 'running' | 'stopped' | 'failed' = 'running';
   #timer: Timer | undefined;
   #passDue = false;
+  /** The earliest time at which the commit index is stored again. */
+  #storeCommitAtMs = 0;
   /** The leadership term last reported to the state machine. */
   #announcedTerm: number | undefined;
   #loggedLeader: string | undefined;
@@ -127,11 +138,27 @@ export class RaftDriver implements RaftNode {
       intervalMs: Math.ceil(config.electionTimeoutMs / 2),
       connect: (targets) => parts.transport?.connect(targets),
       term: () => core.status.term,
+      log: () => ({
+        isEmpty: core.status.lastIndex === 0,
+        voterDirectoryIds: core.status.configuration.voters.map(({ directoryId }) => directoryId),
+      }),
       knowsLeader: () => core.status.leaderId !== undefined,
     });
-    this.#membership = new Membership({
+    this.#founding = new Founding(core, parts.founders, self);
+    const quorum = {
       self,
       core,
+      clock: parts.clock,
+      electionTimeoutMs: config.electionTimeoutMs,
+      hasResponded: (replica: ReplicaId, withinMs: number) => this.#observers.hasResponded(replica, withinMs),
+    };
+    this.#replacement = new VoterReplacement({
+      ...quorum,
+      logger: parts.logger,
+      isBusy: () => this.#membership.isBusy,
+    });
+    this.#membership = new Membership({
+      ...quorum,
       timers,
       // All nodes that the quorum's status lists can be added. The core does not know every one yet: it ignores a node
       // with a new disk as long as its old disk is a member.
@@ -282,7 +309,9 @@ export class RaftDriver implements RaftNode {
 
   #receive(message: PeerMessage): void {
     const { core, self } = this.parts;
-    this.#observers.recordContact({ id: message.from, directoryId: message.fromDirectory });
+    const sender = { id: message.from, directoryId: message.fromDirectory };
+    this.#observers.recordContact(sender);
+    if (sender.id !== self.id) this.#founding.onContact(sender);
     if (message.type === 'announce') {
       this.#onAnnounce(message);
       return;
@@ -300,12 +329,13 @@ export class RaftDriver implements RaftNode {
   }
 
   /** Handles an observer's announcement: a leader starts replicating to it, and every node responds with the voters. */
-  #onAnnounce({ from, fromDirectory, endpoint }: Announce): void {
+  #onAnnounce({ from, fromDirectory, endpoint, log }: Announce): void {
     const { core, self } = this.parts;
     if (!isPlainText(endpoint) || !isPlainText(fromDirectory)) return;
     const observer = { id: from, directoryId: fromDirectory, endpoint };
     this.#observers.add(observer);
     core.observe(observer);
+    this.#replacement.onAnnounce(observer, log);
     this.#send({
       type: 'announceResponse',
       from: self.id,
@@ -334,8 +364,24 @@ export class RaftDriver implements RaftNode {
     const tick = this.#input(() => {
       this.#scheduleTick();
       this.parts.core.tick();
+      this.#replacement.tick();
+      this.#storeCommitIndex();
     });
     this.#timer = this.parts.timers.after(this.parts.tickMs, tick);
+  }
+
+  /** Costs at most one sync per heartbeat interval. No other node can overwrite the log of a sole voter. */
+  #storeCommitIndex(): void {
+    const { core, guard, clock, config } = this.parts;
+    const { takenIndex, configuration, role } = core.status;
+    if (takenIndex <= guard.commitIndex || clock.monotonic() < this.#storeCommitAtMs) return;
+    if (role === 'leader' && configuration.voters.length === 1) return;
+    this.#storeCommitAtMs = Infinity;
+    const store = async (): Promise<void> => {
+      if (this.#state !== 'failed') await guard.storeCommitIndex(takenIndex);
+      this.#storeCommitAtMs = clock.monotonic() + config.heartbeatIntervalMs;
+    };
+    void this.#writeQueue.push(() => store().catch((error: unknown) => this.#fail(error)));
   }
 
   /** Schedules a pass at the end of this event loop turn. */
@@ -394,7 +440,11 @@ export class RaftDriver implements RaftNode {
 
   async #persist(group: PersistGroup): Promise<void> {
     const received = group.snapshot && this.#receiver.take(group.snapshot);
-    await this.#writeQueue.push(() => this.parts.storage.persist(group, received));
+    const { guard, storage } = this.parts;
+    await this.#writeQueue.push(async () => {
+      await guard.admit(group, storage.lastIndex);
+      if (this.#state !== 'failed') await storage.persist(group, received);
+    });
     if (this.#state !== 'running') return;
     this.#onPersisted(group);
     this.#wake();

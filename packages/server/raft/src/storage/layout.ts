@@ -4,6 +4,8 @@
  *
  *   m                  identity       crc u32, JSON {formatVersion, clusterId, nodeId, directoryId}
  *   h                  hard state     crc u32, term u64, has vote u8, vote u32
+ *   i                  initial voters crc u32, configuration without directory ids (format.ts)
+ *   k                  commit index   crc u32, index u64; may lag (overwrite-guard.ts)
  *   p                  snapshot       crc u32, id u64, index u64, term u64, chunks u32, configuration
  *   s                  superseded     any value; present once a recovery has replaced the quorum (new-quorum.ts)
  *   c id u64 seq u32   snapshot chunk crc u32, (length u32, record)*
@@ -18,7 +20,7 @@
 import { crc32c } from '@barnabas/protocol';
 import { assert } from '@barnabas/common';
 import { decodeConfiguration, encodeConfiguration, isMembershipChange } from '../core/index.js';
-import type { Configuration, Entry, HardState, SnapshotMark } from '../core/index.js';
+import type { Configuration, Entry, HardState, Member, SnapshotMark } from '../core/index.js';
 
 /** The reason that a value is unusable. `torn`: it is truncated, as after a crash during a write. */
 export type Damage = 'torn' | 'corrupt';
@@ -48,6 +50,8 @@ const KINDS: readonly Entry['kind'][] = ['command', 'noop', 'addLearner', 'promo
 
 export const IDENTITY_KEY = Buffer.from('m');
 export const HARD_STATE_KEY = Buffer.from('h');
+export const INITIAL_VOTERS_KEY = Buffer.from('i');
+export const COMMIT_INDEX_KEY = Buffer.from('k');
 export const SNAPSHOT_KEY = Buffer.from('p');
 
 export function entryKey(index: number): Buffer {
@@ -92,6 +96,24 @@ export function decodeHardState(value: Buffer): HardState | Damage {
   if (value.length !== 17 || !isSealed(value)) return 'corrupt';
   const voted = value.readUInt8(12) === 1;
   return { term: readU64(value, 4), votedFor: voted ? value.readUInt32BE(13) : undefined };
+}
+
+export function encodeInitialVoters(voters: readonly Member[]): Buffer {
+  return seal(Buffer.concat([Buffer.alloc(CRC_BYTES), encodeConfiguration({ voters, learners: [] })]));
+}
+
+export function decodeInitialVoters(value: Buffer): readonly Member[] | Damage {
+  return (isSealed(value) ? decodeConfiguration(value.subarray(CRC_BYTES))?.voters : undefined) ?? 'corrupt';
+}
+
+export function encodeCommitIndex(index: number): Buffer {
+  const value = Buffer.alloc(12);
+  writeU64(value, index, CRC_BYTES);
+  return seal(value);
+}
+
+export function decodeCommitIndex(value: Buffer): number | Damage {
+  return value.length === 12 && isSealed(value) ? readU64(value, CRC_BYTES) : 'corrupt';
 }
 
 export function encodeSnapshotPointer({ id, mark, chunks, configuration }: SnapshotPointer): Buffer {

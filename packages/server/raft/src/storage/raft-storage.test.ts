@@ -104,10 +104,10 @@ describe('RaftStorage', () => {
       expect(recovered.configuration).toEqual(FIRST);
     });
 
-    it('formatting Raft storage derives the directory IDs of initial voters, and generates a random one for a joining node', async () => {
+    it('formatting Raft storage generates a random directory ID unless one is given', async () => {
       const initialVoters = VOTERS.map(({ id, endpoint }) => ({ id, endpoint }));
       const { identity } = await format({ initialVoters });
-      expect(identity.directoryId).toBe(directoryIdOf('castle', 7));
+      expect(identity.directoryId).not.toBe(directoryIdOf('castle', 7));
       expect(directoryIdOf('castle', 7)).toMatch(/^[A-Za-z0-9_][A-Za-z0-9_-]{21}$/);
       expect(
         new Set(['castle', 'village'].flatMap((cluster) => [7, 8].map((id) => directoryIdOf(cluster, id)))).size,

@@ -65,6 +65,10 @@ export class RaftStorage {
     return this.#pointer.mark;
   }
 
+  get lastIndex(): number {
+    return this.#lastIndex;
+  }
+
   /** Starts writing a snapshot's content. */
   stage(mark: SnapshotMark, configuration: Configuration, chunkBytes: number): SnapshotWriter {
     return new SnapshotWriter(this.store, this.#nextSnapshotId++, mark, configuration, chunkBytes);

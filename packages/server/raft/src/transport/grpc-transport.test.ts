@@ -48,7 +48,8 @@ class GrpcQuorum {
 
   start(id: number, clusterId = 'castle'): Promise<Running> {
     const { endpoint } = present(this.voters[id - 1], 'voter');
-    return this.#start(id, clusterId, { endpoint, initialVoters: this.voters });
+    const initialVoters = this.voters.map((voter) => ({ ...voter, directoryId: directoryIdOf(clusterId, voter.id) }));
+    return this.#start(id, clusterId, { endpoint, initialVoters });
   }
 
   async #start(

@@ -66,8 +66,10 @@ function bodyOf(message: CarriedMessage): Body {
     }
     case 'timeoutNow':
       return { $case: 'timeoutNow', timeoutNow: {} };
-    case 'announce':
-      return { $case: 'announce', announce: { endpoint: message.endpoint } };
+    case 'announce': {
+      const log = message.log && { ...message.log, voterDirectoryIds: [...message.log.voterDirectoryIds] };
+      return { $case: 'announce', announce: { endpoint: message.endpoint, log } };
+    }
     case 'announceResponse':
       return { $case: 'announceResponse', announceResponse: { voters: [...message.voters] } };
   }
@@ -122,8 +124,10 @@ export function fromProto(received: internal.RaftMessage, from: ReplicaId, to: R
     }
     case 'timeoutNow':
       return { type: 'timeoutNow', ...envelope };
-    case 'announce':
-      return { type: 'announce', ...sender, term, toEndpoint: '', endpoint: body.announce.endpoint };
+    case 'announce': {
+      const { endpoint, log } = body.announce;
+      return { type: 'announce', ...sender, term, toEndpoint: '', endpoint, ...(log && { log }) };
+    }
     case 'announceResponse': {
       const voters = body.announceResponse.voters.map(({ id, directoryId, endpoint }) => ({
         id,

@@ -1,10 +1,10 @@
 /**
  * A simulated administrator that changes the voters and the leader, one call at a time. It promotes observers, demotes
- * voters (including the leader), transfers leadership, and replaces voters that have lost their disk.
+ * voters (including the leader), transfers leadership, and discards disks.
  *
  * It is as careful as an operator should be. A disk is discarded only while all nodes are up and agree on the voters,
- * so that a majority of the disks remains. While a voter's disk is lost, no other voter is removed. That voter is
- * eventually removed, so that the node can follow the leader with its new disk.
+ * so that a majority of the disks remains. While a voter's disk is lost, no other voter is removed. It sometimes removes
+ * that voter itself, in a race with the automatic replacement.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { RaftNode, RaftStatus, ReplicaStatus } from '@barnabas/raft';
@@ -50,10 +50,8 @@ export class Administrator {
     const raft = rng.pick(leaders);
     const { status } = raft;
     const lostVoter = [...status.voters, ...status.observers].find(({ directoryId }) => this.#lost.has(directoryId));
-    // No replacement is left half done at the end: a node with a new disk follows only once its lost disk is removed.
-    if (lostVoter !== undefined && (this.quorum.isWindingDown || rng.chance(0.7)))
-      return this.#remove(raft, status, lostVoter);
     if (this.quorum.isWindingDown) return;
+    if (lostVoter !== undefined && rng.chance(0.1)) return this.#remove(raft, status, lostVoter);
     switch (rng.below(5)) {
       case 0:
         return this.#transfer(raft);

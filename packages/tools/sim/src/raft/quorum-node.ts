@@ -37,16 +37,14 @@ export interface NodeProcess {
 export class QuorumNode {
   readonly id: number;
   #disk: SimulatedDisk;
-  /** Whether its disk was formatted as an initial voter's. */
-  #isFirstVoter: boolean;
   #process: NodeProcess | undefined;
   #incarnationCount = 0;
+  #hasLostDisk = false;
 
   constructor(private readonly options: QuorumNodeOptions) {
     const { id, sim, plan } = options;
     this.id = id;
     this.#disk = new SimulatedDisk(sim.scheduler, sim.rng, plan.latency);
-    this.#isFirstVoter = id <= plan.voters;
   }
 
   get disk(): SimulatedDisk {
@@ -94,12 +92,12 @@ export class QuorumNode {
     this.disk.losePower(holes);
   }
 
-  /** Replaces the machine with one that has an empty disk. */
+  /** Replaces the machine with one that has an empty disk and the same configuration. */
   loseDisk(): void {
     const { sim, plan } = this.options;
     this.losePower(false);
+    this.#hasLostDisk = true;
     this.#disk = new SimulatedDisk(sim.scheduler, sim.rng, plan.latency);
-    this.#isFirstVoter = false;
   }
 
   async #startRaft(process: NodeProcess): Promise<void> {
@@ -107,11 +105,15 @@ export class QuorumNode {
     const files = new MountedFactory(this.disk, process.scope);
     const store = await files.open('metadata');
     const time = new SkewedTime(sim.scheduler, process.scope, plan.clockRates[id - 1] ?? 1);
+    const founders = membersUpTo(plan.voters);
     const options: RaftOptions = {
       nodeId: id,
       clusterId: 'simulated',
       endpoint: endpointOf(id),
-      ...(this.#isFirstVoter ? { initialVoters: membersUpTo(plan.voters) } : {}),
+      // Raft alone cannot keep a sole initial voter from founding again. The controller role does (first-start.ts).
+      ...(id <= plan.voters && (plan.voters > 1 || !this.#hasLostDisk)
+        ? { initialVoters: bug.initialVoters?.(founders) ?? founders }
+        : {}),
       bootstrapServers: membersUpTo(plan.nodes).map(({ endpoint }) => endpoint),
       store: bug.store?.(store, sim) ?? store,
       transport: network.transport(id, process.scope),

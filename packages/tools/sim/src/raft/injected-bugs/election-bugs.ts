@@ -1,6 +1,8 @@
 /** Injected bugs in elections. */
+import { directoryIdOf } from '@barnabas/raft';
 import { Rules } from '@barnabas/raft/core';
 import type { Elector, PreVote } from '@barnabas/raft/core';
+import { LOST_STATE_CHECKS } from './injected-bug.js';
 import type { QuorumBug } from './injected-bug.js';
 
 export const voteTwice: QuorumBug = {
@@ -9,6 +11,15 @@ export const voteTwice: QuorumBug = {
   caughtBy: ['votes'],
   needs: ['isolation'],
   onSend: (message) => (message.type === 'voteResponse' ? { ...message, granted: true } : message),
+};
+
+export const reuseDirectoryId: QuorumBug = {
+  name: 'reuse-directory-id',
+  description: 'an empty disk gets the directory id of the disk that it replaces',
+  caughtBy: LOST_STATE_CHECKS,
+  needs: ['deposeLeader', 'split'],
+  tune: (plan) => ({ ...plan, changeEveryMs: 20 }),
+  initialVoters: (voters) => voters.map((voter) => ({ ...voter, directoryId: directoryIdOf('simulated', voter.id) })),
 };
 
 export const ignorePreVoteTerm: QuorumBug = {

@@ -3,7 +3,7 @@
  * with a real bug. Only the simulator can enable one. Each exists to prove that a check can fail.
  */
 import type { Rules } from '@barnabas/raft/core';
-import type { PeerMessage, RaftNode, RaftStatus, StateMachine } from '@barnabas/raft';
+import type { PeerMessage, RaftNode, RaftStatus, StateMachine, Voter } from '@barnabas/raft';
 import type { KeyValueStore } from '@barnabas/store';
 import type { Simulation } from '../../kernel/simulation.js';
 import type { Fault, QuorumPlan } from '../plan.js';
@@ -20,6 +20,7 @@ export interface QuorumBug {
   tune?(plan: QuorumPlan): QuorumPlan;
   /** The node's core, with one of its rules broken. */
   rules?(): Rules;
+  initialVoters?(voters: readonly Voter[]): readonly Voter[];
   store?(store: KeyValueStore, sim: Simulation): KeyValueStore;
   stateMachine?(machine: StateMachine, sim: Simulation): StateMachine;
   node?(node: RaftNode, sim: Simulation): RaftNode;

@@ -461,7 +461,11 @@ export interface DescribeQuorumResponse {
     | number
     | undefined;
   /** Present if with_versions was set. */
-  versions?: NodeVersions | undefined;
+  versions?:
+    | NodeVersions
+    | undefined;
+  /** Whether this controller's disk has any entry, committed or not; absent until it has read its disk. */
+  hasLog?: boolean | undefined;
 }
 
 /** The versions that one controller knows. */
@@ -3115,6 +3119,7 @@ function createBaseDescribeQuorumResponse(): DescribeQuorumResponse {
     features: [],
     recoveryEpoch: undefined,
     versions: undefined,
+    hasLog: undefined,
   };
 }
 
@@ -3143,6 +3148,9 @@ export const DescribeQuorumResponse = {
     }
     if (message.versions !== undefined) {
       NodeVersions.encode(message.versions, writer.uint32(82).fork()).ldelim();
+    }
+    if (message.hasLog !== undefined) {
+      writer.uint32(160).bool(message.hasLog);
     }
     return writer;
   },
@@ -3210,6 +3218,13 @@ export const DescribeQuorumResponse = {
 
           message.versions = NodeVersions.decode(reader, reader.uint32());
           continue;
+        case 20:
+          if (tag !== 160) {
+            break;
+          }
+
+          message.hasLog = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3234,6 +3249,7 @@ export const DescribeQuorumResponse = {
     message.versions = (object.versions !== undefined && object.versions !== null)
       ? NodeVersions.fromPartial(object.versions)
       : undefined;
+    message.hasLog = object.hasLog ?? undefined;
     return message;
   },
 };

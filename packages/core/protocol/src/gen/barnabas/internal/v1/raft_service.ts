@@ -20,9 +20,9 @@ export enum RaftEntryKind {
   ADD_LEARNER = 3,
   /** PROMOTE - A learner has become a voter. */
   PROMOTE = 4,
-  /** REMOVE - A voter or learner was removed. */
+  /** REMOVE - A voter or learner was removed. Its node may have become a learner with another disk. */
   REMOVE = 5,
-  /** UPDATE - The endpoint of a voter or learner changed. */
+  /** UPDATE - The endpoint of a voter or learner changed or, in the first entry, the quorum was founded. */
   UPDATE = 6,
 }
 
@@ -188,6 +188,16 @@ export interface RaftTimeoutNow {
 export interface RaftAnnounce {
   /** The sender's endpoint, as `host:port`. */
   endpoint: string;
+  /** The sender's log. If absent, the sender does not replace a former voter with its node id. */
+  log?: RaftAnnouncedLog | undefined;
+}
+
+/** Shows whether a log can belong to the receiver's quorum. */
+export interface RaftAnnouncedLog {
+  /** The log has neither entries nor a snapshot. */
+  isEmpty: boolean;
+  /** The directory ids of the voters that the log names. */
+  voterDirectoryIds: string[];
 }
 
 /** The response to an announcement. */
@@ -1442,13 +1452,16 @@ export const RaftTimeoutNow = {
 };
 
 function createBaseRaftAnnounce(): RaftAnnounce {
-  return { endpoint: "" };
+  return { endpoint: "", log: undefined };
 }
 
 export const RaftAnnounce = {
   encode(message: RaftAnnounce, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.endpoint !== "") {
       writer.uint32(10).string(message.endpoint);
+    }
+    if (message.log !== undefined) {
+      RaftAnnouncedLog.encode(message.log, writer.uint32(18).fork()).ldelim();
     }
     return writer;
   },
@@ -1467,6 +1480,13 @@ export const RaftAnnounce = {
 
           message.endpoint = reader.string();
           continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.log = RaftAnnouncedLog.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1482,6 +1502,65 @@ export const RaftAnnounce = {
   fromPartial(object: DeepPartial<RaftAnnounce>): RaftAnnounce {
     const message = createBaseRaftAnnounce();
     message.endpoint = object.endpoint ?? "";
+    message.log = (object.log !== undefined && object.log !== null)
+      ? RaftAnnouncedLog.fromPartial(object.log)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRaftAnnouncedLog(): RaftAnnouncedLog {
+  return { isEmpty: false, voterDirectoryIds: [] };
+}
+
+export const RaftAnnouncedLog = {
+  encode(message: RaftAnnouncedLog, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.isEmpty !== false) {
+      writer.uint32(8).bool(message.isEmpty);
+    }
+    for (const v of message.voterDirectoryIds) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RaftAnnouncedLog {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRaftAnnouncedLog();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.isEmpty = reader.bool();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.voterDirectoryIds.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RaftAnnouncedLog>): RaftAnnouncedLog {
+    return RaftAnnouncedLog.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RaftAnnouncedLog>): RaftAnnouncedLog {
+    const message = createBaseRaftAnnouncedLog();
+    message.isEmpty = object.isEmpty ?? false;
+    message.voterDirectoryIds = object.voterDirectoryIds?.map((e) => e) || [];
     return message;
   },
 };
