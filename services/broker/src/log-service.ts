@@ -10,6 +10,7 @@ import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { deleteRecords } from './handlers/delete-records.js';
 import type { DeletionAccess } from './handlers/delete-records.js';
 import { readKey } from './handlers/read-key.js';
+import type { KeyReading } from './handlers/read-key.js';
 import { initProducerId } from './handlers/init-producer-id.js';
 import type { ProducerIds } from './handlers/init-producer-id.js';
 import type { BrokerMetrics, TimedRequest } from './runtime/metrics.js';
@@ -18,6 +19,7 @@ import type { BrokerMetrics, TimedRequest } from './runtime/metrics.js';
 export interface Serving {
   readonly produce: ProduceHandler;
   readonly reads: LogReads;
+  readonly keys: KeyReading;
   readonly deletion: DeletionAccess;
   readonly metrics: BrokerMetrics;
   readonly producerIds: ProducerIds;
@@ -66,7 +68,7 @@ export function logService(
     listOffsets: (request, context) =>
       runWithTimeout('ListOffsets', () => readers.handlers.listOffsets(request, context)),
     initProducerId: () => runWithTimeout('InitProducerId', ({ producerIds }) => initProducerId(producerIds)),
-    readKey: (request) => runWithTimeout('ReadKey', ({ deletion }) => readKey(request, deletion)),
+    readKey: (request) => runWithTimeout('ReadKey', ({ keys }) => readKey(request, keys)),
     deleteRecords: (request) => runWithTimeout('DeleteRecords', ({ deletion }) => deleteRecords(request, deletion)),
   };
   return service(v1.LogServiceDefinition, handlers, onFault);

@@ -30,6 +30,8 @@ import { logDirectories } from './config.js';
 import type { BrokerConfig } from './config.js';
 import { ProducerIds } from './handlers/init-producer-id.js';
 import type { ProducerIdBlock } from './handlers/init-producer-id.js';
+import { currentLeaderCheck } from './fetch/current-leader.js';
+import type { RequireCurrentLeader } from './fetch/current-leader.js';
 import { rackAwareSelector } from './fetch/read-replica.js';
 import { ReplicaLog } from './fetch/replica-log.js';
 import type { Assignor } from './group/core/index.js';
@@ -168,6 +170,7 @@ export class ReplicaNode {
   readonly cleanup: LogCleanup;
   readonly #openTransactions: OpenTransactions | undefined;
   readonly #lookup: LeaderLookup;
+  readonly #requireCurrentLeader: RequireCurrentLeader;
   readonly #replicaLog: ReplicaLog;
   readonly #followerSide: FollowerSide;
   readonly #proposals: IsrProposals;
@@ -209,6 +212,8 @@ export class ReplicaNode {
     const { router } = options;
     const routing = router && { driver: this.driver, router, image: () => follower.image, clock, timers, onFault };
     this.gate = routing && new TransactionGate(routing);
+    const { confirmLeadership } = options;
+    this.#requireCurrentLeader = currentLeaderCheck({ leaderSide: this.leaderSide, confirmLeadership, clock, timers });
     this.#replicaLog = this.#makeReplicaLog();
     this.serving = this.#makeServing();
     this.groups = this.#makeGroups();
@@ -395,6 +400,7 @@ export class ReplicaNode {
       lookup: this.#lookup,
       driver,
       selector,
+      requireCurrentLeader: this.#requireCurrentLeader,
       confirmLeadership,
       clock,
       timers,
@@ -424,6 +430,7 @@ export class ReplicaNode {
         }),
       }),
       reads: this.#replicaLog,
+      keys: { lookup, driver, requireCurrentLeader: this.#requireCurrentLeader },
       deletion: { lookup, driver, timers, clock },
       metrics,
       producerIds: new ProducerIds(this.options.allocateProducerIds),

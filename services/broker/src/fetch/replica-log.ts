@@ -2,10 +2,11 @@
  * The broker's implementation of LogService reads. It serves from leader replicas, and also from follower replicas for
  * consumers that specify a rack.
  *
- * Each offset lookup can fail independently, with the errors of leader-lookup.ts, UNKNOWN_LEADER_EPOCH (the client
- * knows a later epoch), INVALID_REQUEST (no spec, or a negative timestamp or offset), KAFKA_STORAGE_ERROR, or
- * OFFSET_NOT_AVAILABLE (a new leader does not yet know what is committed, KIP-207; `earliest` still works). Lookups
- * find only offsets below the high watermark. With READ_COMMITTED, `latest` is the last stable offset.
+ * Each offset lookup can fail independently, with the errors of leader-lookup.ts and current-leader.ts,
+ * UNKNOWN_LEADER_EPOCH (the client knows a later epoch), INVALID_REQUEST (no spec, or a negative timestamp or offset),
+ * KAFKA_STORAGE_ERROR, or OFFSET_NOT_AVAILABLE (a new leader does not yet know what is committed, KIP-207;
+ * `earliest` still works). Lookups find only offsets below the high watermark.
+ * With READ_COMMITTED, `latest` is the last stable offset.
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
@@ -15,12 +16,14 @@ import { NO_LEADER } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { replicaErrors } from '../core/index.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
+import type { RequireCurrentLeader } from './current-leader.js';
 import { recordLag } from './record-lag.js';
 import { ReplicaReads } from './replica-reads.js';
 import type { ReplicaReadParts } from './replica-reads.js';
 
 export interface ReplicaLogParts extends ReplicaReadParts {
   readonly clock: Clock;
+  readonly requireCurrentLeader: RequireCurrentLeader;
 }
 
 const KiB = 1024;
@@ -100,6 +103,7 @@ export class ReplicaLog implements LogReads {
       if (currentLeaderEpoch > replica.leaderEpoch) {
         throw replicaErrors.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);
       }
+      if (!AT_LOG_START.has(entry.spec?.$case ?? '')) await this.parts.requireCurrentLeader(replica);
       const log = await driver.openForReading(replica);
       const found = await find(entry, isolationLevel, replica, log);
       const { offset, timestamp, leaderEpoch } = found ?? NOTHING;
@@ -121,6 +125,8 @@ export class ReplicaLog implements LogReads {
 
 /** Lookups that a leader may serve before its high watermark has reached the start of its epoch. */
 const WITHOUT_WATERMARK: ReadonlySet<string> = new Set(['earliest', 'earliestLocal', 'endOfEpoch']);
+/** Lookups that a deposed leader may serve, because its successor's records do not change them. */
+const AT_LOG_START: ReadonlySet<string> = new Set(['earliest', 'earliestLocal']);
 const NO_SPEC = 'Each entry must specify an offset to look up: earliest, latest, timestamp_ms or another spec';
 const NOTHING: TimestampAndOffset = { offset: -1, timestamp: -1, leaderEpoch: -1 };
 

@@ -9,6 +9,7 @@ import { InvariantError } from '@barnabas/common';
 import { partitionForKey } from '@barnabas/client';
 import { BarnabasError, errorToProto, toBarnabasError, toConsumed, v1 } from '@barnabas/protocol';
 import { replicaErrors } from '../core/index.js';
+import type { RequireCurrentLeader } from '../fetch/current-leader.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 
@@ -18,6 +19,7 @@ const MAX_BYTES = 1024 * 1024;
 export interface KeyReading {
   readonly lookup: LeaderLookup;
   readonly driver: ReplicaDriver;
+  readonly requireCurrentLeader: RequireCurrentLeader;
 }
 
 export async function readKey(request: v1.ReadKeyRequest, access: KeyReading): Promise<v1.ReadKeyResponse> {
@@ -32,13 +34,14 @@ export async function readKey(request: v1.ReadKeyRequest, access: KeyReading): P
 
 async function read(
   { topic, partition: requested, key, offset, maxRecords, isolationLevel }: v1.ReadKeyRequest,
-  { lookup, driver }: KeyReading,
+  { lookup, driver, requireCurrentLeader }: KeyReading,
 ): Promise<v1.ReadKeyResponse> {
   if (offset < 0 || maxRecords < 0) {
     throw new BarnabasError('INVALID_REQUEST', 'offset and max_records must not be negative');
   }
   const partition = requested ?? partitionForKey(key, lookup.topic(topic).partitions.length);
   const replica = lookup.partition({ topic, partition });
+  await requireCurrentLeader(replica);
   const log = await driver.openLog(replica);
   // Otherwise a client might not see its own writes.
   if (replica.isHighWatermarkBehindEpoch) throw replicaErrors.offsetNotAvailable(replica);

@@ -10,6 +10,7 @@ import type { RunOptions, Scenario } from '../kernel/report.js';
 import { audit } from './checks/audit.js';
 import { ClusterAdmin } from './clients/admin.js';
 import { ClusterConsumer } from './clients/consumer.js';
+import { EndOffsetReader } from './clients/end-offset-reader.js';
 import { ClusterProducer } from './clients/producer.js';
 import { Cluster } from './cluster.js';
 import { DirectedRun } from './directed/director.js';
@@ -94,6 +95,7 @@ export class ClusterRun implements ScenarioRun {
       (_, index) => new ClusterConsumer(cluster, index, () => this.#admin.isDone),
     );
     this.#nemesis = new ClusterNemesis(cluster, this.#admin);
+    new EndOffsetReader(cluster);
     new Operator(cluster, this.#admin);
   }
 

@@ -2,6 +2,7 @@
 import { BarnabasClient } from '@barnabas/client';
 import { noMetrics } from '@barnabas/common';
 import { createConnector } from '@barnabas/rpc';
+import type { Connector } from '@barnabas/rpc';
 import { Scope } from '../../kernel/scheduler.js';
 import type { Host } from '../network/host.js';
 import { simulatedLogger } from '../nodes/simulated-logger.js';
@@ -10,6 +11,7 @@ import type { ClusterEnvironment } from '../environment.js';
 export class ClientProcess {
   readonly scope: Scope;
   readonly client: BarnabasClient;
+  readonly connector: Connector;
   readonly #host: Host;
 
   constructor(
@@ -27,6 +29,7 @@ export class ClientProcess {
       logger,
       onFault: (fault) => env.fail(fault),
     });
+    this.connector = connector;
     this.client = new BarnabasClient({
       bootstrap: Array.from({ length: plan.brokers }, (_, index) => `broker-${index + 1}:7700`),
       connector,

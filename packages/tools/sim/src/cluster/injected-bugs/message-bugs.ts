@@ -36,6 +36,18 @@ export const electIneligibleReplicas: ClusterBug = {
   controllerConfig: { 'unclean.leader.election.enable': true },
 };
 
+export const trustOwnLeadership: ClusterBug = {
+  name: 'trust-own-leadership',
+  description: 'a leader without a session answers ListOffsets without asking its followers',
+  caughtBy: ['end-offset'],
+  needs: ['leaderWithoutControllers', 'isolation'],
+  onReceive: ({ method, isRequest, message, to }, context) => {
+    const node = method === 'ListOffsets' && isRequest ? context.nodeOf(to) : undefined;
+    if (node !== undefined) node.leaderSide.confirmLeadership = () => true;
+    return message;
+  },
+};
+
 function agreeing({ part }: internal.LeaderPart): internal.LeaderPart {
   if (part?.$case !== 'position' || part.position.answer?.$case !== 'diverging') return { part };
   return { part: { ...part, position: { ...part.position, answer: { $case: 'agreed', agreed: {} } } } };
