@@ -30,6 +30,7 @@ import { RoutedShares, SubscribeMetrics, SubscribeService, TransactService } fro
 import { NodeRouting } from '@barnabas/api/routing';
 import { brokerConfigEntries, logDirectories } from './config.js';
 import type { BrokerConfig } from './config.js';
+import { orderCoordinatorWrites } from './coordinator-writes.js';
 import type { Assignor } from './group/core/index.js';
 import { loadAssignors } from './group/assignor-modules.js';
 import { groupService } from './group/group-service.js';
@@ -276,7 +277,7 @@ class Broker implements Role {
       }),
       telemetry({ source, clock, metrics }),
       historyService({ source, connector, interBrokerListener, history: this.#history }),
-    ];
+    ].map((registration) => orderCoordinatorWrites(registration, { clock, nodeId, source }));
   }
 
   #requireServing(): Serving {

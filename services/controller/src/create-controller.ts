@@ -21,6 +21,7 @@ import {
 } from '@barnabas/raft';
 import type { RaftConfig, RaftNode } from '@barnabas/raft';
 import type { BoundAddress, Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
+import { orderWrites } from '@barnabas/rpc';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
 import { settingsOf } from './config.js';
@@ -28,6 +29,7 @@ import type { ControllerConfig } from './config.js';
 import type { FirstUser } from './core/index.js';
 import { prepareFirstStart } from './first-start.js';
 import { adminService } from './handlers/admin-service.js';
+import { ADMIN_WRITES } from './handlers/admin-writes.js';
 import { controllerService } from './handlers/controller-service.js';
 import { registerMetrics } from './metrics.js';
 import { membershipOf } from './membership.js';
@@ -107,7 +109,11 @@ class ControllerRole implements Role {
       ...environment,
       recoveryEpoch: () => this.#fence.epoch,
     });
-    const admin = adminService(this.#runtime, options.connector);
+    const admin = orderWrites(
+      adminService(this.#runtime, options.connector),
+      { clock: options.environment.clock, nodeId: options.config['node.id'] },
+      ADMIN_WRITES,
+    );
     this.services = [controllerService(this.#runtime, this.#fence), admin, this.#quorum.service];
     registerMetrics(environment.metrics, this.#runtime);
   }

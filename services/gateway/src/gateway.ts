@@ -12,6 +12,7 @@ import { BUILD_VERSION } from '@barnabas/common/build-info';
 import { formatAddress } from '@barnabas/common/config';
 import { BatchForwarder } from '@barnabas/client/internals';
 import { deferred, InvariantError } from '@barnabas/common';
+import type { Timer } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { NamedAddress } from '@barnabas/common/config';
 import { startHttpServer } from '@barnabas/common/node';
@@ -31,7 +32,7 @@ import {
 import type { CallerAccess, MetadataService, PortAccess } from '@barnabas/api';
 import { ProduceHandler, WriteBudget } from '@barnabas/api/log';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { service } from '@barnabas/rpc';
+import { service, watchPauses } from '@barnabas/rpc';
 import type { BoundAddress, Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
 import {
   RoutedShares,
@@ -121,6 +122,7 @@ class GatewayRole implements Gateway {
   readonly #shares: RoutedShares;
   readonly #edges: readonly Edge[];
   readonly #localServer: LocalServer | undefined;
+  #pauses: Timer | undefined;
   #http: HttpServer | undefined;
   #notReady: string | undefined = 'starting';
   #stopping: Promise<void> | undefined;
@@ -294,6 +296,7 @@ class GatewayRole implements Gateway {
 
   async start(bound: BoundAddress): Promise<void> {
     this.#follower.failed.catch((error: unknown) => this.#fail(error));
+    this.#pauses = watchPauses(this.#environment.clock, this.#environment.timers);
     this.#follower.start(describeSelf(bound));
     // Serve HTTP while metadata loads, so that health probes reach the gateway from the start.
     const http = this.#options.isEmbedded === true ? undefined : await this.#serveHttp();
@@ -348,6 +351,7 @@ class GatewayRole implements Gateway {
 
   async #stop(graceMs: number): Promise<void> {
     this.#notReady = 'stopping';
+    this.#pauses?.cancel();
     await this.#stopEdges((edge) => edge.stop?.(graceMs));
     this.#localServer?.close();
     this.#subscribe.stop(stopping());

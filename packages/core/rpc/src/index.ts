@@ -53,3 +53,6 @@ export type { KerberosContext, KerberosLibrary } from './sasl/kerberos-library.j
 export { pemsIn } from './tls/pem.js';
 export { copyContext } from './call-context.js';
 export { claimedGroups } from './sasl/token-groups.js';
+export { COORDINATOR_HEADER, forwardWrite, watchPauses } from './write-order/forward-write.js';
+export { orderWrites } from './write-order/ordered-writes.js';
+export type { WriteTarget, WriteTargets } from './write-order/ordered-writes.js';

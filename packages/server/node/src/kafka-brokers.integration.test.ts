@@ -1,8 +1,11 @@
 /** Brokers with Kafka listeners: a Kafka client discovers the brokers and connects directly to the leaders. */
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { formatAddress } from '@barnabas/common/config';
+import { coordinatorPartition, KafkaWriter, v1 } from '@barnabas/protocol';
 import { Kafka, logLevel, Partitioners } from 'kafkajs';
 import { until } from '../../../../test/support/until.js';
 import { reservePorts } from '../../../../test/support/ports.js';
@@ -21,6 +24,7 @@ async function start(id: number, { config, ...rest }: Pick<NodeOptions, 'roles' 
     config: {
       'node.id': id,
       'group.initial.rebalance.delay.ms': 0,
+      'offsets.topic.num.partitions': 3,
       'broker.rack': `rack-${id}`,
       ...config,
     },
@@ -131,4 +135,28 @@ test('a client that keeps its producer epoch across transactions can write them 
   const [offsets] = await admin.fetchOffsets({ groupId: 'transferred', topics: ['accounts'] });
   expect(offsets?.partitions.find(({ partition }) => partition === 0)?.offset).toBe('4');
   await Promise.all([consumer.disconnect(), producer.disconnect(), admin.disconnect()]);
+}, 60_000);
+
+test('a broker rejects a commit for another coordinator, unless that one has no Kafka listener', async () => {
+  const admin = kafka.admin();
+  await admin.connect();
+  await admin.createTopics({ topics: [{ topic: 'late' }] });
+  await admin.fetchOffsets({ groupId: 'late', topics: ['late'] });
+  const { topics } = await admin.fetchTopicMetadata({ topics: ['__consumer_offsets'] });
+  await admin.disconnect();
+  /** Sends OffsetCommit version 2 to broker 1, for a group that the given broker coordinates. */
+  const commit = async (coordinator: number): Promise<number> => {
+    const partition = topics[0]?.partitions.find(({ replicas }) => replicas[0] === coordinator)?.partitionId;
+    const group = 'abcdefghij'.split('').find((id) => coordinatorPartition(id, 3) === partition) ?? '';
+    const header = new KafkaWriter().int16(8).int16(2).int32(0).string('test');
+    const member = header.string(group).int32(-1).string('').int64(-1);
+    const request = member.int32(1).string('late').int32(1).int32(0).int64(5).string('').build();
+    const socket = connect(ports[0] ?? 0, '127.0.0.1');
+    socket.write(Buffer.concat([new KafkaWriter().int32(request.length).build(), request]));
+    const [response] = (await once(socket, 'data')) as [Buffer];
+    socket.destroy();
+    return response.readInt16BE(response.length - 2);
+  };
+  for (const coordinator of [1, 3]) await until(async () => (await commit(coordinator)) === 0);
+  expect(await commit(2)).toBe(v1.ErrorCode.NOT_COORDINATOR);
 }, 60_000);

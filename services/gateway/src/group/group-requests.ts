@@ -15,14 +15,14 @@ import { GroupCalls } from '@barnabas/client/internals';
 import type { ClusterRouter, GroupCallOptions, WholeGroupClient } from '@barnabas/client/internals';
 import { timeToTry } from '@barnabas/api/log';
 import { BarnabasError, errorFromProto, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
-import { peerHost } from '@barnabas/rpc';
+import { forwardWrite, peerHost } from '@barnabas/rpc';
 import type { CallContext, CallOptions, Handlers } from '@barnabas/rpc';
 
 export interface GroupRequestParts {
   readonly router: ClusterRouter;
 }
 
-type Context = Pick<CallContext, 'timeoutMs' | 'signal' | 'peer'> & Partial<Pick<CallContext, 'caller'>>;
+type Context = Pick<CallContext, 'timeoutMs' | 'signal' | 'peer'> & Partial<Pick<CallContext, 'caller' | 'headers'>>;
 type UnaryMethods = Omit<Handlers<typeof v1.GroupServiceDefinition>, 'subscribe'>;
 
 const MAX_GROUPS = 10_000;
@@ -39,7 +39,7 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
     },
     commitOffsets: (request, context) =>
       callCoordinator(router, request.groupId, context, emptyResults, (client, options) =>
-        client.commitOffsets(request, options),
+        client.commitOffsets(request, isOrdered(request) ? { ...options, headers: {} } : options),
       ),
     fetchOffsets: (request, context) =>
       callCoordinator(router, request.groupId, context, emptyOffsets, (client, options) =>
@@ -111,6 +111,11 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
   };
 }
 
+/** Whether the coordinator orders the commit by its rewinds and offsets, however late it is. */
+function isOrdered({ memberId, offsets }: v1.CommitOffsetsRequest): boolean {
+  return memberId !== '' && offsets.every(({ replaces }) => replaces !== true);
+}
+
 interface ResponseWithError {
   readonly error?: v1.Error | undefined;
 }
@@ -124,9 +129,11 @@ async function callCoordinator<T extends ResponseWithError>(
   send: (client: WholeGroupClient, options: CallOptions) => Promise<T>,
 ): Promise<T> {
   try {
-    return await new GroupCalls(router, groupId).call(
-      (client, options) => send(client as WholeGroupClient, options),
-      optionsOf(context),
+    return await forwardWrite(router.environment.clock, context, (headers) =>
+      new GroupCalls(router, groupId).call(
+        (client, options) => send(client as WholeGroupClient, { ...options, headers: headers() }),
+        optionsOf(context),
+      ),
     );
   } catch (error) {
     return errorResponse(errorToProto(toBarnabasError(error)));

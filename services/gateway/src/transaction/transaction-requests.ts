@@ -8,12 +8,13 @@
 import { callLeaders, callTransactionCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { forwardWrite } from '@barnabas/rpc';
 import type { CallContext, CallOptions, Channel, Handlers, ServiceClient } from '@barnabas/rpc';
 import type { TransactService } from '@barnabas/api/subscribe';
 import { timeToTry } from '@barnabas/api/log';
 
 type Stub = ServiceClient<typeof v1.TransactionServiceDefinition>;
-type Context = Pick<CallContext, 'timeoutMs'>;
+type Context = Pick<CallContext, 'timeoutMs' | 'headers'>;
 
 export function transactionRequests(
   router: ClusterRouter,
@@ -27,8 +28,10 @@ export function transactionRequests(
     send: (stub: Stub, options: CallOptions) => Promise<T>,
   ): Promise<T> => {
     try {
-      return await callTransactionCoordinator(router, transactionalId, timeToTry(context), (channel, options) =>
-        send(stubOf(channel), options),
+      return await forwardWrite(router.environment.clock, context, (headers) =>
+        callTransactionCoordinator(router, transactionalId, timeToTry(context), (channel, options) =>
+          send(stubOf(channel), { ...options, headers: headers() }),
+        ),
       );
     } catch (thrown) {
       return errorResponse(errorToProto(toBarnabasError(thrown)));

@@ -3,7 +3,7 @@
  * partition and group on the broker that hosts it. Otherwise gateways act as the brokers, and divide the partitions and
  * groups among themselves (gateway-nodes.ts).
  *
- * A node with a Kafka listener accepts every request, and forwards those that it cannot serve locally. Data on a broker
+ * A node with a Kafka listener forwards the requests that clients cannot send to the right broker. Data on a broker
  * without a Kafka listener is therefore read and written through another broker, and all nodes advertise the same one.
  */
 import type { Address } from '@barnabas/common/config';

@@ -22,6 +22,7 @@ import type { SeenSequences } from '../transactions/moved-producers.js';
 import { rejectMessages, WITH_BATCHES } from '../produce/legacy-messages.js';
 import { Producing } from '../produce/producing.js';
 import type { ClusterView } from '../cluster/cluster-view.js';
+import { coordinatorChannel } from '../cluster/coordinator-channel.js';
 import type { ShareMembers } from '../share-groups/share-members.js';
 import { ShareSessions } from '../share-groups/share-sessions.js';
 import { StreamsMembers } from '../groups/streams-members.js';
@@ -184,7 +185,8 @@ export class KafkaConnection {
     const admitted = this.authentication.admitted(clientId);
     if (this.#session?.admitted === admitted) return this.#session;
     this.#endSession();
-    const { channel, ownChannel } = admitted;
+    const { ownChannel } = admitted;
+    const channel = coordinatorChannel(admitted.channel, this.parts.cluster);
     const offsets = new GroupOffsets(
       () => channel.client(v1.GroupServiceDefinition),
       () => channel.client(v1.LogServiceDefinition),

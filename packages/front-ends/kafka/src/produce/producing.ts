@@ -167,6 +167,15 @@ export class Producing {
   async #sendKept(channel: Channel, terms: Terms, part: Part): Promise<void> {
     if (part.arrived === undefined) return;
     part.result = await this.#keptBatches.write(part.arrived, async (records) => {
+      const { cluster } = this.ports;
+      const { topic, partition } = part;
+      // The client may have aborted since it sent this batch, which would then join its next transaction.
+      if (cluster.isDirect(topic, partition) && cluster.newLeader(topic, partition) !== undefined) {
+        throw new BarnabasError(
+          'NOT_LEADER_OR_FOLLOWER',
+          `Another broker leads ${topic}-${partition}. Refresh metadata and retry.`,
+        );
+      }
       const sent: Part = { ...part, records };
       await this.#send(channel, terms, [sent]);
       if (sent.result instanceof BarnabasError) throw sent.result;

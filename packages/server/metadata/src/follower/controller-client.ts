@@ -13,6 +13,7 @@ import { Backoff } from '@barnabas/common';
 import type { Clock, Logger, Random, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { BarnabasError, internal, toBarnabasError, v1 } from '@barnabas/protocol';
+import { forwardWrite } from '@barnabas/rpc';
 import type { CallOptions, Caller, Channel, Connector, MessageStream, ServiceClient } from '@barnabas/rpc';
 import { ADMIN_CALLS, forControllerCalls } from '../admin/admin-calls.js';
 import type { ControllerMethod } from '../admin/admin-calls.js';
@@ -180,13 +181,14 @@ export class ControllerClient {
 
   #admin(method: ControllerMethod, request: never, options: ControllerCallOptions | undefined): Promise<unknown> {
     const { repeatable = false } = ADMIN_CALLS[method];
-    const headers = options?.headers ?? {};
-    const send = (channel: Channel, o: CallOptions): Promise<unknown> =>
-      adminOf(channel)[method](request, { ...o, headers });
-    return this.#call(
-      { what: v1.AdminServiceDefinition.methods[method].name, repeatable, quorumWaitMs: ADMIN_QUORUM_WAIT_MS, send },
-      options,
-    );
+    return forwardWrite(this.options.clock, {}, (headers) => {
+      const send = (channel: Channel, o: CallOptions): Promise<unknown> =>
+        adminOf(channel)[method](request, { ...o, headers: { ...options?.headers, ...headers() } });
+      return this.#call(
+        { what: v1.AdminServiceDefinition.methods[method].name, repeatable, quorumWaitMs: ADMIN_QUORUM_WAIT_MS, send },
+        options,
+      );
+    });
   }
 
   async #call<Res>(call: Call<Res>, options: ControllerCallOptions = {}): Promise<Res> {

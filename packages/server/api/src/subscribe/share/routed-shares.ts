@@ -9,6 +9,7 @@ import { callCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { FORWARDED_HEADERS, isForwarded } from '../../forwarding.js';
 import { BarnabasError, SHARE_GROUP_STATE_TOPIC, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { forwardWrite } from '@barnabas/rpc';
 import type { CallContext, CallOptions, Handlers, ServiceClient } from '@barnabas/rpc';
 import { ShareRelay } from './share-relay.js';
 
@@ -87,11 +88,17 @@ export class RoutedShares {
     context: CallContext,
     send: (stub: Stub, options: CallOptions) => Promise<T>,
   ): Promise<T | { readonly error: v1.Error }> {
-    const forwarded = { headers: FORWARDED_HEADERS, onBehalfOf: context.caller };
+    const { router } = this.parts;
     try {
       const place = { topic: SHARE_GROUP_STATE_TOPIC, id: groupId };
-      return await callCoordinator(this.parts.router, place, timeToTry(context), (channel, options) =>
-        send(channel.client(v1.ShareServiceDefinition), { ...options, ...forwarded }),
+      return await forwardWrite(router.environment.clock, context, (headers) =>
+        callCoordinator(router, place, timeToTry(context), (channel, options) =>
+          send(channel.client(v1.ShareServiceDefinition), {
+            ...options,
+            headers: { ...FORWARDED_HEADERS, ...headers() },
+            onBehalfOf: context.caller,
+          }),
+        ),
       );
     } catch (error) {
       return { error: errorToProto(toBarnabasError(error)) };
