@@ -13,7 +13,7 @@
  * takes only its own partition offline.
  */
 import { BUILD_VERSION } from '@barnabas/common/build-info';
-import { deferred } from '@barnabas/common';
+import { ClusterClock, deferred } from '@barnabas/common';
 import { openLogDisks } from '@barnabas/log';
 import { LogReaders } from '@barnabas/api/log';
 import { configuredBroker } from '@barnabas/metadata';
@@ -121,6 +121,7 @@ class Broker implements Role {
   readonly failed: Promise<never>;
   readonly #failure = deferred<never>();
   readonly #environment: Environment;
+  readonly #clock: ClusterClock;
   readonly #metrics: BrokerMetrics;
   readonly #tenants: TenantMeter;
   readonly #history: BrokerHistory;
@@ -151,9 +152,18 @@ class Broker implements Role {
     const nodeId = config['node.id'];
     const controllers = ControllerDirectory.of(config);
     const logger = options.environment.logger.child({ role: 'broker', nodeId });
-    const { clock, timers, random, metrics } = options.environment;
+    const { timers, random, metrics } = options.environment;
+    const clock = new ClusterClock({ clock: options.environment.clock, logger });
+    this.#clock = clock;
+    metrics.sampled(
+      {
+        name: 'barnabas_clock_suspect',
+        help: "1 while the broker's system clock has jumped or differs from the cluster's, which suspends time-based deletion.",
+      },
+      () => Number(clock.isSuspect),
+    );
     const configured = configuredBroker(nodeId, brokerConfigEntries(config));
-    this.#environment = { ...options.environment, logger };
+    this.#environment = { ...options.environment, logger, clock };
     this.failed = this.#failure.promise;
     // The program that runs the role awaits `failed`. If nothing does, the rejection must not crash the process.
     this.failed.catch(() => {});
@@ -455,6 +465,7 @@ class Broker implements Role {
       fullReplicas: () => this.#node?.fullReplicas() ?? [],
       haveAllDisksFailed: () => this.#node?.logs.identity?.haveAllFailed === true,
       disks: () => this.#node && disks.next(this.#node.logs),
+      clusterClock: this.#clock,
       heartbeatIntervalMs: config['broker.heartbeat.interval.ms'],
       registrationTimeoutMs: config['initial.broker.registration.timeout.ms'],
       clock,

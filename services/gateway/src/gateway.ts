@@ -11,7 +11,7 @@ import { hostname } from 'node:os';
 import { BUILD_VERSION } from '@barnabas/common/build-info';
 import { formatAddress } from '@barnabas/common/config';
 import { BatchForwarder } from '@barnabas/client/internals';
-import { deferred, InvariantError } from '@barnabas/common';
+import { ClusterClock, deferred, InvariantError } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { NamedAddress } from '@barnabas/common/config';
@@ -42,6 +42,7 @@ import {
   TransactService,
 } from '@barnabas/api/subscribe';
 import { NodeRouting, ReadBuffers } from '@barnabas/api/routing';
+import { ClockCheck } from './cluster/clock-check.js';
 import { GatewaySet } from './cluster/gateway-set.js';
 import type { SetMember } from './cluster/gateway-set.js';
 import type { GatewayConfig } from './config.js';
@@ -76,6 +77,8 @@ export interface GatewayOptions {
   readonly callers?: CallerAccess | undefined;
   /** If absent, HTTP is served without TLS. */
   readonly httpTls?: HttpTls | undefined;
+  /** Whether to compare the clock with the brokers', and to use their time for timestamps if it is wrong. */
+  readonly checksClock?: boolean;
   /** If true, the gateway opens no port and is reachable only through `services`. */
   readonly isEmbedded?: boolean;
   /** Security settings for edge ports. Default: the same as for HTTP. */
@@ -99,6 +102,8 @@ export interface Gateway extends Role {
   setOf(member: SetMember): GatewaySet;
 }
 
+const CLOCK_CHECK_TIMEOUT_MS = 5000;
+
 export function createGateway(options: GatewayOptions): Gateway {
   return new GatewayRole(options);
 }
@@ -108,6 +113,7 @@ class GatewayRole implements Gateway {
   readonly services: readonly ServiceRegistration[];
   readonly #options: GatewayOptions;
   readonly #environment: Environment;
+  readonly #clockCheck: ClockCheck | undefined;
   readonly #failure: Deferred<never> = deferred<never>();
   readonly #controller: ControllerClient;
   readonly #follower: MetadataFollower;
@@ -131,7 +137,9 @@ class GatewayRole implements Gateway {
     const { config, connector, interBrokerListener } = options;
     const toControllers = options.controllers ?? connector;
     const logger = options.environment.logger.child({ role: 'gateway' });
-    const environment = { ...options.environment, logger };
+    const checkedClock =
+      options.checksClock === true ? new ClusterClock({ clock: options.environment.clock, logger }) : undefined;
+    const environment = { ...options.environment, logger, clock: checkedClock ?? options.environment.clock };
     const { clock, timers, random } = environment;
     const controllers = ControllerDirectory.of(config);
     this.#options = options;
@@ -168,6 +176,7 @@ class GatewayRole implements Gateway {
     });
     options.onMetadata?.(this.#follower);
     const { view, router } = this.#routing;
+    this.#clockCheck = checkedClock && this.#makeClockCheck(checkedClock);
     this.#follower.addPublisher(view);
     this.#follower.addPublisher(this.#metadataService.publisher);
 
@@ -307,6 +316,7 @@ class GatewayRole implements Gateway {
     this.#http = http;
     await this.#follower.ready;
     if (this.#stopping !== undefined) throw stopping();
+    this.#clockCheck?.start();
     const callers = this.#options.callers ?? this.#options.console;
     for (const edge of this.#edges) {
       if (this.#localServer !== undefined && callers !== undefined) await edge.start?.(this.#localServer, callers);
@@ -316,6 +326,22 @@ class GatewayRole implements Gateway {
     if (http === undefined) return;
     const { clusterId } = this.#follower.image;
     this.#environment.logger.info('Started gateway', { clusterId, httpPort: http.port });
+  }
+
+  #makeClockCheck(clock: ClusterClock): ClockCheck {
+    const { view, router } = this.#routing;
+    return new ClockCheck({
+      clock,
+      timers: this.#environment.timers,
+      brokers: () => [...this.#follower.image.brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => id),
+      timeOf: async (brokerId) => {
+        const address = view.broker(brokerId)?.address;
+        if (address === undefined) return undefined;
+        const request = { topics: [], allowAutoTopicCreation: false, brokersOnly: true };
+        const metadata = router.channel(address).client(v1.MetadataServiceDefinition);
+        return (await metadata.getMetadata(request, { timeoutMs: CLOCK_CHECK_TIMEOUT_MS })).timeMs;
+      },
+    });
   }
 
   async #serveHttp(): Promise<HttpServer> {
@@ -352,6 +378,7 @@ class GatewayRole implements Gateway {
   async #stop(graceMs: number): Promise<void> {
     this.#notReady = 'stopping';
     this.#pauses?.cancel();
+    this.#clockCheck?.stop();
     await this.#stopEdges((edge) => edge.stop?.(graceMs));
     this.#localServer?.close();
     this.#subscribe.stop(stopping());

@@ -1,6 +1,7 @@
 export * from './assert.js';
 export * from './backoff.js';
 export * from './binary-search.js';
+export * from './cluster-clock.js';
 export * from './concurrency-limit.js';
 export * from './deferred.js';
 export * from './destruction.js';

@@ -5,6 +5,13 @@ export interface Clock {
   now(): number;
   /** Milliseconds from an arbitrary origin, which never decrease. For timeouts and durations. */
   monotonic(): number;
+  /** The time by which data expires, if that can differ from `now`. Use it through `expiryNow`. */
+  expiryNow?(): number;
+}
+
+/** The time for all time-based deletion. It is 0, at which nothing has expired, while the clock is not trusted. */
+export function expiryNow(clock: Clock): number {
+  return clock.expiryNow?.() ?? clock.now();
 }
 
 export interface Timer {

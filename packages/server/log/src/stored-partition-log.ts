@@ -628,7 +628,11 @@ export class StoredPartitionLog implements PartitionLog {
 
   #encodedSegmentEnd(now: number): Buffer {
     const { producers, transactions } = this.#state;
-    producers.expire(now, this.environment.limits.producerIdExpirationMs, transactions);
+    producers.expire(
+      Math.min(now, this.environment.clock.expiryNow?.() ?? now),
+      this.environment.limits.producerIdExpirationMs,
+      transactions,
+    );
     return encodeSegmentEnd(this.#state.closeSegment(this.#compaction.mayMergeSegments ? 1 : SUMMARIES));
   }
 

@@ -565,6 +565,7 @@ function gatewaySetup(parts: NodeParts): RoleSetup {
     portSetting: '--port',
     create: () => {
       made.gateway = createGateway({
+        checksClock: true,
         config: roleConfig,
         environment,
         connector,

@@ -2,6 +2,7 @@
  * Compacts the replicas of topics with cleanup.policy=compact: every log.cleaner.backoff.ms, the dirtiest first, and no
  * faster than log.cleaner.io.max.bytes.per.second. @barnabas/log decides what is due and does the work.
  */
+import { expiryNow } from '@barnabas/common';
 import { BYTES_PER_KEY, KeyMap } from '@barnabas/log';
 import type { CompactionInput, PartitionLog } from '@barnabas/log';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
@@ -59,7 +60,7 @@ export class LogCleaner {
 
   #inputOf(partition: ReplicaPartition): CompactionInput {
     return {
-      now: this.options.clock.now(),
+      now: expiryNow(this.options.clock),
       highWatermark: partition.lastStableOffset,
       followersEndOffset: () => followersEndOffset(partition),
     };
@@ -76,6 +77,7 @@ export class LogCleaner {
       const maxBytes = job.isAlone ? maxMapBytes : maxMapBytes * SIDE_MAP_SHARE;
       const result = await log.compact({
         ...input,
+        timestampMs: this.options.clock.now(),
         keys: new KeyMap(Math.min(maxBytes, Math.ceil((plan.to - plan.from) * MAP_SLACK) * BYTES_PER_KEY)),
         pace: (bytes) => this.#pacer.take(bytes).then(job.progressed),
         isOver: () => this.task.isStopped,

@@ -2,6 +2,7 @@
  * Applies retention.ms and retention.bytes to every replica, every log.retention.check.interval.ms. A follower takes its log
  * start from the leader, but closes its own segments and removes expired records around delayed ones.
  */
+import { expiryNow } from '@barnabas/common';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 import type { CleanupLogs } from './cleanup-logs.js';
 import { PartitionTask } from './partition-task.js';
@@ -18,7 +19,7 @@ export function retentionTask(options: RetentionOptions): PartitionTask {
     const log = await logs.open(partition);
     if (log === undefined) return 'done';
     const { topic, highWatermark, isLeader } = partition;
-    const result = await log.applyRetention({ now: clock.now(), highWatermark, isFollower: !isLeader });
+    const result = await log.applyRetention({ now: expiryNow(clock), highWatermark, isFollower: !isLeader });
     if (isLeader) logs.reportLogStart(partition, log);
     if (result.deletedSegments > 0) {
       logger.debug('Deleted segments that exceeded retention', { topic, partition: partition.partition, ...result });

@@ -6,6 +6,7 @@
  * After tiered storage is disabled, objects expire with retention, or immediately with remote.log.delete.on.disable.
  * The objects of a deleted topic are removed. @barnabas/log (tier/) decides what may be copied and dropped.
  */
+import { expiryNow } from '@barnabas/common';
 import type { Metrics } from '@barnabas/common';
 import type { LogTier, PartitionLog, RemoteStore, TopicPartition } from '@barnabas/log';
 import type { ImageChanges } from '@barnabas/metadata';
@@ -152,7 +153,7 @@ export class Tiering {
       if (isLeader) copied = await tier.copy({ maxOffset, maxBytes: STEP_BYTES, pace: throttle });
     } finally {
       // Run even if uploads fail: segments already in remote storage can still be removed locally, or expire.
-      const dropped = await tier.applyLocalRetention({ now: clock.now(), highWatermark: partition.highWatermark });
+      const dropped = await tier.applyLocalRetention({ now: expiryNow(clock), highWatermark: partition.highWatermark });
       if (dropped.droppedSegments > 0) {
         logger.debug('Deleted local segments that exceeded local retention', {
           topic,

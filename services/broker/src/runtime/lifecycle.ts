@@ -12,7 +12,7 @@
  * Protocol: docs/protocols/metadata.md.
  */
 import { deferred } from '@barnabas/common';
-import type { Clock, Deferred, Logger, Random, Timer, Timers } from '@barnabas/common';
+import type { Clock, ClusterClock, Deferred, Logger, Random, Timer, Timers } from '@barnabas/common';
 import type { LogManager } from '@barnabas/log';
 import { announcedFeatures, randomUuid } from '@barnabas/metadata';
 import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
@@ -53,6 +53,8 @@ export interface LifecycleOptions {
   readonly haveAllDisksFailed?: () => boolean;
   /** The state of the disks, for the heartbeats in which it is due. */
   readonly disks?: () => internal.DiskReports | undefined;
+  /** Heartbeats compare it with the clocks of the other nodes. */
+  readonly clusterClock?: Pick<ClusterClock, 'systemNow' | 'compare'>;
   readonly heartbeatIntervalMs: number;
   readonly registrationTimeoutMs: number;
   readonly clock: Clock;
@@ -269,6 +271,7 @@ export class BrokerLifecycle {
       wantShutDown: this.#leaving,
       ...(usages.length > 0 && { tenants: { usages } }),
       ...(disks && { disks }),
+      ...(this.options.clusterClock && { timeMs: this.options.clusterClock.systemNow() }),
       ...(full.length > 0 && { fullReplicas: { topics: full } }),
       ...(this.options.haveAllDisksFailed?.() === true && { haveAllDisksFailed: true }),
       ...(this.#restores && { diskGeneration: this.#restores.generation }),
@@ -277,6 +280,7 @@ export class BrokerLifecycle {
     try {
       const response = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
       if (response.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
+      this.options.clusterClock?.compare(response.clocks ?? { readings: [], awaited: 0 }, sentAtMs);
       tenants?.setFullTenants(response.fullTenants?.names ?? []);
       if (response.shouldShutDown) this.#left.resolve();
       this.#watch(request.brokerEpoch);

@@ -27,6 +27,7 @@ export * from './reassignment-control.js';
 export * from './replica-assignment.js';
 export * from './replica-placement.js';
 export type * from './settings.js';
+export { ClockReadings } from './clock-readings.js';
 export { describeTenants } from './tenant-control.js';
 export * from './tenant-usage.js';
 export * from './metadata-timeline.js';

@@ -109,6 +109,7 @@ async function brokerHeartbeat(
   const broker = runtime.cluster.registered(image, request.brokerId, request.brokerEpoch);
   // The heartbeat counts from its arrival, however long the response takes.
   runtime.sessions.recordContact(broker, request.metadataOffset, now);
+  runtime.clocks.recordHeartbeat(broker.id, request.timeMs, now);
   runtime.tenants.recordHeartbeat(broker.id, request.tenants?.usages ?? []);
   if (request.disks !== undefined) runtime.healer.history.disks.set(broker.id, request.disks.disks);
   runtime.full.recordHeartbeat(broker.id, request.fullReplicas?.topics ?? [], request.haveAllDisksFailed);
@@ -119,7 +120,13 @@ async function brokerHeartbeat(
   );
   runtime.watchSessions();
   const names = runtime.tenants.full(image);
-  return { ...response, metadataOffset: image.offset, ...(names.length > 0 && { fullTenants: { names } }) };
+  const clocks = runtime.clocks.othersOf(broker, image.brokers.values(), runtime.readClock(), runtime.now());
+  return {
+    ...response,
+    metadataOffset: image.offset,
+    ...(request.timeMs !== undefined && { clocks }),
+    ...(names.length > 0 && { fullTenants: { names } }),
+  };
 }
 
 async function alterPartition(

@@ -20,6 +20,7 @@ import {
   DEFAULT_HEALING,
   FullReplicas,
   GatewayLeases,
+  ClockReadings,
   TenantUsage,
   Timeline,
   TopicControl,
@@ -64,6 +65,7 @@ export class ControllerRuntime implements StateMachine {
   readonly cluster: ClusterControl;
   readonly topics: TopicControl;
   readonly tenants = new TenantUsage();
+  readonly clocks = new ClockReadings();
   readonly full = new FullReplicas();
   readonly gateways = new GatewayLeases();
   readonly feeds: MetadataFeeds;
@@ -173,6 +175,11 @@ export class ControllerRuntime implements StateMachine {
     return this.options.environment.clock.monotonic();
   }
 
+  /** The system clock of this controller, which must be the active one. */
+  readClock(): { nodeId: number; timeMs: number } {
+    return { nodeId: this.quorum.leaderId, timeMs: Math.round(this.options.environment.clock.now()) };
+  }
+
   submit<R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number, key?: string): Promise<R> {
     return this.#queue.submit(decide, timeoutMs, key);
   }
@@ -279,6 +286,7 @@ export class ControllerRuntime implements StateMachine {
     this.#queue.activate(term);
     this.sessions.activate(this.timeline.committed, this.now());
     this.tenants.forget();
+    this.clocks.forget();
     this.full.forget();
     const clusterId = this.#clusterId;
     // The queue is empty, so these run in order and before any client request.

@@ -232,7 +232,9 @@ export class LogCompaction {
       const endOffset = this.#hold === undefined ? Math.min(to, kept.delayedAt) : this.cleanedTo;
       const untilMs = Math.min(kept.delayedUntilMs, this.#hold?.untilMs ?? Infinity);
       if (untilMs !== Infinity) this.#hold = { compactedTo: to, untilMs };
-      await this.#remember(afterPass(this.checkpoint, { endOffset, atMs: options.now }, kept.tombstoneAt));
+      await this.#remember(
+        afterPass(this.checkpoint, { endOffset, atMs: options.timestampMs ?? options.now }, kept.tombstoneAt),
+      );
       return true;
     });
   }

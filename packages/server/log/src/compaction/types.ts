@@ -2,6 +2,7 @@
 import type { KeyMap } from './key-map.js';
 
 export interface CompactionInput {
+  /** The time by which records expire (`expiryNow`). */
   readonly now: number;
   /** The last stable offset if the log has transactions, so that undecided records are never compacted. */
   readonly highWatermark: number;
@@ -20,6 +21,8 @@ export interface CompactionPlan {
 }
 
 export interface CompactOptions extends CompactionInput {
+  /** The time of this pass, from which delete.retention.ms counts. Defaults to `now`. */
+  readonly timestampMs?: number;
   /** The offset map to clear and fill. No other compaction may use it concurrently. */
   readonly keys: KeyMap;
   /** Throttles I/O: resolves when this many more bytes may be read or written. */

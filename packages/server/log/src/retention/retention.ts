@@ -22,6 +22,7 @@ export interface RetentionView {
 }
 
 export interface RetentionInput {
+  /** The time by which records expire (`expiryNow`). */
   readonly now: number;
   readonly highWatermark: number;
   /** A follower takes its log start from the leader, and does the rest of retention itself. */

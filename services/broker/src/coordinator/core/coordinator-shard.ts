@@ -21,6 +21,13 @@ export interface Now {
   readonly monotonicMs: number;
   /** For timestamps that are persisted. */
   readonly wallMs: number;
+  /** The time by which stored state expires (`expiryNow`). Defaults to `wallMs`. */
+  readonly expiryMs?: number;
+}
+
+/** Whether state from `sinceMs` has outlived its retention. It never has while the clock is not trusted. */
+export function hasExpired(sinceMs: number, retentionMs: number, now: Now): boolean {
+  return (now.expiryMs ?? now.wallMs) - sinceMs >= retentionMs;
 }
 
 /** `Extra` is additional data that a shard returns to its runtime along with the response. */

@@ -20,6 +20,7 @@
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
+import { hasExpired } from '../../coordinator/core/coordinator-shard.js';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey, TopicPartitionId } from '../../coordinator/core/partition-key.js';
@@ -228,7 +229,7 @@ export function deleteOffsets(
  */
 export function expireOffsets(plan: Plan, groupId: string, now: Now, context: AssignmentContext): void {
   for (const deleted of plan.findIncludingDeleted(groupId)?.deletedTopics.values() ?? []) {
-    if (now.wallMs - deleted.commitTimestampMs < context.settings.offsetsRetentionMs) continue;
+    if (!hasExpired(deleted.commitTimestampMs, context.settings.offsetsRetentionMs, now)) continue;
     plan.add(offsetTombstone(groupId, deleted));
   }
   const group = plan.find(groupId);
@@ -242,7 +243,7 @@ export function expireOffsets(plan: Plan, groupId: string, now: Now, context: As
       continue;
     }
     const since = Math.max(committed.commitTimestampMs, group.emptySinceMs);
-    if (now.wallMs - since < context.settings.offsetsRetentionMs) continue;
+    if (!hasExpired(since, context.settings.offsetsRetentionMs, now)) continue;
     if (!isSubscribedTo(group, committed, context)) plan.add(offsetTombstone(groupId, committed));
   }
   expireTransactions(plan, groupId, now);
@@ -252,7 +253,7 @@ export function expireOffsets(plan: Plan, groupId: string, now: Now, context: As
     remainingGroup.members.size + remainingGroup.offsets.size + remainingGroup.transactions.size > 0
   )
     return;
-  if (now.wallMs - remainingGroup.emptySinceMs >= context.settings.offsetsRetentionMs)
+  if (hasExpired(remainingGroup.emptySinceMs, context.settings.offsetsRetentionMs, now))
     plan.add(...groupTombstones(remainingGroup));
 }
 

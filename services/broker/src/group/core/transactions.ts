@@ -11,6 +11,7 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
+import { hasExpired } from '../../coordinator/core/coordinator-shard.js';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../coordinator/core/partition-key.js';
@@ -112,7 +113,7 @@ export function unstable(): BarnabasError {
 /** Forgets producers that have had nothing pending for a day. */
 export function expireTransactions(plan: Plan, groupId: string, now: Now): void {
   for (const [producerId, { offsets, updatedMs }] of plan.find(groupId)?.transactions ?? []) {
-    if (offsets.length === 0 && now.wallMs - updatedMs >= PRODUCER_EXPIRATION_MS)
+    if (offsets.length === 0 && hasExpired(updatedMs, PRODUCER_EXPIRATION_MS, now))
       plan.add(transactionTombstone(groupId, producerId));
   }
 }

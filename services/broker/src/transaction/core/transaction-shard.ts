@@ -22,6 +22,7 @@
 import { InvariantError } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal } from '@barnabas/protocol';
+import { hasExpired } from '../../coordinator/core/coordinator-shard.js';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { fromTopicPartitions, parsePartitionKey, toTopicPartitions } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../coordinator/core/partition-key.js';
@@ -484,7 +485,7 @@ export class TransactionShard {
     if (now.monotonicMs >= this.#nextExpiryCheck) {
       this.#nextExpiryCheck = now.monotonicMs + EXPIRY_CHECK_MS;
       for (const [transactionalId, { state, updatedMs }] of this.#ids) {
-        if (!IDLE.has(state) || now.wallMs - updatedMs < this.settings.idExpirationMs) continue;
+        if (!IDLE.has(state) || !hasExpired(updatedMs, this.settings.idExpirationMs, now)) continue;
         records.push({ transactionalId, value: undefined });
       }
     }

@@ -135,7 +135,11 @@ export interface BrokerHeartbeatRequest {
     | number
     | undefined;
   /** The state of the broker's disks. Sent every few seconds, and absent in the other heartbeats. */
-  disks?: DiskReports | undefined;
+  disks?:
+    | DiskReports
+    | undefined;
+  /** The broker's system time in milliseconds since the Unix epoch. Absent from earlier releases. */
+  timeMs?: number | undefined;
 }
 
 /** Wraps a list so that it can be absent. */
@@ -185,6 +189,10 @@ export interface BrokerHeartbeatResponse {
   /** Tenants that have reached their storage limit; leaders reject their writes. Absent if there are none. */
   fullTenants?:
     | TenantNames
+    | undefined;
+  /** The clocks with which the broker compares its own. Absent if the request has no time_ms. */
+  clocks?:
+    | OtherClocks
     | undefined;
   /** The metadata log lacks records that the broker has applied: the broker must restart. Absent: false. */
   isMetadataOlder?: boolean | undefined;
@@ -551,6 +559,22 @@ export interface GatewayHeartbeatResponse {
   leaving: GatewayAddress[];
   /** The controller has been receiving heartbeats for less than 3 seconds, so the list may be incomplete. */
   partial: boolean;
+}
+
+/** The system clocks of the active controller and of the other brokers. */
+export interface OtherClocks {
+  /** One for each machine, except the broker's own. */
+  readings: ClockReading[];
+  /** The number of brokers whose first heartbeat to this controller is expected soon. */
+  awaited: number;
+}
+
+/** A node's system clock. */
+export interface ClockReading {
+  /** The node id (node.id). */
+  nodeId: number;
+  /** Its time at the moment of the response, in milliseconds since the Unix epoch. */
+  timeMs: number;
 }
 
 /** The disks of a broker. */
@@ -1019,6 +1043,7 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     diskGeneration: undefined,
     recoveryEpoch: undefined,
     disks: undefined,
+    timeMs: undefined,
   };
 }
 
@@ -1056,6 +1081,9 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.disks !== undefined) {
       DiskReports.encode(message.disks, writer.uint32(130).fork()).ldelim();
+    }
+    if (message.timeMs !== undefined) {
+      writer.uint32(320).int64(message.timeMs);
     }
     return writer;
   },
@@ -1144,6 +1172,13 @@ export const BrokerHeartbeatRequest = {
 
           message.disks = DiskReports.decode(reader, reader.uint32());
           continue;
+        case 40:
+          if (tag !== 320) {
+            break;
+          }
+
+          message.timeMs = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1175,6 +1210,7 @@ export const BrokerHeartbeatRequest = {
     message.disks = (object.disks !== undefined && object.disks !== null)
       ? DiskReports.fromPartial(object.disks)
       : undefined;
+    message.timeMs = object.timeMs ?? undefined;
     return message;
   },
 };
@@ -1422,6 +1458,7 @@ function createBaseBrokerHeartbeatResponse(): BrokerHeartbeatResponse {
     shouldShutDown: false,
     metadataOffset: undefined,
     fullTenants: undefined,
+    clocks: undefined,
     isMetadataOlder: undefined,
   };
 }
@@ -1442,6 +1479,9 @@ export const BrokerHeartbeatResponse = {
     }
     if (message.fullTenants !== undefined) {
       TenantNames.encode(message.fullTenants, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.clocks !== undefined) {
+      OtherClocks.encode(message.clocks, writer.uint32(322).fork()).ldelim();
     }
     if (message.isMetadataOlder !== undefined) {
       writer.uint32(48).bool(message.isMetadataOlder);
@@ -1491,6 +1531,13 @@ export const BrokerHeartbeatResponse = {
 
           message.fullTenants = TenantNames.decode(reader, reader.uint32());
           continue;
+        case 40:
+          if (tag !== 322) {
+            break;
+          }
+
+          message.clocks = OtherClocks.decode(reader, reader.uint32());
+          continue;
         case 6:
           if (tag !== 48) {
             break;
@@ -1518,6 +1565,9 @@ export const BrokerHeartbeatResponse = {
     message.metadataOffset = object.metadataOffset ?? undefined;
     message.fullTenants = (object.fullTenants !== undefined && object.fullTenants !== null)
       ? TenantNames.fromPartial(object.fullTenants)
+      : undefined;
+    message.clocks = (object.clocks !== undefined && object.clocks !== null)
+      ? OtherClocks.fromPartial(object.clocks)
       : undefined;
     message.isMetadataOlder = object.isMetadataOlder ?? undefined;
     return message;
@@ -3777,6 +3827,118 @@ export const GatewayHeartbeatResponse = {
     message.alive = object.alive?.map((e) => GatewayAddress.fromPartial(e)) || [];
     message.leaving = object.leaving?.map((e) => GatewayAddress.fromPartial(e)) || [];
     message.partial = object.partial ?? false;
+    return message;
+  },
+};
+
+function createBaseOtherClocks(): OtherClocks {
+  return { readings: [], awaited: 0 };
+}
+
+export const OtherClocks = {
+  encode(message: OtherClocks, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.readings) {
+      ClockReading.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.awaited !== 0) {
+      writer.uint32(16).int32(message.awaited);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): OtherClocks {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseOtherClocks();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.readings.push(ClockReading.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.awaited = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<OtherClocks>): OtherClocks {
+    return OtherClocks.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OtherClocks>): OtherClocks {
+    const message = createBaseOtherClocks();
+    message.readings = object.readings?.map((e) => ClockReading.fromPartial(e)) || [];
+    message.awaited = object.awaited ?? 0;
+    return message;
+  },
+};
+
+function createBaseClockReading(): ClockReading {
+  return { nodeId: 0, timeMs: 0 };
+}
+
+export const ClockReading = {
+  encode(message: ClockReading, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.nodeId !== 0) {
+      writer.uint32(8).int32(message.nodeId);
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(16).int64(message.timeMs);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ClockReading {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseClockReading();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.nodeId = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.timeMs = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ClockReading>): ClockReading {
+    return ClockReading.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ClockReading>): ClockReading {
+    const message = createBaseClockReading();
+    message.nodeId = object.nodeId ?? 0;
+    message.timeMs = object.timeMs ?? 0;
     return message;
   },
 };
