@@ -90,7 +90,7 @@ test('cancelling a reassignment restores the original replicas', () => {
   expect(placement()).toBe('1,2 + -');
 });
 
-test('cancelling a reassignment is rejected if no in-sync replica would remain, unless unclean elections are enabled', () => {
+test('cancelling a reassignment is rejected if no in-sync replica would remain, even if unclean elections are enabled', () => {
   move(3, 4);
   core.alterPartition('a', 0, [1, 3]);
   expireBroker(1);
@@ -100,8 +100,18 @@ test('cancelling a reassignment is rejected if no in-sync replica would remain, 
   expect(placement()).toBe('3,4,1,2 +3,4 -1,2');
   const config = { resourceType: 1, resourceName: 'a', key: 'unclean.leader.election.enable', value: 'true' };
   core.write({ record: { $case: 'config', config } });
-  expect(cancel()).toBe(0);
-  expect([placement(), core.show('a')]).toEqual(['1,2 + -', 'leader 2 at 2, isr 2']);
+  expect(cancel()).toBe('INVALID_REPLICA_ASSIGNMENT');
+  expect(core.show('a')).toBe('leader 3 at 1, isr 3');
+});
+
+test('cancelling a reassignment does not drop the only running replica for an eligible one that is down', () => {
+  const config = { resourceType: 1, resourceName: 'a', key: 'min.insync.replicas', value: '2' };
+  core.write({ record: { $case: 'config', config } });
+  move(3, 4);
+  core.alterPartition('a', 0, [1, 3]);
+  expireBroker(1);
+  expect(core.show('a')).toMatch(/isr 3, el\w+ 1/);
+  expect(cancel()).toBe('INVALID_REPLICA_ASSIGNMENT');
 });
 
 test('a failed target broker blocks a reassignment until it returns or is replaced', () => {

@@ -12,6 +12,7 @@
  * decommissioning; or no remaining replica would have every record), INVALID_REPLICATION_FACTOR (the request forbids
  * changing it), NO_REASSIGNMENT_IN_PROGRESS.
  */
+import { decideDestruction, partitionDataId } from '@barnabas/common';
 import type { ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
@@ -21,7 +22,7 @@ import type { Decision, Unit } from './decision.js';
 import { PartitionElections, checkReplicationServed } from './leader-election.js';
 import type { PartitionAt } from './leader-election.js';
 import { isReassigning, sameMembers, targetOf } from './partition-change.js';
-import type { Assignment, PartitionEvent } from './partition-change.js';
+import type { Assignment } from './partition-change.js';
 import { checkPartitionCount, namedPartitions, partitionNamed } from './partition-names.js';
 import { checkDistinct, checkMayTakeReplicas } from './replica-assignment.js';
 
@@ -156,21 +157,31 @@ function change(
   partitionRef: PartitionAt,
   assignment: Assignment,
 ): internal.MetadataRecord | undefined {
-  return elections.change(partitionRef, { assignment, ...electionFor(elections, partitionRef, assignment) });
+  checkRemainingReplicas(elections, partitionRef, assignment);
+  return elections.change(partitionRef, { assignment });
 }
 
 /**
- * Returns the election, if any, needed to put one of the new replicas in the ISR. Throws INVALID_REPLICA_ASSIGNMENT.
+ * Brokers delete the replicas that an assignment drops, so one that remains must have all committed records, even if
+ * the topic allows unclean elections. Throws INVALID_REPLICA_ASSIGNMENT.
  */
-function electionFor(
-  elections: PartitionElections,
+function checkRemainingReplicas(
+  { brokerStates }: PartitionElections,
   { topic, number, partition }: PartitionAt,
   { replicas }: Assignment,
-): Pick<PartitionEvent, 'election'> {
-  const { isr, eligibleLeaderReplicas, offlineReplicas } = partition;
-  if ([...isr, ...eligibleLeaderReplicas].some((id) => replicas.includes(id))) return {};
-  const canLead = replicas.some((id) => elections.brokerStates.serves(id) && !offlineReplicas.includes(id));
-  if (canLead && elections.rulesOf(topic).isUncleanAllowed()) return { election: 'unclean' };
+): void {
+  const dropped = partition.replicas.filter((id) => !replicas.includes(id));
+  if (dropped.length === 0) return;
+  const hasLost = (id: number): boolean => partition.lostReplicas?.some(({ brokerId }) => brokerId === id) === true;
+  const holders = [...partition.isr, ...partition.eligibleLeaderReplicas].filter((id) => !hasLost(id));
+  // A broker that is down may never return with its disk, so it does not replace a complete replica.
+  const mustBeUp = dropped.some((id) => holders.includes(id));
+  const id = partitionDataId({ topicId: topic.id, partition: number });
+  const copies = holders
+    .filter((holder) => replicas.includes(holder) && (!mustBeUp || brokerStates.isUp(holder)))
+    .map((holder) => ({ holder: `broker ${holder}`, id }));
+  const target = { kind: 'replica', name: `${topic.name}-${number}`, id } as const;
+  if (decideDestruction(target, { kind: 'held-elsewhere', copies }).verdict === 'destroy') return;
   throw new BarnabasError(
     'INVALID_REPLICA_ASSIGNMENT',
     `Partition ${number} of topic ${topic.name} would be left on brokers ${replicas.join(', ')}, none of which is known to have all its records. Wait until one of them is in sync.`,
