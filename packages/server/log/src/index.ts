@@ -1,4 +1,4 @@
-export { CHECKPOINTS } from './directories/checkpoints.js';
+export { CHECKPOINTS, readLogOwner } from './directories/checkpoints.js';
 export type { DiskIdentity } from './directories/disk-identity.js';
 export { dumpLog, partitionOfDirectory } from './recovery/dump-log.js';
 export type { DumpedEntry, DumpOptions } from './recovery/dump-log.js';
@@ -6,6 +6,7 @@ export { BYTES_PER_KEY, KeyMap } from './compaction/key-map.js';
 export type * from './compaction/types.js';
 export type * from './key-index/types.js';
 export * from './log-config.js';
+export { destructionTarget } from './log-destruction.js';
 export { isDatabaseOfLog } from './directories/log-directory.js';
 export { offlineLogStores } from './directories/log-journal.js';
 export { DEFAULT_LOG_LIMITS } from './log-limits.js';

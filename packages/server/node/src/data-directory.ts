@@ -87,7 +87,8 @@ function acquireLock(root: string): ProcessLock {
   }
 }
 
-function assertSameIdentity(root: string, stored: Identity | undefined, claimed: Identity): void {
+/** Throws if the data in `root` belongs to another cluster or node. */
+export function assertSameIdentity(root: string, stored: Identity | undefined, claimed: Identity): void {
   if (stored === undefined) return;
   const { clusterId } = stored;
   if (clusterId !== undefined && claimed.clusterId !== undefined && clusterId !== claimed.clusterId) {

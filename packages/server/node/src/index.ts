@@ -5,6 +5,7 @@ export type { NamedUser } from './initial-users.js';
 export { listenerConfig, nodeConfig } from './listener-config.js';
 export { NodeLogLevel } from './log-level.js';
 export { readNodeConfig } from './node-config.js';
+export type { NodeConfig } from './node-config.js';
 export { layersOf } from './node-flags.js';
 export type { NodeFlags } from './node-flags.js';
 export { readyReport } from './startup-report.js';

@@ -481,6 +481,17 @@ async function checkOwner(
   );
 }
 
+/** Reads which cluster and node a log directory belongs to, without changing it. Throws StoreError. */
+export async function readLogOwner(
+  factory: StoreFactory,
+  directory: string,
+): Promise<{ readonly clusterId: string; readonly nodeId: number } | undefined> {
+  const store = await factory.openReadOnly(`${directory}/${CHECKPOINTS}`);
+  const found = await store.get(OWNER_KEY).finally(() => store.close());
+  const { clusterId, nodeId } = ((found && parsed(found)) ?? {}) as Readonly<Record<string, unknown>>;
+  return typeof clusterId === 'string' && typeof nodeId === 'number' ? { clusterId, nodeId } : undefined;
+}
+
 function directoryFailure(directory: string, error: unknown): Error {
   if (!(error instanceof StoreError)) return error instanceof Error ? error : new Error(String(error));
   const reason =

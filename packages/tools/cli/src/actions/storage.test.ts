@@ -1,6 +1,8 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
+import { openLogManager } from '@barnabas/log';
 import { run } from '../test-kit/captured-terminal.js';
 
 let root: string;
@@ -67,6 +69,28 @@ test('storage format gives a joining controller a new directory id, and can read
   writeFileSync(file, 'node.id: 5\ncontroller.quorum.bootstrap.servers: 127.0.0.1:7800\n');
   expect((await format('five', '--config', file, '--no-initial-controllers')).code).toBe(0);
   expect(await infoOf('five')).toMatchObject({ nodeId: 5, directoryId: expect.stringMatching(/^\S{22}$/) as string });
+});
+
+test('storage format does not claim a directory whose partition logs belong to another cluster', async () => {
+  const time = new VirtualTime();
+  const environment = { clock: time, timers: time, logger: silentLogger, metrics: noMetrics };
+  const logs = await openLogManager({
+    ...environment,
+    directory: pathOf('used/broker'),
+    clusterId: OTHER_CLUSTER_ID,
+    nodeId: 1,
+  });
+  await logs.close();
+  for (const flags of [['--standalone'], ['--role', 'broker']])
+    expect((await format('used', ...flags)).err).toContain(`belongs to cluster ${OTHER_CLUSTER_ID}`);
+  expect(existsSync(pathOf('used/meta/meta.properties'))).toBe(false);
+});
+
+test('an interrupted storage format can be inspected and repeated', async () => {
+  await format('one', '--role', 'broker');
+  mkdirSync(pathOf('one/controller'));
+  expect(await infoOf('one')).toMatchObject({ directoryId: null });
+  expect((await format('one', '--standalone')).code).toBe(0);
 });
 
 test('formatting a broker directory stores only the broker’s identity', async () => {

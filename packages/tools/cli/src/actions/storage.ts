@@ -9,12 +9,14 @@ import { formatAddress } from '@barnabas/common/config';
 import { systemRandom } from '@barnabas/common/node';
 import { acceptControllerLoss, controllerIdentity, formatController } from '@barnabas/controller';
 import type { ControllerConfig, FirstUser } from '@barnabas/controller';
+import { readLogOwner } from '@barnabas/log';
 import { generateClusterId } from '@barnabas/node/cluster-id';
-import { openDataDirectory, readIdentity } from '@barnabas/node/data-directory';
+import { assertSameIdentity, openDataDirectory, readIdentity } from '@barnabas/node/data-directory';
 import { storesWith } from '@barnabas/node/encryption';
 import type { KeysFlag } from '@barnabas/node/encryption';
 import { chooseRoles, layersOf, parseFirstUser, readNodeConfig, toFirstUser, writeFirstUsers } from '@barnabas/node';
-import type { NamedUser, NodeFlags, RoleName } from '@barnabas/node';
+import type { NamedUser, NodeConfig, NodeFlags, RoleName } from '@barnabas/node';
+import { StoreError } from '@barnabas/store';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
 import { passwordsFrom } from './users.js';
@@ -53,6 +55,7 @@ export const format: Action<FormatFlags> = async (context, _args, flags) => {
     const isNew = directory.identity === undefined;
     // Validate before claiming the directory, so that an error leaves it unchanged.
     const initialVoters = config.controller === undefined ? [] : initialVotersOf(config.controller, flags);
+    if (directory.identity?.clusterId === undefined) await checkOwnersOfData(directory.path, config, flags.clusterId);
     directory.claim({ clusterId: flags.clusterId, nodeId: config.nodeId });
     const formatted =
       config.controller === undefined
@@ -85,6 +88,27 @@ export const format: Action<FormatFlags> = async (context, _args, flags) => {
     directory.release();
   }
 };
+
+/**
+ * A broker that was started without a cluster id stores it only with its logs. Claiming its directory for another
+ * cluster would keep it from starting again.
+ */
+async function checkOwnersOfData(root: string, config: NodeConfig, clusterId: string): Promise<void> {
+  const stores = storesWith(config.node['encryption.keys.location']);
+  const pathsOf = (key: string): string[] =>
+    [config.given.get(key)?.value].flat().flatMap((value) => (typeof value === 'string' ? value.split(',') : []));
+  const owners = await Promise.all([
+    ...pathsOf('metadata.log.dir').map((log) => controllerIdentity(stores, log).catch(ignoreMissing)),
+    ...[...pathsOf('log.dir'), ...pathsOf('log.dirs')].map((logs) => readLogOwner(stores, logs).catch(ignoreMissing)),
+  ]);
+  for (const owner of owners) assertSameIdentity(root, owner, { clusterId, nodeId: config.nodeId });
+}
+
+/** An interrupted format can leave a directory without a database. */
+function ignoreMissing(error: unknown): undefined {
+  if (error instanceof StoreError && error.kind === 'not-found') return undefined;
+  throw error;
+}
 
 /** Hashed before anything is written. */
 async function firstUsersOf(
@@ -165,7 +189,9 @@ export const info: Action<DirectoryFlags> = async (context, _args, flags) => {
   const root = path.resolve(flags.dataDir);
   const node = readIdentity(root);
   const log = path.join(root, 'controller');
-  const controller = existsSync(log) ? await controllerIdentity(storesWith(flags.encryptionKeys), log) : undefined;
+  const controller = existsSync(log)
+    ? await controllerIdentity(storesWith(flags.encryptionKeys), log).catch(ignoreMissing)
+    : undefined;
   if (node === undefined && controller === undefined) {
     throw new CliError(`${root} is not formatted. Run "barnabas storage format", or start a node, which formats it.`);
   }

@@ -1,0 +1,42 @@
+/** Applies the rule for destroying data to parts of one log. Protocol: docs/protocols/destruction.md */
+import { decideDestruction, partitionDataId } from '@barnabas/common';
+import type {
+  DataKind,
+  DestructionPermit,
+  DestructionReason,
+  DestructionRule,
+  DestructionTarget,
+  OffsetBounds,
+} from '@barnabas/common';
+import { nameOf } from './storage-errors.js';
+import type { TopicPartition } from './types.js';
+
+/** Describes a partition's data, by default all of it. */
+export function destructionTarget(kind: DataKind, log: TopicPartition, bounds: OffsetBounds = {}): DestructionTarget {
+  return { kind, name: nameOf(log), id: partitionDataId(log), ...bounds };
+}
+
+export interface OffsetSpan {
+  readonly baseOffset: number;
+  readonly endOffset: number;
+}
+
+/** Data for which there is no permit stays in the log, and is considered again in the next run. */
+export class LogDestruction {
+  constructor(
+    private readonly log: TopicPartition,
+    private readonly rule: DestructionRule,
+  ) {}
+
+  permit(span: OffsetSpan, reason: DestructionReason, kind: DataKind = 'records'): DestructionPermit | undefined {
+    const target = destructionTarget(kind, this.log, { startOffset: span.baseOffset, endOffset: span.endOffset });
+    const decision = decideDestruction(target, reason);
+    return decision.verdict === 'destroy' ? this.rule.record(decision) : undefined;
+  }
+
+  /** The checkpointed log start offset is the durable form of DeleteRecords and of retention's decisions. */
+  permitBelow(checkpointedStart: number, span: OffsetSpan, kind?: DataKind): DestructionPermit | undefined {
+    const scope = { id: partitionDataId(this.log), endOffset: checkpointedStart };
+    return this.permit(span, { kind: 'requested', request: 'the log start offset', scope }, kind);
+  }
+}
