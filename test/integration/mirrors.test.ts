@@ -2,6 +2,7 @@
  * In-process clusters that mirror each other: identical batches and offsets, groups that resume at their committed
  * offsets, promotion, and failback.
  */
+import { readdirSync } from 'node:fs';
 import { readShareGroupState } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';
 import { Nodes, readAll, until } from '../support/nodes';
@@ -163,6 +164,8 @@ test('bidirectional mirrors use topic prefixes, and a mirror follows a truncated
   // A reader that started before the truncation would wait for records that are gone.
   await until(async () => (await endOf(east, 'west.clicks')) === 9);
   expect(await readAll(east, 'west.clicks', 1)).toEqual(await readAll(north, 'clicks', 1));
+  const files = readdirSync(nodes.directory('east'), { recursive: true });
+  expect(files).toContainEqual(expect.stringMatching(/west\.clicks-0\..*\.aside-\d+$/));
 }, 180_000);
 
 test('a cluster link does not mirror excluded topics and configs', async () => {

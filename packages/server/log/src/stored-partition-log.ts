@@ -11,7 +11,7 @@
  * verification) run one at a time. Appends and reads do not wait for them.
  */
 import { assert, EventQueue } from '@barnabas/common';
-import type { Clock, Logger, Timers } from '@barnabas/common';
+import type { Clock, DestructionRule, Logger, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { KeyValueStore, NewSeal } from '@barnabas/store';
 import { planFollowerAppend, planLeaderAppend } from './append/append-plan.js';
@@ -28,6 +28,7 @@ import { keyAt } from './segments/keys.js';
 import { rollingConfig } from './log-config.js';
 import type { LogConfig } from './log-config.js';
 import type { LogMetrics } from './log-metrics.js';
+import { LogDestruction } from './log-destruction.js';
 import { LogHealth } from './log-health.js';
 import { LogReader } from './read/log-reader.js';
 import { LogStart } from './retention/log-start.js';
@@ -75,6 +76,7 @@ export interface LogEnvironment {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly metrics: LogMetrics;
+  readonly rule: DestructionRule;
   readonly limits: LogLimits;
   readonly store: StoreHandle;
   readonly tail: LogTail;
@@ -168,8 +170,12 @@ export class StoredPartitionLog implements PartitionLog {
       tier: () => this.tier,
       writtenTo: () => this.stableEndOffset,
     });
+    const destruction = new LogDestruction(partition, environment.rule);
     this.tier = new StoredLogTier(
       {
+        destruction,
+        logger: environment.logger,
+        checkpointedStart: () => this.#start.checkpointed,
         log: partition,
         remote: environment.remote,
         store: environment.store,
@@ -185,6 +191,7 @@ export class StoredPartitionLog implements PartitionLog {
     );
     this.#compaction = new LogCompaction(
       {
+        destruction,
         store: environment.store,
         state: () => this.#state,
         config: () => this.currentConfig,
@@ -213,6 +220,7 @@ export class StoredPartitionLog implements PartitionLog {
     });
     this.#start = new LogStart(
       {
+        destruction,
         store: environment.store,
         state: () => this.#state,
         config: () => this.#rollConfig,

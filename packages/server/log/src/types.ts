@@ -2,7 +2,7 @@
  * The partition log's interface to brokers. It uses Kafka's terms, and every …EndOffset is exclusive.
  * For the layout, recovery and invariants, see docs/protocols/partition-log.md.
  */
-import type { Clock, Logger, Metrics, Timers } from '@barnabas/common';
+import type { Clock, DestructionPermit, DestructionRule, Logger, Metrics, Timers } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
@@ -294,7 +294,9 @@ export interface RemoteSegments {
   segments(log: TopicPartition): Promise<readonly RemoteSegment[]>;
   /** Returns undefined if the builder is empty. */
   copy(log: TopicPartition, builder: SegmentBuilder): Promise<RemoteSegment | undefined>;
-  delete(segment: RemoteSegment): Promise<void>;
+  delete(segment: RemoteSegment, permit: DestructionPermit): Promise<void>;
+  /** Whether the object exists and ends with an intact index. */
+  isComplete(segment: RemoteSegment): Promise<boolean>;
   /** Returns up to `maxBytes` of verified batches, but at least one, starting with the one that contains the offset. */
   read(segment: RemoteSegment, offset: number, maxBytes?: number): Promise<readonly Buffer[]>;
 }
@@ -362,6 +364,8 @@ export interface DeleteLogOptions {
 /** All logs of one broker. They share the directory lock, the limit on open databases and the tail cache. */
 export interface LogManager {
   readonly directory: string;
+  /** Reports to this broker's log and metrics. */
+  readonly rule: DestructionRule;
   /** Opens and recovers a log, creating it if necessary. Returns the same instance while the log is open. */
   openLog(partition: TopicPartition, config: LogConfig, options?: OpenLogOptions): Promise<PartitionLog>;
   /** The log if it is open here. */

@@ -26,7 +26,7 @@ function setUp(config: Partial<LogConfig>, { isLeader = true, hasRemote = true, 
   const log = { tier, logStartOffset: 0, deleteRecordsBefore: async (offset: number) => (log.logStartOffset = offset) };
   const offsets = { logEndOffset: 50, highWatermark: 50, lastStableOffset: 50 };
   const leading = isLeader ? { followers: () => [{ logStartOffset: 25 }] } : undefined;
-  const partition = { topic: 't', partition: 0, isLeader, leading, log: { kind: 'online' }, ...offsets };
+  const partition = { topic: 't', topicId: 'T', partition: 0, isLeader, leading, log: { kind: 'online' }, ...offsets };
   const driver = {
     partitions: () => [partition],
     openedLog: () => log,

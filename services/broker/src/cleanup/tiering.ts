@@ -6,8 +6,9 @@
  * After tiered storage is disabled, objects expire with retention, or immediately with remote.log.delete.on.disable.
  * The objects of a deleted topic are removed. @barnabas/log (tier/) decides what may be copied and dropped.
  */
-import { expiryNow } from '@barnabas/common';
-import type { Metrics } from '@barnabas/common';
+import { DestructionRule, expiryNow } from '@barnabas/common';
+import type { DestructionPermit, DestructionReason, Metrics, SetAsideDecision } from '@barnabas/common';
+import { destructionTarget } from '@barnabas/log';
 import type { LogTier, PartitionLog, RemoteStore, TopicPartition } from '@barnabas/log';
 import type { ImageChanges } from '@barnabas/metadata';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
@@ -48,9 +49,11 @@ export class Tiering {
   readonly #epochs = new WeakMap<ReplicaPartition, number>();
   readonly #withoutObjects = new WeakSet<ReplicaPartition>();
   /** Deleted partitions whose objects are to be removed in the next run. */
-  readonly #deleted = new Set<TopicPartition>();
+  readonly #deleted = new Map<TopicPartition, DestructionPermit>();
+  readonly #rule: DestructionRule;
 
   constructor(private readonly options: TieringOptions) {
+    this.#rule = new DestructionRule(options);
     this.#pacer = new Pacer(options.maxBytesPerSecond, options);
     this.task = new PartitionTask({
       ...options,
@@ -78,23 +81,33 @@ export class Tiering {
     void this.task.stop();
   }
 
-  /** Acts only on records that delete a topic: a snapshot that lacks one may be damaged. */
+  /** Deletes objects only for records that delete a topic: a snapshot that lacks one may be damaged. */
   metadataChanged({ removedTopics, isSnapshot = false }: ImageChanges): void {
-    if (isSnapshot || this.options.remote === undefined) return;
+    if (this.options.remote === undefined) return;
     for (const { id: topicId, name: topic, partitions } of removedTopics.values()) {
+      const reason: DestructionReason = isSnapshot
+        ? { kind: 'unknown', detail: 'a metadata snapshot lacks the topic' }
+        : { kind: 'requested', request: 'DeleteTopics', scope: { id: topicId } };
       partitions.forEach(({ replicas }, partition) => {
         if (!replicas.includes(this.options.nodeId)) return;
         const log = { topic, topicId, partition };
+        const decision = this.#rule.decide(destructionTarget('tiered-objects', log), reason);
+        if (decision.verdict === 'set-aside') return void this.#reportKept(log, decision);
         // Repeat the deletion in the next run, because an upload may be in flight.
-        this.#deleted.add(log);
-        this.#removeObjects(log);
+        this.#deleted.set(log, decision);
+        this.#removeObjects(log, decision);
       });
     }
   }
 
-  #removeObjects(log: TopicPartition): void {
-    this.options.remote?.deleteAll(log).catch((error: unknown) => {
-      this.#deleted.add(log);
+  async #reportKept(log: TopicPartition, decision: SetAsideDecision): Promise<void> {
+    const objects = await this.options.remote?.segments(log).catch(() => undefined);
+    if (objects?.length !== 0) this.#rule.reportSetAside(decision, `the objects whose names contain ${log.topicId}`);
+  }
+
+  #removeObjects(log: TopicPartition, permit: DestructionPermit): void {
+    this.options.remote?.deleteAll(log, permit).catch((error: unknown) => {
+      this.#deleted.set(log, permit);
       this.options.logger.warn('Failed to remove the objects of a deleted topic from remote storage', {
         action: `check remote storage; removal is retried until the broker stops, after which you must delete the objects whose names contain ${log.topicId}`,
         topic: log.topic,
@@ -115,7 +128,7 @@ export class Tiering {
     const { logs, remote } = this.options;
     const deleted = [...this.#deleted];
     this.#deleted.clear();
-    for (const log of deleted) this.#removeObjects(log);
+    for (const [log, permit] of deleted) this.#removeObjects(log, permit);
     const isCopied = (partition: ReplicaPartition): boolean => this.#modeOf(partition) === 'copy';
     const selected = await logs.select((partition) => {
       if (isCopied(partition)) return true;
@@ -188,7 +201,15 @@ export class Tiering {
       this.options.logs.reportLogStart(partition, log);
     }
     if (!partition.isLeader || this.#withoutObjects.has(partition)) return;
-    await remote.deleteAll(partition).finally(() => tier.leadershipMoved());
+    // The setting may have changed while the log start moved.
+    const decision = this.#rule.decide(
+      destructionTarget('tiered-objects', partition),
+      this.#modeOf(partition) === 'give-up'
+        ? { kind: 'requested', request: 'remote.log.delete.on.disable', scope: { id: partition.topicId } }
+        : { kind: 'unknown', detail: 'remote.log.delete.on.disable no longer applies' },
+    );
+    if (decision.verdict !== 'destroy') return;
+    await remote.deleteAll(partition, decision).finally(() => tier.leadershipMoved());
     this.#withoutObjects.add(partition);
   }
 

@@ -6,6 +6,7 @@
  */
 import { InvariantError, deferred, present } from '@barnabas/common';
 import type { Deferred, Logger } from '@barnabas/common';
+import { destructionTarget } from '@barnabas/log';
 import type { CopySource, LogManager, PartitionLog } from '@barnabas/log';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -102,20 +103,19 @@ export class ReplicaLogs {
     this.#modifyLog(partition, (log) => log.truncateTo(to < log.compactedTo ? Math.min(to, log.logStartOffset) : to));
   }
 
-  /** Truncates, once, the records that a mirror's source does not have. */
+  /** Sets aside and truncates, once, the records that a mirror's source does not have. */
   cut(partition: ReplicaPartition, { offset, leaderEpoch }: LogCut): void {
-    const { logs, logger } = this.options;
+    const { logs } = this.options;
     this.#modifyLog(partition, async (log) => {
       if (log.latestEpoch >= leaderEpoch || log.logEndOffset <= offset) return;
-      const { topic, partition: number, logEndOffset } = log;
-      logger.warn('Truncating mirror to the point where it diverges from its source', {
-        action:
-          'no action is needed if the source had an unclean election or this cluster has just started to follow it; the truncated records are lost',
-        topic,
-        partition: number,
-        from: offset,
-        to: logEndOffset,
-      });
+      const decision = logs.rule.decide(
+        destructionTarget('records', log, {
+          startOffset: Math.max(offset, log.logStartOffset),
+          endOffset: log.logEndOffset,
+        }),
+        { kind: 'unknown', detail: "the mirror's source does not have these records" },
+      );
+      if (decision.verdict === 'set-aside') logs.rule.reportSetAside(decision, await logs.copyAside(log, offset));
       // Lower the checkpoint first. Otherwise a crash would leave a log that ends below its high watermark, which is
       // treated as data loss.
       log.noteHighWatermark(Math.min(log.highWatermark, Math.max(offset, log.logStartOffset)));

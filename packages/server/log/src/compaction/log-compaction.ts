@@ -19,6 +19,7 @@ import type { KeyValueStore } from '@barnabas/store';
 import { tryDecodeRecords } from '../read/safe-decoding.js';
 import { keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
 import type { LogConfig } from '../log-config.js';
+import type { LogDestruction } from '../log-destruction.js';
 import type { LogState } from '../log-state.js';
 import { abortedBatches } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
@@ -36,6 +37,7 @@ import type { RecordFilter } from './segment-rewriter.js';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './types.js';
 
 export interface CompactionParts {
+  readonly destruction: LogDestruction;
   readonly store: StoreHandle;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
@@ -224,6 +226,8 @@ export class LogCompaction {
 
   /** Removes the records below `to` that the map supersedes. False if the pass is abandoned. */
   async #pass(to: number, options: CompactOptions, job: Job): Promise<boolean> {
+    const reason = { kind: 'compacted', replacedByOffset: to, committedEndOffset: options.highWatermark } as const;
+    if (this.parts.destruction.permit({ baseOffset: 0, endOffset: to }, reason) === undefined) return false;
     const { retains, kept } = this.#filter(to, options, options.keys);
     const segments = this.parts.state().segments.closed.filter(({ baseOffset }) => baseOffset < to);
     if (!(await this.#rewrite(segments, retains, job))) return false;

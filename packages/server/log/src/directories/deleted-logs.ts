@@ -3,8 +3,8 @@
  * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. The damaged
  * copies of a log are kept until the log itself is deleted.
  */
-import { ConcurrencyLimit } from '@barnabas/common';
-import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
+import { ConcurrencyLimit, expiryNow } from '@barnabas/common';
+import type { Clock, DestructionRule, Logger, Timer, Timers } from '@barnabas/common';
 import type { StoreFactory } from '@barnabas/store';
 import { failedStorage, nameOf } from '../storage-errors.js';
 import type { LogId, TopicPartition } from '../types.js';
@@ -14,6 +14,7 @@ export interface DeletedLogsOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly rule: DestructionRule;
   /** Runs the job after the log's pending open, close or delete. */
   readonly runSerialized: (log: LogId, job: () => Promise<void>) => Promise<void>;
   /** Whether the directory has a log of the partition that is neither deleted nor stray. */
@@ -28,6 +29,7 @@ export interface StrayLog extends LogId {
 }
 
 const DAY_MS = 24 * 3_600_000;
+const RECHECK_MS = 1000;
 
 export class DeletedLogs {
   readonly #timers = new Set<Timer>();
@@ -78,14 +80,19 @@ export class DeletedLogs {
   }
 
   /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
-  addStray(stray: StrayLog): void {
-    const { clock, logger, runSerialized, isStored, forgetCheckpoint } = this.options;
+  addStray(stray: StrayLog, minDelayMs = 0): void {
+    const { clock, logger, rule, runSerialized, isStored, forgetCheckpoint } = this.options;
     const locations = this.#strays.get(idOf(stray)) ?? new Set<string>();
     this.#strays.set(idOf(stray), locations.add(stray.location));
-    const leftMs = Math.max(0, stray.until - clock.now());
+    const leftMs = Math.max(minDelayMs, stray.until - clock.now());
     this.#after(Math.min(leftMs, DAY_MS), () => {
       if (!locations.has(stray.location)) return;
-      if (leftMs > DAY_MS) return this.addStray(stray);
+      const policy = 'barnabas.log.stray.delete.delay.ms';
+      const { verdict } = rule.decide(
+        { kind: 'replica', name: stray.location, id: idOf(stray) },
+        { kind: 'retention-time', policy, expiresAtMs: stray.until, nowMs: expiryNow(clock) },
+      );
+      if (verdict !== 'destroy') return this.addStray(stray, Math.max(RECHECK_MS, 2 * minDelayMs));
       locations.delete(stray.location);
       runSerialized(stray, async () => {
         await this.destroy(stray.location);

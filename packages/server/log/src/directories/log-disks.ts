@@ -7,6 +7,7 @@
  * if a directory that had logs is missing or empty, just as when a single disk is replaced. The controllers then no
  * longer rely on any data that this broker had.
  */
+import { DestructionRule } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
 import type { DiskSpace } from '@barnabas/store';
@@ -14,6 +15,7 @@ import type { Checkpoints, DirectorySet } from './checkpoints.js';
 import { DiskIdentity } from './disk-identity.js';
 import type { LogConfig } from '../log-config.js';
 import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
+import { endInterruptedMoves } from './interrupted-moves.js';
 import { LogMoves } from './log-moves.js';
 import { sampleLogs } from '../log-metrics.js';
 import { nameOf, noSuchDirectory } from '../storage-errors.js';
@@ -58,7 +60,7 @@ export async function openLogDisks(options: LogManagerOptions): Promise<LogManag
     }
     const disks = opened.map(({ checkpoints }) => checkpoints);
     const directoryId = await identify(disks, newDirectoryId);
-    await finishMoves(opened);
+    await endInterruptedMoves(opened, new DestructionRule(options));
     const managersByLog = await locateLogs(opened);
     const manager = new LogDisks(
       opened,
@@ -79,6 +81,7 @@ export async function openLogDisks(options: LogManagerOptions): Promise<LogManag
 class LogDisks implements LogManager {
   readonly directory: string;
   readonly identity: DiskIdentity;
+  readonly rule: DestructionRule;
   /** Logs that are being deleted and have not been opened again since. */
   readonly #leaving = new Set<string>();
   readonly #moves: LogMoves;
@@ -96,9 +99,10 @@ class LogDisks implements LogManager {
     private readonly managersOfLost: Map<string, StoredLogManager>,
     readonly directoryId: string | undefined,
     readonly cleanShutdownEpoch: number,
-    private readonly options: Pick<LogManagerOptions, 'logger' | 'isCordoned'>,
+    private readonly options: Pick<LogManagerOptions, 'logger' | 'metrics' | 'isCordoned'>,
   ) {
     this.directory = disks.map(({ directory }) => directory).join(',');
+    this.rule = new DestructionRule(options);
     this.identity = new DiskIdentity(disks.map(({ checkpoints }) => checkpoints));
     for (const manager of managersByLog.values()) this.#count(manager, 1);
     this.#moves = new LogMoves({
@@ -255,20 +259,6 @@ class LogDisks implements LogManager {
     return ([open, working].find(({ length }) => length > 0) ?? disks).reduce((best, disk) =>
       (this.#counts.get(disk) ?? 0) < (this.#counts.get(best) ?? 0) ? disk : best,
     );
-  }
-}
-
-/** Finishes moves that were committed before the broker stopped, by removing the stale source copies. */
-async function finishMoves(disks: readonly StoredLogManager[]): Promise<void> {
-  for (const disk of disks) {
-    const incomingMoves = await disk.checkpoints.readIncomingMoves();
-    if (incomingMoves.length === 0) continue;
-    const stored = await disk.storedLogs();
-    for (const { topicId, partition } of incomingMoves) {
-      const log = stored.find((each) => each.topicId === topicId && each.partition === partition);
-      for (const other of disks) if (other !== disk && log !== undefined) await other.removeOld(log);
-      await disk.checkpoints.endIncomingMove(topicId, partition);
-    }
   }
 }
 

@@ -219,3 +219,36 @@ test('a LevelDB log with a key index can move back and forth between directories
     rmSync(root, { recursive: true, force: true });
   }
 });
+
+/** Moves a log from /a to /b, and crashes after the first copy or before the source is removed. */
+async function crashDuringMove(step: 'copy' | 'destroy'): Promise<void> {
+  const reached = deferred<void>();
+  const hang = async (from: string, to?: string): Promise<never> => {
+    if (to !== undefined) await memory.copy(from, to);
+    reached.resolve();
+    return new Promise<never>(() => {});
+  };
+  const logs = await open(changed({ [step]: hang }));
+  await written(logs, 'a');
+  logs.moveLog(LOG, '/b');
+  await reached.promise;
+  memory.crash();
+}
+
+test('an incomplete copy is set aside if the disk of its source is lost', async () => {
+  await crashDuringMove('copy');
+  const logs = await open(memory, ['/new', '/b']);
+  expect(await memory.list('/b')).toContainEqual(expect.stringContaining('.aside-'));
+  await logs.close();
+});
+
+test('the source of a move is kept if it received records while the disk of the target was away', async () => {
+  await crashDuringMove('destroy');
+  const alone = await open(memory, ['/a']);
+  await written(alone, 'b');
+  await alone.close();
+  const logs = await open(memory);
+  expect(await readAll(await written(logs))).toEqual(['a', 'b']);
+  expect(await directoryOf(logs)).toEqual(['/a']);
+  await logs.close();
+});

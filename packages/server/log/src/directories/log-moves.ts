@@ -3,10 +3,11 @@
  *
  * A log's files are copied in rounds until little new data remains, and its users wait while the rest is copied. The
  * target directory records the start of the copy, and later its completion in one synced write. After a crash, startup
- * removes either the incomplete copy or the leftovers in the source directory.
+ * ends the move (interrupted-moves.ts).
  */
-import { EventQueue } from '@barnabas/common';
-import type { Logger } from '@barnabas/common';
+import { EventQueue, partitionDataId } from '@barnabas/common';
+import type { DestructionDecision, Logger } from '@barnabas/common';
+import { destructionTarget } from '../log-destruction.js';
 import { nameOf } from '../storage-errors.js';
 import type { StoredLogManager } from './stored-log-manager.js';
 import type { TopicPartition } from '../types.js';
@@ -28,6 +29,12 @@ export interface LogMovesOptions {
   readonly managerOf: (log: TopicPartition) => StoredLogManager | undefined;
   /** Runs the step that changes the log's directory. The log is not opened, closed or deleted meanwhile. */
   readonly handOver: (move: LogMove, step: () => Promise<void>) => Promise<void>;
+}
+
+/** The decision about the other copy of a log, while `owner` has the one that is in use. */
+function heldIn(owner: StoredLogManager, log: TopicPartition): DestructionDecision {
+  const copies = [{ holder: owner.directory, id: partitionDataId(log) }];
+  return owner.rule.decide(destructionTarget('replica', log), { kind: 'held-elsewhere', copies });
 }
 
 export class LogMoves {
@@ -76,7 +83,7 @@ export class LogMoves {
       await this.options.handOver(move, () => from.handOver(log, to, signal));
     } catch (error) {
       if (from.isUndecided(log)) throw error;
-      await to.dropIncomingMove(log);
+      await to.dropIncomingMove(log, heldIn(from, log));
       // The log was deleted in the meantime.
       if (this.options.managerOf(log) !== from) return;
       throw error;
@@ -84,7 +91,7 @@ export class LogMoves {
     const facts = { partition: nameOf(log), from: from.directory, to: to.directory };
     this.options.logger.info('Moved a partition log to another directory', facts);
     try {
-      await from.removeOld(log);
+      await from.removeCopy(log, heldIn(to, log));
       await to.checkpoints.endIncomingMove(log.topicId, log.partition);
     } catch (error) {
       const action = 'check the disk; removal is retried at the next startup';

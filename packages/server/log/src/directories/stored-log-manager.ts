@@ -5,8 +5,8 @@
  * database that locks the directory, and the shared resources: the database pool and the tail cache. It does not decide
  * which logs should exist: the broker compares storedLogs() with its metadata.
  */
-import { deferred } from '@barnabas/common';
-import type { Timer } from '@barnabas/common';
+import { deferred, DestructionRule } from '@barnabas/common';
+import type { DestructionDecision, Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory, ValueFileStores } from '@barnabas/store';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
@@ -26,6 +26,8 @@ import {
   parseDirectoryName,
   strayName,
 } from './log-directory.js';
+import { endInterruptedMoves, readStoredEnd } from './interrupted-moves.js';
+import type { StoredEnd } from './interrupted-moves.js';
 import { LogHome } from './log-location.js';
 import { beginJournal, findJournalOf, openStoresOf } from './log-journal.js';
 import type { LogJournal } from './log-journal.js';
@@ -60,7 +62,9 @@ import type {
  * if another process is using it or the disk fails.
  */
 export async function openLogManager(options: LogManagerOptions): Promise<LogManager> {
-  return openDirectory(options);
+  const manager = await openDirectory(options);
+  await endInterruptedMoves([manager], new DestructionRule(options));
+  return manager;
 }
 
 export async function openDirectory(options: LogManagerOptions): Promise<StoredLogManager> {
@@ -87,7 +91,6 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
   const setAside = new SetAsideLogs({ directory, factory: encrypted, clock: options.clock });
   manager = new StoredLogManager(options, stores, checkpoints, journaled, setAside);
   created.resolve(manager);
-  await manager.sweepIncomingMoves();
   await manager.sweepDeleted();
   return manager;
 }
@@ -105,6 +108,7 @@ const STATE_ROUNDS_PER_INTERVAL = 20;
 export class StoredLogManager implements LogManager {
   readonly directory: string;
   readonly identity: DiskIdentity;
+  readonly rule: DestructionRule;
   readonly #limits: LogLimits;
   readonly #stores: OpenStores;
   readonly #cache: TailCache;
@@ -140,6 +144,7 @@ export class StoredLogManager implements LogManager {
     private readonly setAside: SetAsideLogs,
   ) {
     this.directory = options.directory;
+    this.rule = new DestructionRule(options);
     this.identity = new DiskIdentity([checkpoints]);
     const { totalBytes = Infinity } = this.diskNow(options.directory) ?? {};
     const maxSegmentBytes = Math.max(MIN_SEGMENT_BYTES, totalBytes / MIN_SEGMENTS_PER_DISK);
@@ -154,6 +159,7 @@ export class StoredLogManager implements LogManager {
       clock: options.clock,
       timers: options.timers,
       logger: options.logger,
+      rule: this.rule,
       runSerialized: (log, job) => this.#runSerialized(log, job),
       isStored: async ({ topicId, partition }) => (await this.#find(topicId, partition)) !== undefined,
       forgetCheckpoint: ({ topicId, partition }) => checkpoints.forget(topicId, partition),
@@ -214,6 +220,7 @@ export class StoredLogManager implements LogManager {
       timers: this.options.timers,
       logger: this.options.logger,
       metrics: this.#metrics,
+      rule: this.rule,
       limits: this.#limits,
       mayUseValueFiles: this.options.mayUseValueFiles ?? (() => true),
       store: {
@@ -453,14 +460,25 @@ export class StoredLogManager implements LogManager {
   }
 
   /** Cancels a move to this directory. The log stays in its source directory. */
-  async dropIncomingMove(log: TopicPartition): Promise<void> {
-    await this.removeOld(log);
+  async dropIncomingMove(log: TopicPartition, decision: DestructionDecision): Promise<void> {
+    await this.removeCopy(log, decision);
     await this.checkpoints.endIncomingMove(log.topicId, log.partition);
     this.#arriving.delete(idOf(log));
   }
 
-  /** Removes this directory's copy of a log that is in another directory. */
-  async removeOld(log: TopicPartition): Promise<void> {
+  /** Where this directory's copy of a closed log ends, or undefined if it cannot be read. */
+  async endOf(log: StoredLog): Promise<StoredEnd | undefined> {
+    const end = await this.#stores.use(log.directory, readStoredEnd).catch(() => undefined);
+    await this.#stores.close(log.directory);
+    return end;
+  }
+
+  /** Destroys this directory's unused copy of a log, or sets it aside. */
+  async removeCopy(log: TopicPartition, decision: DestructionDecision): Promise<void> {
+    if (decision.verdict === 'set-aside') {
+      const location = await this.setAside.move(log, this.#location(directoryName(log)), this.factory);
+      this.rule.reportSetAside(decision, location);
+    }
     for (const name of [directoryName(log), keyIndexName(log)]) {
       this.#keyIndexes.delete(this.#location(name));
       await this.factory.destroy(this.#location(name));
@@ -518,16 +536,6 @@ export class StoredLogManager implements LogManager {
       else await open.runExclusive(() => home.move(move));
       if (failure !== undefined) throw failure.error;
     });
-  }
-
-  /** Removes copies that a crash left incomplete. */
-  async sweepIncomingMoves(): Promise<void> {
-    const unfinished = (await this.checkpoints.readIncomingMoves()).filter(({ isWhole }) => !isWhole);
-    for (const arrival of unfinished) {
-      const stored = await this.#find(arrival.topicId, arrival.partition);
-      if (stored === undefined) await this.checkpoints.endIncomingMove(arrival.topicId, arrival.partition);
-      else await this.dropIncomingMove(stored);
-    }
   }
 
   checkpoint(): Promise<void> {

@@ -9,6 +9,7 @@
  */
 import { keyAt } from '../segments/keys.js';
 import type { LogConfig } from '../log-config.js';
+import type { LogDestruction } from '../log-destruction.js';
 import type { LogState } from '../log-state.js';
 import type { StoreHandle } from '../directories/open-stores.js';
 import { retainedFrom } from './retention.js';
@@ -17,6 +18,7 @@ import type { SegmentSummary } from '../segments/segments.js';
 import type { RetentionResult } from '../types.js';
 
 export interface LogStartParts {
+  readonly destruction: LogDestruction;
   readonly store: StoreHandle;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
@@ -48,6 +50,10 @@ export class LogStart {
     public isReclaimed: boolean,
   ) {}
 
+  get checkpointed(): number {
+    return Math.min(this.durable, this.parts.state().logStartOffset);
+  }
+
   /** Resolves once the new log start is durable, so that no crash can restore the records below it. */
   async raiseTo(offset: number): Promise<void> {
     // Compare with the durable offset: the call that advanced the log start may still be waiting for the disk.
@@ -67,7 +73,7 @@ export class LogStart {
     return runSerialized(async () => {
       const log = state();
       log.producers.expire(input.now, producerIdExpirationMs, log.transactions);
-      const { startOffset, pruneTo } = retainedFrom(log.view, config(), input, contentOf);
+      const { startOffset, pruneTo } = retainedFrom(log.view, config(), input, contentOf, this.parts.destruction);
       if (input.isFollower !== true) log.moveLogStart(startOffset);
       // Compare with the durable offset: a queued deletion may have advanced the log start without persisting it.
       if (log.logStartOffset > this.durable) await this.persist();
@@ -97,6 +103,13 @@ export class LogStart {
   /** Deletes the keys of the segments that end at or below the log start, and then reclaims their disk space. */
   async #deleteSegmentsBelow(): Promise<SegmentSummary[]> {
     const { segments, logStartOffset } = this.parts.state();
+    const endOffset = segments.closed.findLast((segment) => segment.endOffset <= logStartOffset)?.endOffset;
+    // Without a permit, another deletion has moved the start but not persisted it yet. Its own job is queued.
+    if (
+      endOffset === undefined ||
+      this.parts.destruction.permitBelow(this.durable, { baseOffset: 0, endOffset }) === undefined
+    )
+      return [];
     const dropped = segments.dropBelow(logStartOffset);
     const last = dropped.at(-1);
     if (last === undefined) return [];

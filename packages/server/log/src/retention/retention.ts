@@ -8,7 +8,9 @@
  * A segment with a delayed record holds the log start. Expired records after it are removed from their segments
  * (pruning), so a delayed record retains nothing but itself.
  */
+import type { DestructionReason } from '@barnabas/common';
 import type { LogConfig } from '../log-config.js';
+import type { LogDestruction } from '../log-destruction.js';
 import { firstWriteMs, lastWriteMs } from '../segments/segments.js';
 import type { ActiveSegment, SegmentSummary } from '../segments/segments.js';
 
@@ -48,12 +50,13 @@ export interface Retained {
   readonly unknown: SegmentSummary | undefined;
 }
 
-/** `contentOf` returns undefined for a segment that has not been scanned. */
+/** `contentOf` returns undefined for a segment that has not been scanned. Without `destruction`, the result is a preview. */
 export function retainedFrom(
   view: RetentionView,
   config: LogConfig,
   input: RetentionInput,
   contentOf: (segment: SegmentSummary) => SegmentContent | undefined = () => undefined,
+  destruction?: LogDestruction,
 ): Retained {
   const { logStartOffset } = view;
   if (!config.cleanupPolicy.includes('delete')) {
@@ -79,6 +82,20 @@ export function retainedFrom(
         bytes -= segment.sizeInBytes;
         continue;
       }
+      const reason: DestructionReason = isOld
+        ? {
+            kind: 'retention-time',
+            policy: 'retention.ms',
+            expiresAtMs: writtenMs + config.retentionMs,
+            nowMs: input.now,
+          }
+        : {
+            kind: 'retention-size',
+            policy: 'retention.bytes',
+            limit: config.retentionBytes,
+            remaining: bytes - segment.sizeInBytes,
+          };
+      if (destruction !== undefined && !isEmptied(segment) && destruction.permit(segment, reason) === undefined) break;
     }
     bytes -= segment.sizeInBytes;
     end = Math.max(end, segment.endOffset);

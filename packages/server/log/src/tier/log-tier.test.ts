@@ -59,6 +59,18 @@ it('a tiered log keeps segments on local disk until they are copied to the remot
   expect((await readAll(log, localStartOffset)).length).toBe(40 - localStartOffset);
 });
 
+it('a tiered log keeps the local copy of a truncated object, and uploads it again', async () => {
+  const log = await world.open(CONFIG);
+  const values = await fill(log, 40);
+  await copy(log);
+  const [name = ''] = objects.objects.keys();
+  await objects.put(name, Buffer.alloc(10));
+  expect((await release(log)).droppedSegments).toBe(0);
+  await copy(log);
+  expect((await release(log)).droppedSegments).toBeGreaterThan(5);
+  expect(await readAll(log)).toEqual(values);
+});
+
 it('finds tiered records by timestamp and by offset', async () => {
   const log = await world.open(CONFIG);
   for (let n = 0; n < 30; n++) world.append(log, [`v${n}`, 'y'.repeat(50)], { timestamps: [1000 + n] });

@@ -8,10 +8,13 @@
  *   - The local log start offset is checkpointed before any batch below it is deleted.
  * Protocol: docs/protocols/partition-log.md, section 10.
  */
+import { partitionDataId } from '@barnabas/common';
+import type { Logger } from '@barnabas/common';
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
 import { encodeKey, keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
 import type { LogConfig } from '../log-config.js';
+import type { LogDestruction } from '../log-destruction.js';
 import { LeaderEpochs } from '../log-state.js';
 import type { LogState } from '../log-state.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
@@ -38,6 +41,10 @@ export interface LogTierParts {
   readonly log: TopicPartition;
   /** Undefined if this broker has no remote storage. */
   readonly remote: RemoteSegments | undefined;
+  readonly destruction: LogDestruction;
+  readonly logger: Logger;
+  /** The log start offset that a crash cannot undo. */
+  readonly checkpointedStart: () => number;
   readonly store: StoreHandle;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
@@ -122,9 +129,15 @@ export class StoredLogTier implements LogTier {
   async deleteExpired(): Promise<number> {
     const remote = this.#requireRemote();
     const known = await this.#known(remote);
-    const { logStartOffset } = this.parts.state();
-    const expired = known.filter(({ endOffset }) => endOffset <= logStartOffset);
-    for (const segment of expired) await remote.delete(segment);
+    const { destruction, checkpointedStart } = this.parts;
+    const expired: RemoteSegment[] = [];
+    for (const segment of known) {
+      if (segment.baseOffset >= checkpointedStart()) break;
+      const permit = destruction.permitBelow(checkpointedStart(), segment, 'tiered-objects');
+      if (permit === undefined) continue;
+      await remote.delete(segment, permit);
+      expired.push(segment);
+    }
     this.#segments = known.filter((segment) => !expired.includes(segment));
     return expired.length;
   }
@@ -194,18 +207,49 @@ export class StoredLogTier implements LogTier {
     if (wanted() <= this.localStartOffset) return this.#dropped([]);
     const remote = this.#requireRemote();
     // Not from the cache: another broker may have added objects, or deleted them.
-    const known = await this.#refreshed(remote);
+    const wantedStart = wanted();
+    const known = await this.#withoutIncomplete(remote, await this.#refreshed(remote), wantedStart);
     return runSerialized(async () => {
       const covered = this.#coveredTo(known);
-      const end = Math.min(wanted(), covered);
+      const end = Math.min(wanted(), wantedStart, covered);
       const toDelete = state().segments.closed.filter(
         ({ endOffset }) => endOffset > this.localStartOffset && endOffset <= end,
       );
       const last = toDelete.at(-1);
       if (last === undefined) return this.#dropped([]);
+      const { log, destruction } = this.parts;
+      const copy = {
+        holder: 'tiered storage',
+        id: partitionDataId(log),
+        startOffset: state().logStartOffset,
+        endOffset: covered,
+      };
+      const span = { baseOffset: this.localStartOffset, endOffset: last.endOffset };
+      if (destruction.permit(span, { kind: 'held-elsewhere', copies: [copy] }) === undefined) return this.#dropped([]);
       await this.#removeBelow(last.endOffset);
       return this.#dropped(toDelete);
     });
+  }
+
+  /** Checks the objects that are about to become the only copy. The leader uploads one that is left out again. */
+  async #withoutIncomplete(
+    remote: RemoteSegments,
+    listed: readonly RemoteSegment[],
+    to: number,
+  ): Promise<readonly RemoteSegment[]> {
+    let known = listed;
+    for (const segment of listed) {
+      const isNeeded = segment.endOffset > this.localStartOffset && segment.baseOffset < to && this.#isOwned(segment);
+      if (!isNeeded || (await remote.isComplete(segment))) continue;
+      this.parts.logger.warn('Keeping local segments because their object in tiered storage is incomplete', {
+        partition: nameOf(this.parts.log),
+        object: segment.name,
+        action: 'check remote storage; the leader uploads the object again if it still has the records',
+      });
+      known = known.filter((other) => other !== segment);
+      this.#segments = known;
+    }
+    return known;
   }
 
   #dropped(segments: readonly { readonly sizeInBytes: number }[]): LocalRetentionResult {

@@ -4,7 +4,8 @@
  *
  * Brokers share the store without coordination, because an object's name identifies its contents.
  */
-import type { Metrics } from '@barnabas/common';
+import { assert } from '@barnabas/common';
+import type { DestructionPermit, Metrics } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, validateBatch } from '@barnabas/protocol';
 import type { ObjectStore } from '@barnabas/store';
 import { directoryName } from '../directories/log-directory.js';
@@ -66,14 +67,22 @@ export class RemoteStore implements RemoteSegments {
     return built.segment;
   }
 
-  async delete(segment: RemoteSegment): Promise<void> {
+  async isComplete({ name, batchBytes }: RemoteSegment): Promise<boolean> {
+    const index = await this.#counted('fetch', () =>
+      this.options.objects.read(name, batchBytes, Number.MAX_SAFE_INTEGER),
+    );
+    return index !== undefined && decodeIndex(index) !== undefined;
+  }
+
+  async delete(segment: RemoteSegment, { target }: DestructionPermit): Promise<void> {
+    assert(segment.endOffset <= (target.endOffset ?? Infinity), 'a permit must cover the object that is deleted');
     await this.#counted('delete', () => this.options.objects.delete(segment.name));
     this.#indexes.delete(segment.name);
   }
 
   /** Deletes all objects of a deleted partition. */
-  async deleteAll(log: TopicPartition): Promise<void> {
-    for (const segment of await this.segments(log)) await this.delete(segment);
+  async deleteAll(log: TopicPartition, permit: DestructionPermit): Promise<void> {
+    for (const segment of await this.segments(log)) await this.delete(segment, permit);
   }
 
   async read(segment: RemoteSegment, offset: number, maxBytes = Infinity): Promise<Buffer[]> {
