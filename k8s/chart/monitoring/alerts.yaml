@@ -85,6 +85,20 @@ groups:
         annotations:
           summary: "The {{ $labels.role }} disk on {{ $labels.instance }} is almost full: {{ $value | humanizePercentage }} is free."
           runbook: docs/runbooks.md#barnabasdiskfull
+      - alert: BarnabasDataSetAside
+        expr: barnabas_log_set_aside_copies > 0 or barnabas_data_set_aside_total{kind!~"replica|records"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has set aside data that may be the last copy."
+          runbook: docs/runbooks.md#barnabasdatasetaside
+      - alert: BarnabasClockWrong
+        expr: barnabas_clock_suspect > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the cluster's, so time-based deletion is suspended."
+          runbook: docs/runbooks.md#barnabasclockwrong
       - alert: BarnabasDiskSlow
         expr: histogram_quantile(0.99, sum by (namespace, instance, le) (rate(barnabas_log_write_seconds_bucket{synced="true"}[10m]))) > 0.5
         for: 15m

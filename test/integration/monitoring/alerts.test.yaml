@@ -5,6 +5,20 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      - { series: 'barnabas_log_set_aside_copies{instance="b0"}', values: '1x10' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasDataSetAside",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="BarnabasDataSetAside"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'barnabas_clock_suspect{instance="b0"}', values: '1x10' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasClockWrong",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="BarnabasClockWrong"}', value: 1 }]
+  - interval: 1m
+    input_series:
       - { series: 'barnabas_controller_active_count{namespace="n",pod="c0"}', values: '0x10' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertname="BarnabasNoActiveController",alertstate="firing"})

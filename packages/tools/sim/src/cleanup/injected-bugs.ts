@@ -38,6 +38,15 @@ function withTier(log: PartitionLog, overrides: Partial<LogTier>): Partial<Parti
 
 export const CLEANUP_BUGS: readonly ClusterBug[] = [
   {
+    name: 'clocks-not-compared',
+    description: "a broker ignores the other nodes' clocks, and so trusts one that was wrong when it started",
+    caughtBy: ['clock'],
+    onReceive: ({ message }) =>
+      typeof message === 'object' && message !== null && 'clocks' in message
+        ? { ...message, clocks: undefined }
+        : message,
+  },
+  {
     name: 'missed-tombstone',
     description: 'a follower continues its log although a tombstone expired while it was away',
     caughtBy: ['same-keys'],

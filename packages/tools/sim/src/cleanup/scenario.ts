@@ -15,6 +15,7 @@ import { findUnfinished } from './checks.js';
 import { CLEANUP_BUGS } from './injected-bugs.js';
 import { CleanupWorld } from './world.js';
 import { CleanupWriter } from './writer.js';
+import { injectWrongClock } from './wrong-clock.js';
 
 /** The logs are checked this often, until they pass or the attempts are used up. */
 const CHECK_EVERY_MS = 5000;
@@ -31,6 +32,7 @@ export const cleanupScenario: Scenario = {
     'batches near the size limit': 30,
     'brokers away beyond retention': 30,
     'outages of the remote store': 10,
+    'wrong clocks': 10,
   },
   run: (options: RunOptions) => run('cleanup', options, () => new CleanupRun(options)),
 };
@@ -46,6 +48,7 @@ class CleanupRun implements ScenarioRun {
     const admin = new ClusterAdmin(this.sim);
     this.#writer = new CleanupWriter(this.sim);
     this.#nemesis = new ClusterNemesis(this.sim, admin);
+    injectWrongClock(this.sim);
     new Operator(this.sim, admin);
   }
 

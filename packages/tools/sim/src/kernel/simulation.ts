@@ -1,5 +1,6 @@
 /** State common to the runs of all scenarios: randomness, time, a record of events, and the first failure. */
 import { SeededRandom } from '@barnabas/common';
+import type { DestructionDecision } from '@barnabas/common';
 import { Rng } from './rng.js';
 import { Scheduler } from './scheduler.js';
 import { Counters } from './counters.js';
@@ -16,6 +17,8 @@ export class Simulation {
    * Whether brokers use a journal for their logs. Without one, each log syncs separately, as it can be configured to.
    */
   readonly hasJournals: boolean;
+  /** These check every decision of the rule for destroying data, and get the name of the node that made it. */
+  readonly destructionChecks: ((decision: DestructionDecision, node: string) => void)[] = [];
   #failure: Error | undefined;
 
   constructor(seed: number) {

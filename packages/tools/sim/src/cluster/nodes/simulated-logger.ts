@@ -1,4 +1,5 @@
 /** Writes the log lines of a simulated process to the trace. An unexpected error in the log counts as a failure. */
+import { destructionDecisionIn } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
@@ -15,7 +16,10 @@ export function simulatedLogger(sim: Simulation, name: string): Logger {
     if (error instanceof Error && !(error instanceof BarnabasError || error instanceof StoreError)) sim.fail(error);
   };
   const logger: Logger = {
-    debug: () => {},
+    debug: (message, facts) => {
+      const decision = destructionDecisionIn(message, facts);
+      if (decision !== undefined) for (const check of sim.destructionChecks) sim.runCheck(() => check(decision, name));
+    },
     info: logAt('info'),
     warn: logAt('warn'),
     error: logAt('error'),
