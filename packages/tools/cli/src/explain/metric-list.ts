@@ -10,6 +10,7 @@ barnabas_bytes_rejected_total{topic} counter Bytes of rejected produce entries (
 barnabas_client_metrics{metric,client_id,instance} gauge Latest values that clients pushed to this node, by metric name, client id and client instance id.
 barnabas_client_metrics_clients gauge Clients that push their metrics to this node.
 barnabas_client_metrics_left_out gauge Client metrics pushes dropped because the node was at capacity.
+barnabas_clock_suspect gauge 1 while the broker's system clock has jumped or differs from the cluster's, which suspends time-based deletion.
 barnabas_connect_connectors{state} gauge Connectors by state, reported by the leader worker (connector-count).
 barnabas_connect_dead_letters_total{connector,task} counter Records written to dead letter queue topics (deadletterqueue-produce-requests).
 barnabas_connect_offset_commit_failures_total{connector,task} counter Failed offset commits (offset-commit-failure-percentage).
@@ -50,6 +51,7 @@ barnabas_controller_quorum_voters gauge Voters in the quorum (number-of-voters).
 barnabas_controller_reassigning_partitions gauge Partitions that are being reassigned (ReassigningPartitions).
 barnabas_controller_timed_out_brokers_total counter Brokers fenced after sending no heartbeat for broker.session.timeout.ms (TimedOutBrokerHeartbeatCount).
 barnabas_controller_unclean_leader_elections_total counter Elections of a partition leader that may lack committed records (UncleanLeaderElectionsPerSec).
+barnabas_data_set_aside_total{kind} counter Times that data was kept instead of destroyed because it may be the last copy.
 barnabas_disk_free_bytes{role,directory} gauge Bytes available to the node on the disk of a log directory (UsableBytes).
 barnabas_disk_used_bytes{role,directory} gauge Bytes in use on the disk of log.dir, log.dirs or metadata.log.dir, including unrelated files.
 barnabas_event_loop_busy_seconds_total counter Time that the event loop was busy; its rate is the utilization of the process.
@@ -95,6 +97,7 @@ barnabas_log_end_offset{topic,partition} gauge Log end offset of a partition, fo
 barnabas_log_offline_partitions gauge Partition logs that are offline.
 barnabas_log_open_databases gauge Open partition databases.
 barnabas_log_read_bytes_total{from} counter Bytes of record batches read from partition logs, by source: memory, disk or remote storage.
+barnabas_log_set_aside_copies gauge Unused copies of partition logs that are kept until an operator removes them.
 barnabas_log_size_bytes{topic,partition} gauge Size in bytes of a partition’s log, for the 1000 largest logs on this broker (Size).
 barnabas_log_start_offset{topic,partition} gauge Log start offset of a partition, for the 1000 largest logs on this broker (LogStartOffset).
 barnabas_log_tail_cache_bytes gauge Bytes of recent batches in memory.
