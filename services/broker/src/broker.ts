@@ -257,11 +257,7 @@ class Broker implements Role {
       service(v1.ShareServiceDefinition, this.#shares.handlers, this.#fail),
       schemaService(this.#schemas, this.#fail),
       this.#metadataService.registration,
-      replicationService(
-        () => (this.#isServing ? this.#node?.leaderSide : undefined),
-        options.environment.timers,
-        this.#fail,
-      ),
+      replicationService(() => (this.#isServing ? this.#node : undefined), options.environment.timers, this.#fail),
       adminForwarder({
         source,
         controller: this.#controller,

@@ -52,6 +52,7 @@ import { SchemaGate } from './produce/schema-validation.js';
 import type { BrokerHistory } from './history/broker-history.js';
 import { HistorySampler } from './history/history-sampler.js';
 import { FollowerSide } from './replication/follower-side.js';
+import { LogInspector } from './replication/log-inspector.js';
 import { LeaderSide } from './replication/leader-side.js';
 import type { LeaderStream } from './replication/messages.js';
 import { LeaderThrottle, TokenBucket } from './replication/throttle.js';
@@ -156,6 +157,7 @@ export class ReplicaNode {
   readonly serving: Serving;
   /** Serves followers. */
   readonly leaderSide: LeaderSide;
+  readonly inspector: LogInspector;
   /** Coordinates the groups whose __consumer_offsets partitions this broker leads. */
   readonly groups: GroupCoordinator;
   /** Coordinates local transactions and participates in others. */
@@ -204,6 +206,14 @@ export class ReplicaNode {
     this.#proposals = this.#makeProposals();
     this.#offlineReports = this.#makeOfflineReports();
     this.leaderSide = this.#makeLeaderSide();
+    this.inspector = new LogInspector({
+      nodeId: options.config['node.id'],
+      clusterId: () => follower.image.clusterId,
+      driver: this.driver,
+      timers,
+      logger: environment.logger,
+      onFault,
+    });
     this.#followerSide = this.#makeFollowerSide();
     publisher.attach(this.driver, follower.image, () => this.#followerSide.reconsider());
     const cleanup = { config, configs, logs, remote, clock, timers, logger, onFault };
@@ -217,7 +227,8 @@ export class ReplicaNode {
     this.#replicaLog = this.#makeReplicaLog();
     this.serving = this.#makeServing();
     this.groups = this.#makeGroups();
-    this.#openTransactions = routing && new OpenTransactions({ ...routing, groups: this.groups });
+    this.#openTransactions =
+      routing && new OpenTransactions({ ...routing, groups: this.groups, logger: environment.logger });
     this.transactions = router === undefined ? undefined : this.#makeTransactions(router);
     this.shares = router === undefined ? undefined : this.#makeShares(router);
     this.mirrors = this.#makeMirrors();

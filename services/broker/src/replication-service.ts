@@ -5,23 +5,29 @@ import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { LeaderSide } from './replication/leader-side.js';
 import { coalescingFollowerStream } from './replication/messages.js';
+import type { LogInspector } from './replication/log-inspector.js';
 
-/** `leaderSide` returns undefined until the broker is registered and unfenced, and again once it stops (race 19). */
+interface ServingNode {
+  readonly leaderSide: LeaderSide;
+  readonly inspector: LogInspector;
+}
+
+/** `node` returns undefined until the broker is registered and unfenced, and again once it stops (race 19). */
 export function replicationService(
-  leaderSide: () => LeaderSide | undefined,
+  node: () => ServingNode | undefined,
   timers: Timers,
   onFault: (fault: InvariantError) => void,
 ): ServiceRegistration {
+  const serving = (): ServingNode => {
+    const current = node();
+    if (current !== undefined) return current;
+    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is starting or shutting down. Retry later.');
+  };
   return service(
     internal.ReplicationServiceDefinition,
     {
-      replicate(stream) {
-        const current = leaderSide();
-        if (current === undefined) {
-          throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is starting or shutting down. Retry later.');
-        }
-        current.replicate(coalescingFollowerStream(stream, timers));
-      },
+      replicate: (stream) => serving().leaderSide.replicate(coalescingFollowerStream(stream, timers)),
+      inspectLogs: async (request) => serving().inspector.inspect(request),
     },
     onFault,
   );

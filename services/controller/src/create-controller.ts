@@ -93,6 +93,7 @@ class ControllerRole implements Role {
     this.#runtime = new ControllerRuntime({
       settings: { ...settingsOf(config), policies: this.#policies },
       firstUsers: options.firstUsers,
+      connector: options.connector,
       environment,
       onFault: (fault) => this.#fault.reject(fault),
     });

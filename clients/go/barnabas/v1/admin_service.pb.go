@@ -255,8 +255,10 @@ const (
 	ElectionType_ELECTION_TYPE_UNSPECIFIED ElectionType = 0
 	// Elect the first replica of each partition, if it is in sync.
 	ElectionType_ELECTION_TYPE_PREFERRED ElectionType = 1
-	// If a partition has no leader and no in-sync replica, elect any live replica. Records may be lost.
+	// If a partition has no leader and no in-sync replica, elect the live replica whose log loses the fewest records.
 	ElectionType_ELECTION_TYPE_UNCLEAN ElectionType = 2
+	// Return the leader and the loss that UNCLEAN would result in, and change nothing. Earlier releases reject this type.
+	ElectionType_ELECTION_TYPE_UNCLEAN_DRY_RUN ElectionType = 3
 )
 
 // Enum value maps for ElectionType.
@@ -265,11 +267,13 @@ var (
 		0: "ELECTION_TYPE_UNSPECIFIED",
 		1: "ELECTION_TYPE_PREFERRED",
 		2: "ELECTION_TYPE_UNCLEAN",
+		3: "ELECTION_TYPE_UNCLEAN_DRY_RUN",
 	}
 	ElectionType_value = map[string]int32{
-		"ELECTION_TYPE_UNSPECIFIED": 0,
-		"ELECTION_TYPE_PREFERRED":   1,
-		"ELECTION_TYPE_UNCLEAN":     2,
+		"ELECTION_TYPE_UNSPECIFIED":     0,
+		"ELECTION_TYPE_PREFERRED":       1,
+		"ELECTION_TYPE_UNCLEAN":         2,
+		"ELECTION_TYPE_UNCLEAN_DRY_RUN": 3,
 	}
 )
 
@@ -2934,7 +2938,9 @@ type ElectLeadersResult struct {
 	Leader int32 `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	// ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE, ELIGIBLE_LEADERS_NOT_AVAILABLE,
 	// UNKNOWN_TOPIC_OR_PARTITION; absent on success.
-	Error         *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// The cost of a successful unclean election; absent otherwise.
+	Loss          *ElectionLoss `protobuf:"bytes,5,opt,name=loss,proto3,oneof" json:"loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2997,6 +3003,150 @@ func (x *ElectLeadersResult) GetError() *Error {
 	return nil
 }
 
+func (x *ElectLeadersResult) GetLoss() *ElectionLoss {
+	if x != nil {
+		return x.Loss
+	}
+	return nil
+}
+
+// The records that an unclean election loses. A replica that still has some of them sets them aside on its disk.
+type ElectionLoss struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Offsets that an inspected replica has or had, and whose records the new leader lacks.
+	LostOffsets []*LostOffsets `protobuf:"bytes,1,rep,name=lost_offsets,json=lostOffsets,proto3" json:"lost_offsets,omitempty"`
+	// Committed records from this offset on that the new leader lacks are lost too; -1 if `lost_offsets` is complete.
+	UncertainFromOffset int64 `protobuf:"varint,2,opt,name=uncertain_from_offset,json=uncertainFromOffset,proto3" json:"uncertain_from_offset,omitempty"`
+	// Transactions from this offset on are aborted if their outcome is lost; -1 if the log shows every outcome.
+	UndecidedFromOffset int64 `protobuf:"varint,3,opt,name=undecided_from_offset,json=undecidedFromOffset,proto3" json:"undecided_from_offset,omitempty"`
+	// The ids of the brokers whose replicas could not be inspected.
+	UnaskedBrokers []int32 `protobuf:"varint,4,rep,packed,name=unasked_brokers,json=unaskedBrokers,proto3" json:"unasked_brokers,omitempty"`
+	// The same information as text.
+	Summary       string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ElectionLoss) Reset() {
+	*x = ElectionLoss{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ElectionLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ElectionLoss) ProtoMessage() {}
+
+func (x *ElectionLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ElectionLoss.ProtoReflect.Descriptor instead.
+func (*ElectionLoss) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ElectionLoss) GetLostOffsets() []*LostOffsets {
+	if x != nil {
+		return x.LostOffsets
+	}
+	return nil
+}
+
+func (x *ElectionLoss) GetUncertainFromOffset() int64 {
+	if x != nil {
+		return x.UncertainFromOffset
+	}
+	return 0
+}
+
+func (x *ElectionLoss) GetUndecidedFromOffset() int64 {
+	if x != nil {
+		return x.UndecidedFromOffset
+	}
+	return 0
+}
+
+func (x *ElectionLoss) GetUnaskedBrokers() []int32 {
+	if x != nil {
+		return x.UnaskedBrokers
+	}
+	return nil
+}
+
+func (x *ElectionLoss) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+// A range of lost offsets.
+type LostOffsets struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first lost offset.
+	FromOffset int64 `protobuf:"varint,1,opt,name=from_offset,json=fromOffset,proto3" json:"from_offset,omitempty"`
+	// The offset after the last lost one.
+	ToOffset      int64 `protobuf:"varint,2,opt,name=to_offset,json=toOffset,proto3" json:"to_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LostOffsets) Reset() {
+	*x = LostOffsets{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LostOffsets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LostOffsets) ProtoMessage() {}
+
+func (x *LostOffsets) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LostOffsets.ProtoReflect.Descriptor instead.
+func (*LostOffsets) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *LostOffsets) GetFromOffset() int64 {
+	if x != nil {
+		return x.FromOffset
+	}
+	return 0
+}
+
+func (x *LostOffsets) GetToOffset() int64 {
+	if x != nil {
+		return x.ToOffset
+	}
+	return 0
+}
+
 // Requests the replication progress of partitions.
 type DescribeReplicasRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3008,7 +3158,7 @@ type DescribeReplicasRequest struct {
 
 func (x *DescribeReplicasRequest) Reset() {
 	*x = DescribeReplicasRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[39]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3020,7 +3170,7 @@ func (x *DescribeReplicasRequest) String() string {
 func (*DescribeReplicasRequest) ProtoMessage() {}
 
 func (x *DescribeReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[39]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3033,7 +3183,7 @@ func (x *DescribeReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{39}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DescribeReplicasRequest) GetTopics() []*TopicPartitions {
@@ -3054,7 +3204,7 @@ type DescribeReplicasResponse struct {
 
 func (x *DescribeReplicasResponse) Reset() {
 	*x = DescribeReplicasResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[40]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3066,7 +3216,7 @@ func (x *DescribeReplicasResponse) String() string {
 func (*DescribeReplicasResponse) ProtoMessage() {}
 
 func (x *DescribeReplicasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[40]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3079,7 +3229,7 @@ func (x *DescribeReplicasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeReplicasResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{40}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DescribeReplicasResponse) GetResults() []*DescribeReplicasResult {
@@ -3123,7 +3273,7 @@ type DescribeReplicasResult struct {
 
 func (x *DescribeReplicasResult) Reset() {
 	*x = DescribeReplicasResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[41]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3135,7 +3285,7 @@ func (x *DescribeReplicasResult) String() string {
 func (*DescribeReplicasResult) ProtoMessage() {}
 
 func (x *DescribeReplicasResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[41]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3148,7 +3298,7 @@ func (x *DescribeReplicasResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicasResult.ProtoReflect.Descriptor instead.
 func (*DescribeReplicasResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{41}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DescribeReplicasResult) GetTopic() string {
@@ -3252,7 +3402,7 @@ type MirrorProgress struct {
 
 func (x *MirrorProgress) Reset() {
 	*x = MirrorProgress{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[42]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3264,7 +3414,7 @@ func (x *MirrorProgress) String() string {
 func (*MirrorProgress) ProtoMessage() {}
 
 func (x *MirrorProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[42]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3277,7 +3427,7 @@ func (x *MirrorProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorProgress.ProtoReflect.Descriptor instead.
 func (*MirrorProgress) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{42}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MirrorProgress) GetSourceEndOffset() int64 {
@@ -3327,7 +3477,7 @@ type ReplicaState struct {
 
 func (x *ReplicaState) Reset() {
 	*x = ReplicaState{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[43]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3339,7 +3489,7 @@ func (x *ReplicaState) String() string {
 func (*ReplicaState) ProtoMessage() {}
 
 func (x *ReplicaState) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[43]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3352,7 +3502,7 @@ func (x *ReplicaState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaState.ProtoReflect.Descriptor instead.
 func (*ReplicaState) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{43}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReplicaState) GetBrokerId() int32 {
@@ -3405,7 +3555,7 @@ type DecommissionBrokerRequest struct {
 
 func (x *DecommissionBrokerRequest) Reset() {
 	*x = DecommissionBrokerRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[44]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3417,7 +3567,7 @@ func (x *DecommissionBrokerRequest) String() string {
 func (*DecommissionBrokerRequest) ProtoMessage() {}
 
 func (x *DecommissionBrokerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[44]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3430,7 +3580,7 @@ func (x *DecommissionBrokerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionBrokerRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionBrokerRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{44}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DecommissionBrokerRequest) GetBrokerId() int32 {
@@ -3469,7 +3619,7 @@ type DecommissionBrokerResponse struct {
 
 func (x *DecommissionBrokerResponse) Reset() {
 	*x = DecommissionBrokerResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[45]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3481,7 +3631,7 @@ func (x *DecommissionBrokerResponse) String() string {
 func (*DecommissionBrokerResponse) ProtoMessage() {}
 
 func (x *DecommissionBrokerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[45]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3494,7 +3644,7 @@ func (x *DecommissionBrokerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionBrokerResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionBrokerResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{45}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DecommissionBrokerResponse) GetRemainingPartitions() int32 {
@@ -3531,7 +3681,7 @@ type UnregisterBrokerRequest struct {
 
 func (x *UnregisterBrokerRequest) Reset() {
 	*x = UnregisterBrokerRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[46]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3543,7 +3693,7 @@ func (x *UnregisterBrokerRequest) String() string {
 func (*UnregisterBrokerRequest) ProtoMessage() {}
 
 func (x *UnregisterBrokerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[46]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3706,7 @@ func (x *UnregisterBrokerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBrokerRequest.ProtoReflect.Descriptor instead.
 func (*UnregisterBrokerRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{46}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *UnregisterBrokerRequest) GetBrokerId() int32 {
@@ -3585,7 +3735,7 @@ type UnregisterBrokerResponse struct {
 
 func (x *UnregisterBrokerResponse) Reset() {
 	*x = UnregisterBrokerResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[47]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3747,7 @@ func (x *UnregisterBrokerResponse) String() string {
 func (*UnregisterBrokerResponse) ProtoMessage() {}
 
 func (x *UnregisterBrokerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[47]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3760,7 @@ func (x *UnregisterBrokerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBrokerResponse.ProtoReflect.Descriptor instead.
 func (*UnregisterBrokerResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{47}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *UnregisterBrokerResponse) GetMetadataOffset() int64 {
@@ -3629,7 +3779,7 @@ type DescribeQuorumRequest struct {
 
 func (x *DescribeQuorumRequest) Reset() {
 	*x = DescribeQuorumRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[48]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3641,7 +3791,7 @@ func (x *DescribeQuorumRequest) String() string {
 func (*DescribeQuorumRequest) ProtoMessage() {}
 
 func (x *DescribeQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[48]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3654,7 +3804,7 @@ func (x *DescribeQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumRequest.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{48}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{50}
 }
 
 // The state of the controller quorum.
@@ -3680,7 +3830,7 @@ type DescribeQuorumResponse struct {
 
 func (x *DescribeQuorumResponse) Reset() {
 	*x = DescribeQuorumResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[49]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3692,7 +3842,7 @@ func (x *DescribeQuorumResponse) String() string {
 func (*DescribeQuorumResponse) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[49]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3705,7 +3855,7 @@ func (x *DescribeQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeQuorumResponse.ProtoReflect.Descriptor instead.
 func (*DescribeQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{49}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DescribeQuorumResponse) GetClusterId() string {
@@ -3780,7 +3930,7 @@ type QuorumReplica struct {
 
 func (x *QuorumReplica) Reset() {
 	*x = QuorumReplica{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[50]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3942,7 @@ func (x *QuorumReplica) String() string {
 func (*QuorumReplica) ProtoMessage() {}
 
 func (x *QuorumReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[50]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +3955,7 @@ func (x *QuorumReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumReplica.ProtoReflect.Descriptor instead.
 func (*QuorumReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{50}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *QuorumReplica) GetId() int32 {
@@ -3877,7 +4027,7 @@ type AddVoterRequest struct {
 
 func (x *AddVoterRequest) Reset() {
 	*x = AddVoterRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[51]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +4039,7 @@ func (x *AddVoterRequest) String() string {
 func (*AddVoterRequest) ProtoMessage() {}
 
 func (x *AddVoterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[51]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +4052,7 @@ func (x *AddVoterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddVoterRequest.ProtoReflect.Descriptor instead.
 func (*AddVoterRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{51}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AddVoterRequest) GetId() int32 {
@@ -3949,7 +4099,7 @@ type AddVoterResponse struct {
 
 func (x *AddVoterResponse) Reset() {
 	*x = AddVoterResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[52]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3961,7 +4111,7 @@ func (x *AddVoterResponse) String() string {
 func (*AddVoterResponse) ProtoMessage() {}
 
 func (x *AddVoterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[52]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3974,7 +4124,7 @@ func (x *AddVoterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddVoterResponse.ProtoReflect.Descriptor instead.
 func (*AddVoterResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{52}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{54}
 }
 
 // Requests the removal of a voter.
@@ -3992,7 +4142,7 @@ type RemoveVoterRequest struct {
 
 func (x *RemoveVoterRequest) Reset() {
 	*x = RemoveVoterRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[53]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4004,7 +4154,7 @@ func (x *RemoveVoterRequest) String() string {
 func (*RemoveVoterRequest) ProtoMessage() {}
 
 func (x *RemoveVoterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[53]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4017,7 +4167,7 @@ func (x *RemoveVoterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVoterRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVoterRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{53}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RemoveVoterRequest) GetId() int32 {
@@ -4051,7 +4201,7 @@ type RemoveVoterResponse struct {
 
 func (x *RemoveVoterResponse) Reset() {
 	*x = RemoveVoterResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[54]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4063,7 +4213,7 @@ func (x *RemoveVoterResponse) String() string {
 func (*RemoveVoterResponse) ProtoMessage() {}
 
 func (x *RemoveVoterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[54]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4076,7 +4226,7 @@ func (x *RemoveVoterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVoterResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVoterResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{54}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{56}
 }
 
 // Requests a transfer of quorum leadership.
@@ -4092,7 +4242,7 @@ type TransferQuorumLeadershipRequest struct {
 
 func (x *TransferQuorumLeadershipRequest) Reset() {
 	*x = TransferQuorumLeadershipRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[55]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4104,7 +4254,7 @@ func (x *TransferQuorumLeadershipRequest) String() string {
 func (*TransferQuorumLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferQuorumLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[55]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4117,7 +4267,7 @@ func (x *TransferQuorumLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferQuorumLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferQuorumLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{55}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TransferQuorumLeadershipRequest) GetTo() int32 {
@@ -4145,7 +4295,7 @@ type TransferQuorumLeadershipResponse struct {
 
 func (x *TransferQuorumLeadershipResponse) Reset() {
 	*x = TransferQuorumLeadershipResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[56]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4157,7 +4307,7 @@ func (x *TransferQuorumLeadershipResponse) String() string {
 func (*TransferQuorumLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferQuorumLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[56]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4170,7 +4320,7 @@ func (x *TransferQuorumLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferQuorumLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferQuorumLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{56}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TransferQuorumLeadershipResponse) GetLeaderId() int32 {
@@ -4189,7 +4339,7 @@ type DescribeNodesRequest struct {
 
 func (x *DescribeNodesRequest) Reset() {
 	*x = DescribeNodesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4201,7 +4351,7 @@ func (x *DescribeNodesRequest) String() string {
 func (*DescribeNodesRequest) ProtoMessage() {}
 
 func (x *DescribeNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[57]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4214,7 +4364,7 @@ func (x *DescribeNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodesRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{57}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{59}
 }
 
 // The nodes of the cluster.
@@ -4229,7 +4379,7 @@ type DescribeNodesResponse struct {
 
 func (x *DescribeNodesResponse) Reset() {
 	*x = DescribeNodesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4241,7 +4391,7 @@ func (x *DescribeNodesResponse) String() string {
 func (*DescribeNodesResponse) ProtoMessage() {}
 
 func (x *DescribeNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[58]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4254,7 +4404,7 @@ func (x *DescribeNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodesResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{58}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DescribeNodesResponse) GetNodes() []*NodeVersion {
@@ -4282,7 +4432,7 @@ type NodeVersion struct {
 
 func (x *NodeVersion) Reset() {
 	*x = NodeVersion{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4294,7 +4444,7 @@ func (x *NodeVersion) String() string {
 func (*NodeVersion) ProtoMessage() {}
 
 func (x *NodeVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[59]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4307,7 +4457,7 @@ func (x *NodeVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVersion.ProtoReflect.Descriptor instead.
 func (*NodeVersion) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{59}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *NodeVersion) GetRole() NodeRole {
@@ -4347,7 +4497,7 @@ type DescribeFeaturesRequest struct {
 
 func (x *DescribeFeaturesRequest) Reset() {
 	*x = DescribeFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4359,7 +4509,7 @@ func (x *DescribeFeaturesRequest) String() string {
 func (*DescribeFeaturesRequest) ProtoMessage() {}
 
 func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[60]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4372,7 +4522,7 @@ func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{60}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
 }
 
 // The cluster's features.
@@ -4386,7 +4536,7 @@ type DescribeFeaturesResponse struct {
 
 func (x *DescribeFeaturesResponse) Reset() {
 	*x = DescribeFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4398,7 +4548,7 @@ func (x *DescribeFeaturesResponse) String() string {
 func (*DescribeFeaturesResponse) ProtoMessage() {}
 
 func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[61]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4411,7 +4561,7 @@ func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{61}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DescribeFeaturesResponse) GetFeatures() []*Feature {
@@ -4438,7 +4588,7 @@ type Feature struct {
 
 func (x *Feature) Reset() {
 	*x = Feature{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4450,7 +4600,7 @@ func (x *Feature) String() string {
 func (*Feature) ProtoMessage() {}
 
 func (x *Feature) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4463,7 +4613,7 @@ func (x *Feature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feature.ProtoReflect.Descriptor instead.
 func (*Feature) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Feature) GetName() string {
@@ -4509,7 +4659,7 @@ type UpdateFeaturesRequest struct {
 
 func (x *UpdateFeaturesRequest) Reset() {
 	*x = UpdateFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4521,7 +4671,7 @@ func (x *UpdateFeaturesRequest) String() string {
 func (*UpdateFeaturesRequest) ProtoMessage() {}
 
 func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4534,7 +4684,7 @@ func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *UpdateFeaturesRequest) GetUpdates() []*FeatureUpdate {
@@ -4573,7 +4723,7 @@ type FeatureUpdate struct {
 
 func (x *FeatureUpdate) Reset() {
 	*x = FeatureUpdate{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4585,7 +4735,7 @@ func (x *FeatureUpdate) String() string {
 func (*FeatureUpdate) ProtoMessage() {}
 
 func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4598,7 +4748,7 @@ func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureUpdate.ProtoReflect.Descriptor instead.
 func (*FeatureUpdate) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FeatureUpdate) GetName() string {
@@ -4634,7 +4784,7 @@ type UpdateFeaturesResponse struct {
 
 func (x *UpdateFeaturesResponse) Reset() {
 	*x = UpdateFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4646,7 +4796,7 @@ func (x *UpdateFeaturesResponse) String() string {
 func (*UpdateFeaturesResponse) ProtoMessage() {}
 
 func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4659,7 +4809,7 @@ func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *UpdateFeaturesResponse) GetMetadataOffset() int64 {
@@ -4686,7 +4836,7 @@ type AlterMirrorsRequest struct {
 
 func (x *AlterMirrorsRequest) Reset() {
 	*x = AlterMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4698,7 +4848,7 @@ func (x *AlterMirrorsRequest) String() string {
 func (*AlterMirrorsRequest) ProtoMessage() {}
 
 func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4711,7 +4861,7 @@ func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AlterMirrorsRequest) GetLink() string {
@@ -4755,7 +4905,7 @@ type AlterMirrorsResponse struct {
 
 func (x *AlterMirrorsResponse) Reset() {
 	*x = AlterMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4767,7 +4917,7 @@ func (x *AlterMirrorsResponse) String() string {
 func (*AlterMirrorsResponse) ProtoMessage() {}
 
 func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4780,7 +4930,7 @@ func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AlterMirrorsResponse) GetResults() []*AlterMirrorsResult {
@@ -4810,7 +4960,7 @@ type AlterMirrorsResult struct {
 
 func (x *AlterMirrorsResult) Reset() {
 	*x = AlterMirrorsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4822,7 +4972,7 @@ func (x *AlterMirrorsResult) String() string {
 func (*AlterMirrorsResult) ProtoMessage() {}
 
 func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4835,7 +4985,7 @@ func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResult.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AlterMirrorsResult) GetTopic() string {
@@ -4863,7 +5013,7 @@ type DescribeMirrorsRequest struct {
 
 func (x *DescribeMirrorsRequest) Reset() {
 	*x = DescribeMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4875,7 +5025,7 @@ func (x *DescribeMirrorsRequest) String() string {
 func (*DescribeMirrorsRequest) ProtoMessage() {}
 
 func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4888,7 +5038,7 @@ func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DescribeMirrorsRequest) GetLinks() []string {
@@ -4911,7 +5061,7 @@ type DescribeMirrorsResponse struct {
 
 func (x *DescribeMirrorsResponse) Reset() {
 	*x = DescribeMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4923,7 +5073,7 @@ func (x *DescribeMirrorsResponse) String() string {
 func (*DescribeMirrorsResponse) ProtoMessage() {}
 
 func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4936,7 +5086,7 @@ func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DescribeMirrorsResponse) GetLinks() []*MirrorLink {
@@ -4975,7 +5125,7 @@ type MirrorLink struct {
 
 func (x *MirrorLink) Reset() {
 	*x = MirrorLink{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4987,7 +5137,7 @@ func (x *MirrorLink) String() string {
 func (*MirrorLink) ProtoMessage() {}
 
 func (x *MirrorLink) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5000,7 +5150,7 @@ func (x *MirrorLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorLink.ProtoReflect.Descriptor instead.
 func (*MirrorLink) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *MirrorLink) GetName() string {
@@ -5064,7 +5214,7 @@ type MirrorTopic struct {
 
 func (x *MirrorTopic) Reset() {
 	*x = MirrorTopic{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5076,7 +5226,7 @@ func (x *MirrorTopic) String() string {
 func (*MirrorTopic) ProtoMessage() {}
 
 func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5089,7 +5239,7 @@ func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
 func (*MirrorTopic) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *MirrorTopic) GetTopic() string {
@@ -5147,7 +5297,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5159,7 +5309,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5172,7 +5322,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MirrorPartition) GetSourceEpochs() []*SourceEpoch {
@@ -5223,7 +5373,7 @@ type SourceEpoch struct {
 
 func (x *SourceEpoch) Reset() {
 	*x = SourceEpoch{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5235,7 +5385,7 @@ func (x *SourceEpoch) String() string {
 func (*SourceEpoch) ProtoMessage() {}
 
 func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5248,7 +5398,7 @@ func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceEpoch.ProtoReflect.Descriptor instead.
 func (*SourceEpoch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SourceEpoch) GetLeaderEpoch() int32 {
@@ -5278,7 +5428,7 @@ type DescribeClientQuotasRequest struct {
 
 func (x *DescribeClientQuotasRequest) Reset() {
 	*x = DescribeClientQuotasRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5290,7 +5440,7 @@ func (x *DescribeClientQuotasRequest) String() string {
 func (*DescribeClientQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5303,7 +5453,7 @@ func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DescribeClientQuotasRequest) GetFilters() []*ClientQuotaFilter {
@@ -5338,7 +5488,7 @@ type ClientQuotaFilter struct {
 
 func (x *ClientQuotaFilter) Reset() {
 	*x = ClientQuotaFilter{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5350,7 +5500,7 @@ func (x *ClientQuotaFilter) String() string {
 func (*ClientQuotaFilter) ProtoMessage() {}
 
 func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5363,7 +5513,7 @@ func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaFilter.ProtoReflect.Descriptor instead.
 func (*ClientQuotaFilter) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ClientQuotaFilter) GetEntityType() string {
@@ -5427,7 +5577,7 @@ type DescribeClientQuotasResponse struct {
 
 func (x *DescribeClientQuotasResponse) Reset() {
 	*x = DescribeClientQuotasResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5439,7 +5589,7 @@ func (x *DescribeClientQuotasResponse) String() string {
 func (*DescribeClientQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5452,7 +5602,7 @@ func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DescribeClientQuotasResponse) GetQuotas() []*ClientQuota {
@@ -5475,7 +5625,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5487,7 +5637,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5500,7 +5650,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ClientQuota) GetEntity() []*ClientQuotaEntityPart {
@@ -5530,7 +5680,7 @@ type ClientQuotaEntityPart struct {
 
 func (x *ClientQuotaEntityPart) Reset() {
 	*x = ClientQuotaEntityPart{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5692,7 @@ func (x *ClientQuotaEntityPart) String() string {
 func (*ClientQuotaEntityPart) ProtoMessage() {}
 
 func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5705,7 @@ func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaEntityPart.ProtoReflect.Descriptor instead.
 func (*ClientQuotaEntityPart) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ClientQuotaEntityPart) GetEntityType() string {
@@ -5587,7 +5737,7 @@ type DescribeLogDirsRequest struct {
 
 func (x *DescribeLogDirsRequest) Reset() {
 	*x = DescribeLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5599,7 +5749,7 @@ func (x *DescribeLogDirsRequest) String() string {
 func (*DescribeLogDirsRequest) ProtoMessage() {}
 
 func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5612,7 +5762,7 @@ func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DescribeLogDirsRequest) GetBrokerIds() []int32 {
@@ -5647,7 +5797,7 @@ type DescribeLogDirsResponse struct {
 
 func (x *DescribeLogDirsResponse) Reset() {
 	*x = DescribeLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5659,7 +5809,7 @@ func (x *DescribeLogDirsResponse) String() string {
 func (*DescribeLogDirsResponse) ProtoMessage() {}
 
 func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5672,7 +5822,7 @@ func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DescribeLogDirsResponse) GetBrokers() []*BrokerLogDirs {
@@ -5699,7 +5849,7 @@ type BrokerLogDirs struct {
 
 func (x *BrokerLogDirs) Reset() {
 	*x = BrokerLogDirs{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5711,7 +5861,7 @@ func (x *BrokerLogDirs) String() string {
 func (*BrokerLogDirs) ProtoMessage() {}
 
 func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5724,7 +5874,7 @@ func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerLogDirs.ProtoReflect.Descriptor instead.
 func (*BrokerLogDirs) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *BrokerLogDirs) GetBrokerId() int32 {
@@ -5766,7 +5916,7 @@ type CleanupStatus struct {
 
 func (x *CleanupStatus) Reset() {
 	*x = CleanupStatus{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5778,7 +5928,7 @@ func (x *CleanupStatus) String() string {
 func (*CleanupStatus) ProtoMessage() {}
 
 func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5791,7 +5941,7 @@ func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CleanupStatus.ProtoReflect.Descriptor instead.
 func (*CleanupStatus) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CleanupStatus) GetStalled() []*StalledCleanup {
@@ -5820,7 +5970,7 @@ type StalledCleanup struct {
 
 func (x *StalledCleanup) Reset() {
 	*x = StalledCleanup{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5832,7 +5982,7 @@ func (x *StalledCleanup) String() string {
 func (*StalledCleanup) ProtoMessage() {}
 
 func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5845,7 +5995,7 @@ func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StalledCleanup.ProtoReflect.Descriptor instead.
 func (*StalledCleanup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *StalledCleanup) GetTask() string {
@@ -5902,7 +6052,7 @@ type LogDir struct {
 
 func (x *LogDir) Reset() {
 	*x = LogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5914,7 +6064,7 @@ func (x *LogDir) String() string {
 func (*LogDir) ProtoMessage() {}
 
 func (x *LogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5927,7 +6077,7 @@ func (x *LogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDir.ProtoReflect.Descriptor instead.
 func (*LogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *LogDir) GetPath() string {
@@ -5982,7 +6132,7 @@ type LogDirReplica struct {
 
 func (x *LogDirReplica) Reset() {
 	*x = LogDirReplica{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5994,7 +6144,7 @@ func (x *LogDirReplica) String() string {
 func (*LogDirReplica) ProtoMessage() {}
 
 func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6007,7 +6157,7 @@ func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDirReplica.ProtoReflect.Descriptor instead.
 func (*LogDirReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *LogDirReplica) GetTopic() string {
@@ -6049,7 +6199,7 @@ type AlterReplicaLogDirsRequest struct {
 
 func (x *AlterReplicaLogDirsRequest) Reset() {
 	*x = AlterReplicaLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6061,7 +6211,7 @@ func (x *AlterReplicaLogDirsRequest) String() string {
 func (*AlterReplicaLogDirsRequest) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6074,7 +6224,7 @@ func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AlterReplicaLogDirsRequest) GetReplicas() []*ReplicaLogDir {
@@ -6101,7 +6251,7 @@ type ReplicaLogDir struct {
 
 func (x *ReplicaLogDir) Reset() {
 	*x = ReplicaLogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6113,7 +6263,7 @@ func (x *ReplicaLogDir) String() string {
 func (*ReplicaLogDir) ProtoMessage() {}
 
 func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6126,7 +6276,7 @@ func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLogDir.ProtoReflect.Descriptor instead.
 func (*ReplicaLogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{88}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReplicaLogDir) GetTopic() string {
@@ -6168,7 +6318,7 @@ type AlterReplicaLogDirsResponse struct {
 
 func (x *AlterReplicaLogDirsResponse) Reset() {
 	*x = AlterReplicaLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6180,7 +6330,7 @@ func (x *AlterReplicaLogDirsResponse) String() string {
 func (*AlterReplicaLogDirsResponse) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6193,7 +6343,7 @@ func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{89}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AlterReplicaLogDirsResponse) GetResults() []*AlterReplicaLogDirsResult {
@@ -6216,7 +6366,7 @@ type AlterReplicaLogDirsResult struct {
 
 func (x *AlterReplicaLogDirsResult) Reset() {
 	*x = AlterReplicaLogDirsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6228,7 +6378,7 @@ func (x *AlterReplicaLogDirsResult) String() string {
 func (*AlterReplicaLogDirsResult) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6241,7 +6391,7 @@ func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResult.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{90}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AlterReplicaLogDirsResult) GetReplica() *ReplicaLogDir {
@@ -6267,7 +6417,7 @@ type DescribeHealingRequest struct {
 
 func (x *DescribeHealingRequest) Reset() {
 	*x = DescribeHealingRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6279,7 +6429,7 @@ func (x *DescribeHealingRequest) String() string {
 func (*DescribeHealingRequest) ProtoMessage() {}
 
 func (x *DescribeHealingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6292,7 +6442,7 @@ func (x *DescribeHealingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeHealingRequest.ProtoReflect.Descriptor instead.
 func (*DescribeHealingRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{91}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{93}
 }
 
 // The state of self-healing.
@@ -6316,7 +6466,7 @@ type DescribeHealingResponse struct {
 
 func (x *DescribeHealingResponse) Reset() {
 	*x = DescribeHealingResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6328,7 +6478,7 @@ func (x *DescribeHealingResponse) String() string {
 func (*DescribeHealingResponse) ProtoMessage() {}
 
 func (x *DescribeHealingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6341,7 +6491,7 @@ func (x *DescribeHealingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeHealingResponse.ProtoReflect.Descriptor instead.
 func (*DescribeHealingResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{92}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DescribeHealingResponse) GetMode() HealingMode {
@@ -6407,7 +6557,7 @@ type HealingMove struct {
 
 func (x *HealingMove) Reset() {
 	*x = HealingMove{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6419,7 +6569,7 @@ func (x *HealingMove) String() string {
 func (*HealingMove) ProtoMessage() {}
 
 func (x *HealingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6432,7 +6582,7 @@ func (x *HealingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealingMove.ProtoReflect.Descriptor instead.
 func (*HealingMove) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{93}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *HealingMove) GetTopic() string {
@@ -6492,7 +6642,7 @@ type AlterHealingRequest struct {
 
 func (x *AlterHealingRequest) Reset() {
 	*x = AlterHealingRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6504,7 +6654,7 @@ func (x *AlterHealingRequest) String() string {
 func (*AlterHealingRequest) ProtoMessage() {}
 
 func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6517,7 +6667,7 @@ func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingRequest.ProtoReflect.Descriptor instead.
 func (*AlterHealingRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{94}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *AlterHealingRequest) GetMode() HealingMode {
@@ -6552,7 +6702,7 @@ type AlterHealingResponse struct {
 
 func (x *AlterHealingResponse) Reset() {
 	*x = AlterHealingResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6564,7 +6714,7 @@ func (x *AlterHealingResponse) String() string {
 func (*AlterHealingResponse) ProtoMessage() {}
 
 func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6577,7 +6727,7 @@ func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingResponse.ProtoReflect.Descriptor instead.
 func (*AlterHealingResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{95}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *AlterHealingResponse) GetMetadataOffset() int64 {
@@ -6770,12 +6920,24 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"z\n" +
 	"\x14ElectLeadersResponse\x129\n" +
 	"\aresults\x18\x01 \x03(\v2\x1f.barnabas.v1.ElectLeadersResultR\aresults\x12'\n" +
-	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"\x8a\x01\n" +
+	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"\xc7\x01\n" +
 	"\x12ElectLeadersResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\x05R\x06leader\x12(\n" +
-	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"O\n" +
+	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x122\n" +
+	"\x04loss\x18\x05 \x01(\v2\x19.barnabas.v1.ElectionLossH\x00R\x04loss\x88\x01\x01B\a\n" +
+	"\x05_loss\"\xf6\x01\n" +
+	"\fElectionLoss\x12;\n" +
+	"\flost_offsets\x18\x01 \x03(\v2\x18.barnabas.v1.LostOffsetsR\vlostOffsets\x122\n" +
+	"\x15uncertain_from_offset\x18\x02 \x01(\x03R\x13uncertainFromOffset\x122\n" +
+	"\x15undecided_from_offset\x18\x03 \x01(\x03R\x13undecidedFromOffset\x12'\n" +
+	"\x0funasked_brokers\x18\x04 \x03(\x05R\x0eunaskedBrokers\x12\x18\n" +
+	"\asummary\x18\x05 \x01(\tR\asummary\"K\n" +
+	"\vLostOffsets\x12\x1f\n" +
+	"\vfrom_offset\x18\x01 \x01(\x03R\n" +
+	"fromOffset\x12\x1b\n" +
+	"\tto_offset\x18\x02 \x01(\x03R\btoOffset\"O\n" +
 	"\x17DescribeReplicasRequest\x124\n" +
 	"\x06topics\x18\x01 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\x06topics\"Y\n" +
 	"\x18DescribeReplicasResponse\x12=\n" +
@@ -7060,11 +7222,12 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x18ALTER_CONFIG_OP_TYPE_SET\x10\x01\x12\x1f\n" +
 	"\x1bALTER_CONFIG_OP_TYPE_DELETE\x10\x02\x12\x1f\n" +
 	"\x1bALTER_CONFIG_OP_TYPE_APPEND\x10\x03\x12!\n" +
-	"\x1dALTER_CONFIG_OP_TYPE_SUBTRACT\x10\x04*e\n" +
+	"\x1dALTER_CONFIG_OP_TYPE_SUBTRACT\x10\x04*\x88\x01\n" +
 	"\fElectionType\x12\x1d\n" +
 	"\x19ELECTION_TYPE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ELECTION_TYPE_PREFERRED\x10\x01\x12\x19\n" +
-	"\x15ELECTION_TYPE_UNCLEAN\x10\x02*l\n" +
+	"\x15ELECTION_TYPE_UNCLEAN\x10\x02\x12!\n" +
+	"\x1dELECTION_TYPE_UNCLEAN_DRY_RUN\x10\x03*l\n" +
 	"\bNodeRole\x12\x19\n" +
 	"\x15NODE_ROLE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14NODE_ROLE_CONTROLLER\x10\x01\x12\x14\n" +
@@ -7128,7 +7291,7 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -7177,90 +7340,92 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(*ElectLeadersRequest)(nil),                 // 44: barnabas.v1.ElectLeadersRequest
 	(*ElectLeadersResponse)(nil),                // 45: barnabas.v1.ElectLeadersResponse
 	(*ElectLeadersResult)(nil),                  // 46: barnabas.v1.ElectLeadersResult
-	(*DescribeReplicasRequest)(nil),             // 47: barnabas.v1.DescribeReplicasRequest
-	(*DescribeReplicasResponse)(nil),            // 48: barnabas.v1.DescribeReplicasResponse
-	(*DescribeReplicasResult)(nil),              // 49: barnabas.v1.DescribeReplicasResult
-	(*MirrorProgress)(nil),                      // 50: barnabas.v1.MirrorProgress
-	(*ReplicaState)(nil),                        // 51: barnabas.v1.ReplicaState
-	(*DecommissionBrokerRequest)(nil),           // 52: barnabas.v1.DecommissionBrokerRequest
-	(*DecommissionBrokerResponse)(nil),          // 53: barnabas.v1.DecommissionBrokerResponse
-	(*UnregisterBrokerRequest)(nil),             // 54: barnabas.v1.UnregisterBrokerRequest
-	(*UnregisterBrokerResponse)(nil),            // 55: barnabas.v1.UnregisterBrokerResponse
-	(*DescribeQuorumRequest)(nil),               // 56: barnabas.v1.DescribeQuorumRequest
-	(*DescribeQuorumResponse)(nil),              // 57: barnabas.v1.DescribeQuorumResponse
-	(*QuorumReplica)(nil),                       // 58: barnabas.v1.QuorumReplica
-	(*AddVoterRequest)(nil),                     // 59: barnabas.v1.AddVoterRequest
-	(*AddVoterResponse)(nil),                    // 60: barnabas.v1.AddVoterResponse
-	(*RemoveVoterRequest)(nil),                  // 61: barnabas.v1.RemoveVoterRequest
-	(*RemoveVoterResponse)(nil),                 // 62: barnabas.v1.RemoveVoterResponse
-	(*TransferQuorumLeadershipRequest)(nil),     // 63: barnabas.v1.TransferQuorumLeadershipRequest
-	(*TransferQuorumLeadershipResponse)(nil),    // 64: barnabas.v1.TransferQuorumLeadershipResponse
-	(*DescribeNodesRequest)(nil),                // 65: barnabas.v1.DescribeNodesRequest
-	(*DescribeNodesResponse)(nil),               // 66: barnabas.v1.DescribeNodesResponse
-	(*NodeVersion)(nil),                         // 67: barnabas.v1.NodeVersion
-	(*DescribeFeaturesRequest)(nil),             // 68: barnabas.v1.DescribeFeaturesRequest
-	(*DescribeFeaturesResponse)(nil),            // 69: barnabas.v1.DescribeFeaturesResponse
-	(*Feature)(nil),                             // 70: barnabas.v1.Feature
-	(*UpdateFeaturesRequest)(nil),               // 71: barnabas.v1.UpdateFeaturesRequest
-	(*FeatureUpdate)(nil),                       // 72: barnabas.v1.FeatureUpdate
-	(*UpdateFeaturesResponse)(nil),              // 73: barnabas.v1.UpdateFeaturesResponse
-	(*AlterMirrorsRequest)(nil),                 // 74: barnabas.v1.AlterMirrorsRequest
-	(*AlterMirrorsResponse)(nil),                // 75: barnabas.v1.AlterMirrorsResponse
-	(*AlterMirrorsResult)(nil),                  // 76: barnabas.v1.AlterMirrorsResult
-	(*DescribeMirrorsRequest)(nil),              // 77: barnabas.v1.DescribeMirrorsRequest
-	(*DescribeMirrorsResponse)(nil),             // 78: barnabas.v1.DescribeMirrorsResponse
-	(*MirrorLink)(nil),                          // 79: barnabas.v1.MirrorLink
-	(*MirrorTopic)(nil),                         // 80: barnabas.v1.MirrorTopic
-	(*MirrorPartition)(nil),                     // 81: barnabas.v1.MirrorPartition
-	(*SourceEpoch)(nil),                         // 82: barnabas.v1.SourceEpoch
-	(*DescribeClientQuotasRequest)(nil),         // 83: barnabas.v1.DescribeClientQuotasRequest
-	(*ClientQuotaFilter)(nil),                   // 84: barnabas.v1.ClientQuotaFilter
-	(*DescribeClientQuotasResponse)(nil),        // 85: barnabas.v1.DescribeClientQuotasResponse
-	(*ClientQuota)(nil),                         // 86: barnabas.v1.ClientQuota
-	(*ClientQuotaEntityPart)(nil),               // 87: barnabas.v1.ClientQuotaEntityPart
-	(*DescribeLogDirsRequest)(nil),              // 88: barnabas.v1.DescribeLogDirsRequest
-	(*DescribeLogDirsResponse)(nil),             // 89: barnabas.v1.DescribeLogDirsResponse
-	(*BrokerLogDirs)(nil),                       // 90: barnabas.v1.BrokerLogDirs
-	(*CleanupStatus)(nil),                       // 91: barnabas.v1.CleanupStatus
-	(*StalledCleanup)(nil),                      // 92: barnabas.v1.StalledCleanup
-	(*LogDir)(nil),                              // 93: barnabas.v1.LogDir
-	(*LogDirReplica)(nil),                       // 94: barnabas.v1.LogDirReplica
-	(*AlterReplicaLogDirsRequest)(nil),          // 95: barnabas.v1.AlterReplicaLogDirsRequest
-	(*ReplicaLogDir)(nil),                       // 96: barnabas.v1.ReplicaLogDir
-	(*AlterReplicaLogDirsResponse)(nil),         // 97: barnabas.v1.AlterReplicaLogDirsResponse
-	(*AlterReplicaLogDirsResult)(nil),           // 98: barnabas.v1.AlterReplicaLogDirsResult
-	(*DescribeHealingRequest)(nil),              // 99: barnabas.v1.DescribeHealingRequest
-	(*DescribeHealingResponse)(nil),             // 100: barnabas.v1.DescribeHealingResponse
-	(*HealingMove)(nil),                         // 101: barnabas.v1.HealingMove
-	(*AlterHealingRequest)(nil),                 // 102: barnabas.v1.AlterHealingRequest
-	(*AlterHealingResponse)(nil),                // 103: barnabas.v1.AlterHealingResponse
-	nil,                                         // 104: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 105: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 106: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 107: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 108: barnabas.v1.Error
+	(*ElectionLoss)(nil),                        // 47: barnabas.v1.ElectionLoss
+	(*LostOffsets)(nil),                         // 48: barnabas.v1.LostOffsets
+	(*DescribeReplicasRequest)(nil),             // 49: barnabas.v1.DescribeReplicasRequest
+	(*DescribeReplicasResponse)(nil),            // 50: barnabas.v1.DescribeReplicasResponse
+	(*DescribeReplicasResult)(nil),              // 51: barnabas.v1.DescribeReplicasResult
+	(*MirrorProgress)(nil),                      // 52: barnabas.v1.MirrorProgress
+	(*ReplicaState)(nil),                        // 53: barnabas.v1.ReplicaState
+	(*DecommissionBrokerRequest)(nil),           // 54: barnabas.v1.DecommissionBrokerRequest
+	(*DecommissionBrokerResponse)(nil),          // 55: barnabas.v1.DecommissionBrokerResponse
+	(*UnregisterBrokerRequest)(nil),             // 56: barnabas.v1.UnregisterBrokerRequest
+	(*UnregisterBrokerResponse)(nil),            // 57: barnabas.v1.UnregisterBrokerResponse
+	(*DescribeQuorumRequest)(nil),               // 58: barnabas.v1.DescribeQuorumRequest
+	(*DescribeQuorumResponse)(nil),              // 59: barnabas.v1.DescribeQuorumResponse
+	(*QuorumReplica)(nil),                       // 60: barnabas.v1.QuorumReplica
+	(*AddVoterRequest)(nil),                     // 61: barnabas.v1.AddVoterRequest
+	(*AddVoterResponse)(nil),                    // 62: barnabas.v1.AddVoterResponse
+	(*RemoveVoterRequest)(nil),                  // 63: barnabas.v1.RemoveVoterRequest
+	(*RemoveVoterResponse)(nil),                 // 64: barnabas.v1.RemoveVoterResponse
+	(*TransferQuorumLeadershipRequest)(nil),     // 65: barnabas.v1.TransferQuorumLeadershipRequest
+	(*TransferQuorumLeadershipResponse)(nil),    // 66: barnabas.v1.TransferQuorumLeadershipResponse
+	(*DescribeNodesRequest)(nil),                // 67: barnabas.v1.DescribeNodesRequest
+	(*DescribeNodesResponse)(nil),               // 68: barnabas.v1.DescribeNodesResponse
+	(*NodeVersion)(nil),                         // 69: barnabas.v1.NodeVersion
+	(*DescribeFeaturesRequest)(nil),             // 70: barnabas.v1.DescribeFeaturesRequest
+	(*DescribeFeaturesResponse)(nil),            // 71: barnabas.v1.DescribeFeaturesResponse
+	(*Feature)(nil),                             // 72: barnabas.v1.Feature
+	(*UpdateFeaturesRequest)(nil),               // 73: barnabas.v1.UpdateFeaturesRequest
+	(*FeatureUpdate)(nil),                       // 74: barnabas.v1.FeatureUpdate
+	(*UpdateFeaturesResponse)(nil),              // 75: barnabas.v1.UpdateFeaturesResponse
+	(*AlterMirrorsRequest)(nil),                 // 76: barnabas.v1.AlterMirrorsRequest
+	(*AlterMirrorsResponse)(nil),                // 77: barnabas.v1.AlterMirrorsResponse
+	(*AlterMirrorsResult)(nil),                  // 78: barnabas.v1.AlterMirrorsResult
+	(*DescribeMirrorsRequest)(nil),              // 79: barnabas.v1.DescribeMirrorsRequest
+	(*DescribeMirrorsResponse)(nil),             // 80: barnabas.v1.DescribeMirrorsResponse
+	(*MirrorLink)(nil),                          // 81: barnabas.v1.MirrorLink
+	(*MirrorTopic)(nil),                         // 82: barnabas.v1.MirrorTopic
+	(*MirrorPartition)(nil),                     // 83: barnabas.v1.MirrorPartition
+	(*SourceEpoch)(nil),                         // 84: barnabas.v1.SourceEpoch
+	(*DescribeClientQuotasRequest)(nil),         // 85: barnabas.v1.DescribeClientQuotasRequest
+	(*ClientQuotaFilter)(nil),                   // 86: barnabas.v1.ClientQuotaFilter
+	(*DescribeClientQuotasResponse)(nil),        // 87: barnabas.v1.DescribeClientQuotasResponse
+	(*ClientQuota)(nil),                         // 88: barnabas.v1.ClientQuota
+	(*ClientQuotaEntityPart)(nil),               // 89: barnabas.v1.ClientQuotaEntityPart
+	(*DescribeLogDirsRequest)(nil),              // 90: barnabas.v1.DescribeLogDirsRequest
+	(*DescribeLogDirsResponse)(nil),             // 91: barnabas.v1.DescribeLogDirsResponse
+	(*BrokerLogDirs)(nil),                       // 92: barnabas.v1.BrokerLogDirs
+	(*CleanupStatus)(nil),                       // 93: barnabas.v1.CleanupStatus
+	(*StalledCleanup)(nil),                      // 94: barnabas.v1.StalledCleanup
+	(*LogDir)(nil),                              // 95: barnabas.v1.LogDir
+	(*LogDirReplica)(nil),                       // 96: barnabas.v1.LogDirReplica
+	(*AlterReplicaLogDirsRequest)(nil),          // 97: barnabas.v1.AlterReplicaLogDirsRequest
+	(*ReplicaLogDir)(nil),                       // 98: barnabas.v1.ReplicaLogDir
+	(*AlterReplicaLogDirsResponse)(nil),         // 99: barnabas.v1.AlterReplicaLogDirsResponse
+	(*AlterReplicaLogDirsResult)(nil),           // 100: barnabas.v1.AlterReplicaLogDirsResult
+	(*DescribeHealingRequest)(nil),              // 101: barnabas.v1.DescribeHealingRequest
+	(*DescribeHealingResponse)(nil),             // 102: barnabas.v1.DescribeHealingResponse
+	(*HealingMove)(nil),                         // 103: barnabas.v1.HealingMove
+	(*AlterHealingRequest)(nil),                 // 104: barnabas.v1.AlterHealingRequest
+	(*AlterHealingResponse)(nil),                // 105: barnabas.v1.AlterHealingResponse
+	nil,                                         // 106: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 107: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 108: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 109: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 110: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	9,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	11,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	104, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	106, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	10,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
 	13,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	108, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	110, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
 	16,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	105, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	107, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
 	19,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	108, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	110, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
 	21,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
 	11,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	23,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	108, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	110, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
 	24,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
 	27,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
 	24,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
 	28,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	108, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	110, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
 	29,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
 	30,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
@@ -7271,115 +7436,117 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
 	35,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
 	24,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	108, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	110, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
 	37,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
 	39,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	108, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	110, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
 	40,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	43,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
 	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
 	40,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	46,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	108, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
-	40,  // 40: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	49,  // 41: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
-	51,  // 42: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	108, // 43: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
-	50,  // 44: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	108, // 45: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	108, // 46: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
-	39,  // 47: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
-	58,  // 48: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
-	58,  // 49: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
-	67,  // 50: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
-	4,   // 51: barnabas.v1.NodeVersion.role:type_name -> barnabas.v1.NodeRole
-	70,  // 52: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
-	72,  // 53: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
-	5,   // 54: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
-	76,  // 55: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	108, // 56: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
-	79,  // 57: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
-	80,  // 58: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	106, // 59: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
-	10,  // 60: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
-	6,   // 61: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
-	81,  // 62: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
-	82,  // 63: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
-	84,  // 64: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
-	86,  // 65: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
-	87,  // 66: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	107, // 67: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
-	90,  // 68: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
-	93,  // 69: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	108, // 70: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
-	91,  // 71: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
-	92,  // 72: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
-	94,  // 73: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
-	96,  // 74: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
-	98,  // 75: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
-	96,  // 76: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	108, // 77: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
-	7,   // 78: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
-	101, // 79: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
-	101, // 80: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
-	7,   // 81: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
-	8,   // 82: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	17,  // 83: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	20,  // 84: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	25,  // 85: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	31,  // 86: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	83,  // 87: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	14,  // 88: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	36,  // 89: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	41,  // 90: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	44,  // 91: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	47,  // 92: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	52,  // 93: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	54,  // 94: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	99,  // 95: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
-	102, // 96: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
-	56,  // 97: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	59,  // 98: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	61,  // 99: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	63,  // 100: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	65,  // 101: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
-	68,  // 102: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	71,  // 103: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	74,  // 104: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	77,  // 105: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	88,  // 106: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	95,  // 107: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	12,  // 108: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	18,  // 109: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	22,  // 110: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	26,  // 111: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	34,  // 112: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	85,  // 113: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	15,  // 114: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	38,  // 115: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	42,  // 116: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	45,  // 117: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	48,  // 118: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	53,  // 119: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	55,  // 120: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	100, // 121: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
-	103, // 122: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
-	57,  // 123: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	60,  // 124: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	62,  // 125: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	64,  // 126: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	66,  // 127: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
-	69,  // 128: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	73,  // 129: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	75,  // 130: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	78,  // 131: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	89,  // 132: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	97,  // 133: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	108, // [108:134] is the sub-list for method output_type
-	82,  // [82:108] is the sub-list for method input_type
-	82,  // [82:82] is the sub-list for extension type_name
-	82,  // [82:82] is the sub-list for extension extendee
-	0,   // [0:82] is the sub-list for field type_name
+	110, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	47,  // 40: barnabas.v1.ElectLeadersResult.loss:type_name -> barnabas.v1.ElectionLoss
+	48,  // 41: barnabas.v1.ElectionLoss.lost_offsets:type_name -> barnabas.v1.LostOffsets
+	40,  // 42: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	51,  // 43: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
+	53,  // 44: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
+	110, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	52,  // 46: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
+	110, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	110, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	39,  // 49: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
+	60,  // 50: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
+	60,  // 51: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
+	69,  // 52: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
+	4,   // 53: barnabas.v1.NodeVersion.role:type_name -> barnabas.v1.NodeRole
+	72,  // 54: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
+	74,  // 55: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
+	5,   // 56: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
+	78,  // 57: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
+	110, // 58: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	81,  // 59: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
+	82,  // 60: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
+	108, // 61: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	10,  // 62: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
+	6,   // 63: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
+	83,  // 64: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
+	84,  // 65: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
+	86,  // 66: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
+	88,  // 67: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
+	89,  // 68: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
+	109, // 69: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	92,  // 70: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
+	95,  // 71: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
+	110, // 72: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	93,  // 73: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
+	94,  // 74: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
+	96,  // 75: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
+	98,  // 76: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
+	100, // 77: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
+	98,  // 78: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
+	110, // 79: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	7,   // 80: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
+	103, // 81: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
+	103, // 82: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
+	7,   // 83: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
+	8,   // 84: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	17,  // 85: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	20,  // 86: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	25,  // 87: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	31,  // 88: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	85,  // 89: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	14,  // 90: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	36,  // 91: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	41,  // 92: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	44,  // 93: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	49,  // 94: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	54,  // 95: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	56,  // 96: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	101, // 97: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
+	104, // 98: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
+	58,  // 99: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	61,  // 100: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	63,  // 101: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	65,  // 102: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	67,  // 103: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	70,  // 104: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	73,  // 105: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	76,  // 106: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	79,  // 107: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	90,  // 108: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	97,  // 109: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	12,  // 110: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	18,  // 111: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	22,  // 112: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	26,  // 113: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	34,  // 114: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	87,  // 115: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	15,  // 116: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	38,  // 117: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	42,  // 118: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	45,  // 119: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	50,  // 120: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	55,  // 121: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	57,  // 122: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	102, // 123: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
+	105, // 124: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
+	59,  // 125: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	62,  // 126: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	64,  // 127: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	66,  // 128: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	68,  // 129: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	71,  // 130: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	75,  // 131: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	77,  // 132: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	80,  // 133: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	91,  // 134: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	99,  // 135: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	110, // [110:136] is the sub-list for method output_type
+	84,  // [84:110] is the sub-list for method input_type
+	84,  // [84:84] is the sub-list for extension type_name
+	84,  // [84:84] is the sub-list for extension extendee
+	0,   // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -7394,24 +7561,25 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[14].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[20].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[28].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[41].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[71].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[38].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[43].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[73].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[76].OneofWrappers = []any{
+	file_barnabas_v1_admin_service_proto_msgTypes[75].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[78].OneofWrappers = []any{
 		(*ClientQuotaFilter_Name)(nil),
 		(*ClientQuotaFilter_Default)(nil),
 	}
-	file_barnabas_v1_admin_service_proto_msgTypes[79].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[80].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[81].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[82].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[85].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[84].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[87].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   100,
+			NumMessages:   102,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

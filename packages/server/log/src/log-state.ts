@@ -93,6 +93,12 @@ export class LogState {
     return { closed, sizeInBytes, logStartOffset: this.#logStartOffset };
   }
 
+  /** Whether the producer has an open transaction that began before this leader epoch. */
+  isOpenSinceBefore(producerId: number, leaderEpoch: number): boolean {
+    const firstOffset = this.transactions.startOf(producerId);
+    return firstOffset >= 0 && (this.epochs.epochAt(firstOffset) ?? -1) < leaderEpoch;
+  }
+
   /** `outcome` is set for a transaction marker. See outcomeOf. */
   appended(header: BatchHeader, now: number, outcome?: TransactionOutcome): void {
     assert(header.baseOffset === this.logEndOffset, 'a batch must start at the log end offset', {

@@ -53,12 +53,14 @@ import type { RemotePart } from './tier/tiered-log-state.js';
 import { DelayedRecords } from './retention/delayed-records.js';
 import type { SegmentSummary } from './segments/segments.js';
 import type {
+  AcceptedLoss,
   AppendResult,
   CopySource,
   EpochEndOffset,
   LeaderAppendOptions,
   LeaderAppendResult,
   LogLimits,
+  LogSummary,
   OpenTransaction,
   PartitionLog,
   ProducerDescription,
@@ -85,6 +87,7 @@ export interface LogEnvironment {
   readonly persistLogStart: () => Promise<void>;
   /** Persists the compaction progress. */
   readonly persistCleaner: (checkpoint: CleanerCheckpoint) => Promise<void>;
+  readonly persistLosses: (losses: readonly AcceptedLoss[]) => Promise<void>;
   /** The remote storage for older segments, or undefined if the broker has none. */
   readonly remote: RemoteSegments | undefined;
   /** Persists the local log start offset. */
@@ -117,6 +120,7 @@ export class StoredPartitionLog implements PartitionLog {
   #keysChanging: Promise<void> = Promise.resolve();
   #state: LogState;
   #highWatermark: number;
+  #losses: readonly AcceptedLoss[];
   #rollConfig: LogConfig;
   /** Whether the last append was as leader. Only a leader keeps the tail in memory. */
   #isLeading = false;
@@ -135,6 +139,7 @@ export class StoredPartitionLog implements PartitionLog {
     this.#rollConfig = this.#rollConfigOf(currentConfig);
     this.#state = recovered.state;
     this.#state.segments.estimateAppendTimes(environment.clock.now());
+    this.#losses = checkpointed.losses ?? [];
     this.checkpointedHighWatermark = checkpointed.highWatermark;
     this.#highWatermark = Math.min(checkpointed.highWatermark, this.logEndOffset);
     this.#writer = new LogWriter(
@@ -321,6 +326,38 @@ export class StoredPartitionLog implements PartitionLog {
     return this.#writer.isSaturated;
   }
 
+  get losses(): readonly AcceptedLoss[] {
+    return this.#losses;
+  }
+
+  setLosses(losses: readonly AcceptedLoss[]): Promise<void> {
+    return this.#maintain(async () => {
+      await this.#writer.flush();
+      await this.environment.persistLosses(losses);
+      this.#losses = losses;
+    });
+  }
+
+  summary(): LogSummary {
+    const { logStartOffset, logEndOffset, highWatermark, losses } = this;
+    const epochs = [...this.#state.epochs.starts];
+    const undecidedFromOffset = this.#state.transactions.open[0]?.firstOffset ?? -1;
+    return {
+      logStartOffset,
+      logEndOffset,
+      highWatermark,
+      gaps: [],
+      epochs,
+      losses,
+      isEndKnown: true,
+      undecidedFromOffset,
+    };
+  }
+
+  get #lastLossEpoch(): number {
+    return this.#losses.at(-1)?.leaderEpoch ?? -1;
+  }
+
   lastStableOffset(highWatermark: number): number {
     return Math.max(this.logStartOffset, this.#state.transactions.lastStableOffset(highWatermark));
   }
@@ -333,7 +370,8 @@ export class StoredPartitionLog implements PartitionLog {
   openTransactions(): readonly OpenTransaction[] {
     const { producers, transactions } = this.#state;
     return transactions.open.map(({ producerId, firstOffset }) => {
-      return { producerId, firstOffset, producerEpoch: producers.entry(producerId)?.producerEpoch ?? -1 };
+      const open = { producerId, firstOffset, producerEpoch: producers.entry(producerId)?.producerEpoch ?? -1 };
+      return this.#state.isOpenSinceBefore(producerId, this.#lastLossEpoch) ? { ...open, isInDoubt: true } : open;
     });
   }
 
@@ -381,7 +419,14 @@ export class StoredPartitionLog implements PartitionLog {
 
   appendAsLeader(batches: Buffer, options: LeaderAppendOptions): LeaderAppendResult {
     this.#health.checkUsable();
-    const plan = planLeaderAppend(this.#state, this.currentConfig, batches, options, this.#conditionView);
+    const plan = planLeaderAppend(
+      this.#state,
+      this.currentConfig,
+      batches,
+      options,
+      this.#conditionView,
+      this.#lastLossEpoch,
+    );
     if (plan.kind === 'append') {
       if (this.tombstonesExpiredTo > this.logEndOffset) this.#leadWithPartialCopy();
       const { baseOffset, lastOffset, stable } = this.#append(plan.batches, options.now, true);

@@ -7,6 +7,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
 import type { AppendCondition, KeyReadRequest, KeyReadResult } from './key-index/types.js';
+import type { AcceptedLoss } from './directories/checkpoints.js';
 import type { DiskIdentity } from './directories/disk-identity.js';
 import type { LogConfig } from './log-config.js';
 import type { RetentionInput } from './retention/retention.js';
@@ -46,6 +47,8 @@ export interface OpenTransaction {
   readonly producerId: number;
   readonly producerEpoch: number;
   readonly firstOffset: number;
+  /** It began before an unclean election, in which its marker may have been lost. */
+  readonly isInDoubt?: boolean;
 }
 
 export interface LeaderAppendOptions {
@@ -222,6 +225,10 @@ export interface PartitionLog extends TopicPartition {
   readonly compactedTo: number;
   /** Expired tombstones below this offset may be missing. So are the records that they deleted. */
   readonly tombstonesExpiredTo: number;
+  /** The unclean elections that this log's contents reflect, oldest first. */
+  readonly losses: readonly AcceptedLoss[];
+  /** Replaces `losses` durably. */
+  setLosses(losses: readonly AcceptedLoss[]): Promise<void>;
   /** The range that can be compacted now and whether compaction is due, or undefined if there is none. */
   compactionPlan(input: CompactionInput): CompactionPlan | undefined;
   /** Removes records below the high watermark that later records with the same key supersede. Offsets are preserved. */
@@ -341,6 +348,30 @@ export interface LogManagerStats {
   readonly setAsideLogs: number;
 }
 
+export type { AcceptedLoss };
+
+export interface OffsetRange {
+  readonly fromOffset: number;
+  /** Exclusive. */
+  readonly toOffset: number;
+}
+
+/** The contents of a log that may be damaged, as an unclean election compares them. */
+export interface LogSummary {
+  readonly logStartOffset: number;
+  /** The log is known to have reached this offset, even if its last records are lost. */
+  readonly logEndOffset: number;
+  readonly highWatermark: number;
+  /** The offsets whose records are lost, in order. */
+  readonly gaps: readonly OffsetRange[];
+  readonly epochs: readonly EpochStart[];
+  readonly losses: readonly AcceptedLoss[];
+  /** False if the log may once have had records after `logEndOffset`. */
+  readonly isEndKnown: boolean;
+  /** The start of the first transaction whose outcome the log does not show, or -1. */
+  readonly undecidedFromOffset: number;
+}
+
 export interface OpenLogOptions {
   /**
    * Opens a log even if it has lost records, keeping all intact ones, after an operator has accepted the loss. The
@@ -368,6 +399,8 @@ export interface LogManager {
   readonly rule: DestructionRule;
   /** Opens and recovers a log, creating it if necessary. Returns the same instance while the log is open. */
   openLog(partition: TopicPartition, config: LogConfig, options?: OpenLogOptions): Promise<PartitionLog>;
+  /** Describes a log without repairing it. A log that is not open is read in full. Throws KAFKA_STORAGE_ERROR. */
+  inspectLog(partition: TopicPartition, config: LogConfig, leaderEpoch: number): Promise<LogSummary>;
   /** The log if it is open here. */
   log(topicId: string, partition: number): PartitionLog | undefined;
   logs(): readonly PartitionLog[];
@@ -444,8 +477,6 @@ export interface LogManagerOptions {
   readonly mayUseJournalLedger?: () => boolean;
   /** Whether the cluster's storage.version allows logs to start from a checkpoint of their state, without a database. */
   readonly mayUseStateCheckpoints?: () => boolean;
-  /** Whether an accepted loss of unknown length leaves a large gap in the offsets (log-losses.ts). Defaults to true. */
-  readonly skipsUnknownOffsets?: boolean;
   /** Called when a log goes offline because its disk failed or a stored batch is corrupt. */
   readonly onOffline?: (log: PartitionLog, error: BarnabasError) => void;
 }

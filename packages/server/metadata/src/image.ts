@@ -61,6 +61,14 @@ export interface LostReplicaImage {
   readonly toOffset: number | undefined;
 }
 
+/**
+ * False for an entry that ends at offset 0. It marks an intact replica that was elected while it was out of sync, until
+ * that replica has recorded the election in its log.
+ */
+export function isDamagedReplica({ toOffset }: Pick<LostReplicaImage, 'toOffset'>): boolean {
+  return toOffset !== 0;
+}
+
 /** A leader epoch of a mirror's source, and the offset of its first batch in the mirror. */
 export interface SourceEpochImage {
   readonly leaderEpoch: number;

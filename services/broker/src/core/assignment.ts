@@ -28,6 +28,10 @@ export interface Assignment {
   readonly eligibleLeaderReplicas: readonly number[];
   /** Records that this broker's replica has lost and that no other replica is known to have. */
   readonly lost?: (LostOffsets & { readonly isAccepted: boolean }) | undefined;
+  /** This intact replica was elected while it was out of sync, and has not confirmed that yet. */
+  readonly isElectedOutOfSync?: boolean;
+  /** The leader has lost records, and leads in name only. */
+  readonly isLeaderOffline?: boolean;
   readonly config: ReplicaConfig;
   /** The partition accepts records only from its source cluster. */
   readonly isMirror?: boolean;

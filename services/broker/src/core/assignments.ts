@@ -2,7 +2,7 @@
  * Translates metadata image changes into assignment changes for one broker's replicas. Removals come first, because a
  * topic that is deleted and recreated in one step is two distinct topics.
  */
-import { isMirror } from '@barnabas/metadata';
+import { isDamagedReplica, isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';
 import type { AssignmentChange, ReplicaConfig } from './assignment.js';
 
@@ -59,6 +59,7 @@ function assignChanged(
     config ??= configOf(topic.name);
     const { replicas, isr, leader, leaderEpoch, partitionEpoch, eligibleLeaderReplicas } = partition;
     const lost = partition.lostReplicas?.find(({ brokerId }) => brokerId === nodeId);
+    const isAccepted = !partition.offlineReplicas.includes(nodeId);
     result.push({
       kind: 'assign',
       assignment: {
@@ -74,7 +75,8 @@ function assignChanged(
         config,
         ...(isMirror(topic) && { isMirror: true }),
         ...(partition.mirror?.cut && { cut: partition.mirror.cut }),
-        ...(lost === undefined ? {} : { lost: { ...lost, isAccepted: !partition.offlineReplicas.includes(nodeId) } }),
+        ...(lost && (isDamagedReplica(lost) ? { lost: { ...lost, isAccepted } } : { isElectedOutOfSync: isAccepted })),
+        ...(partition.offlineReplicas.includes(leader) && { isLeaderOffline: true }),
       },
     });
   });

@@ -8,7 +8,7 @@
 import type { CopySource, EpochEndOffset } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { AssignmentChange, LogCut, LostOffsets } from './assignment.js';
-import type { Follow, FollowPosition, FollowSink, LeaderMark } from './log-divergence.js';
+import type { Follow, FollowPosition, FollowSink, LeaderLog, LeaderMark } from './log-divergence.js';
 import type { IsrResponse, IsrProposal } from './isr.js';
 import type { BrokerView } from './leader-state.js';
 import type { OpenedLog, Partition } from './partition.js';
@@ -248,13 +248,21 @@ export type ReplicaEffect<Token> =
   /** Send the leader a Follow request with the log's current end, to learn whether the logs diverge. */
   | { readonly type: 'ask'; readonly partition: Partition<Token>; readonly handle: number }
   /** Truncate the log to this end offset, then send `opened` or `logFailed`. */
-  | { readonly type: 'truncateLog'; readonly partition: Partition<Token>; readonly to: number }
+  | {
+      readonly type: 'truncateLog';
+      readonly partition: Partition<Token>;
+      readonly to: number;
+      readonly leader: LeaderLog;
+    }
+  /** Add this leader's election to the log's accepted losses, then send `opened` or `logFailed`. */
+  | { readonly type: 'recordLoss'; readonly partition: Partition<Token> }
   /** Empty the log and restart it at offset `at`, then send `opened` or `logFailed`. */
   | {
       readonly type: 'restartLog';
       readonly partition: Partition<Token>;
       readonly at: number;
       readonly source?: CopySource;
+      readonly leader: LeaderLog;
     }
   /**
    * Append the leader's batches synchronously. Send `replicated`, `followEnded` or `logFailed` before any other event.

@@ -87,12 +87,15 @@ export class FollowerControl<Token> {
     following.handle = NO_HANDLE;
     partition.opening();
     this.options.emit({ type: 'unavailable', partition, error: replicaErrors.replicaTruncates(partition) });
-    if (adjustment.kind === 'truncate') this.options.emit({ type: 'truncateLog', partition, to: adjustment.to });
+    const leader = { position, mark };
+    if (adjustment.kind === 'truncate')
+      this.options.emit({ type: 'truncateLog', partition, to: adjustment.to, leader });
     else
       this.options.emit({
         type: 'restartLog',
         partition,
         at: adjustment.at,
+        leader,
         ...(adjustment.source && { source: adjustment.source }),
       });
   }

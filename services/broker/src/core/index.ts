@@ -14,3 +14,4 @@ export type { Acks, PartitionName, ProduceInput, ProduceOrigin, ProduceOutcome }
 export * as replicaErrors from './errors.js';
 export { ReplicaManager } from './replica-manager.js';
 export type { ReplicaManagerOptions } from './replica-manager.js';
+export { decideDroppedRecords } from './dropped-records.js';

@@ -4,7 +4,7 @@
  *
  * Protocol: docs/protocols/replication.md, section 3, "Divergence".
  */
-import type { CopySource, EpochEndOffset } from '@barnabas/log';
+import type { AcceptedLoss, CopySource, EpochEndOffset } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
 
 /** A follower's request to replicate from its log end offset. */
@@ -24,6 +24,16 @@ export interface Follow {
   readonly tombstonesExpiredTo?: number | undefined;
   /** The follower can read the partition from tiered storage. */
   readonly hasRemoteStorage?: boolean | undefined;
+  /** The unclean elections that the follower's log reflects. Older releases do not send them. */
+  readonly losses?: readonly AcceptedLoss[] | undefined;
+}
+
+/** Only one of the two logs reflects some unclean election, so the follower may have committed records to give up. */
+export interface LossDifference {
+  /** The leader's list. */
+  readonly losses: readonly AcceptedLoss[];
+  /** The logs may differ from here on, even if their epochs agree. */
+  readonly offset: number;
 }
 
 /** The leader's response to a Follow request. */
@@ -31,9 +41,24 @@ export type FollowPosition =
   /** The follower's entire log matches the leader's. */
   | { readonly kind: 'agreed' }
   /** The largest epoch in the leader's log that does not exceed the follower's last epoch, and its end offset. */
-  | { readonly kind: 'diverging'; readonly epoch: number; readonly endOffset: number }
+  | { readonly kind: 'diverging'; readonly epoch: number; readonly endOffset: number; readonly loss?: LossDifference }
+  /** The epochs agree, but the follower must truncate to the loss and adopt the leader's list. */
+  | { readonly kind: 'afterLoss'; readonly loss: LossDifference }
   /** The follower's log cannot be continued. The follower must empty it and restart at this offset. */
-  | { readonly kind: 'restart'; readonly offset: number; readonly source?: CopySource };
+  | {
+      readonly kind: 'restart';
+      readonly offset: number;
+      readonly source?: CopySource;
+      readonly loss?: LossDifference;
+      /** The follower's records are not known to be a prefix of the leader's. */
+      readonly isDiverging?: boolean;
+    };
+
+/** A follower's knowledge of the leader's log, when it has to change its own. */
+export interface LeaderLog {
+  readonly position: Exclude<FollowPosition, { kind: 'agreed' }>;
+  readonly mark: LeaderMark;
+}
 
 /** The leader's current offsets. */
 export interface LeaderMark {
@@ -72,8 +97,33 @@ export function positionOf(leader: LogBounds, follow: Follow, found: EpochEndOff
 }
 
 /**
+ * R10. Epochs cannot show an accepted loss, because a repair replaces batches within their epochs. `isElectable` means
+ * that the follower is in the ISR or is an eligible leader replica.
+ */
+export function lossDifference(
+  losses: readonly AcceptedLoss[],
+  follow: Follow,
+  isElectable: boolean,
+): LossDifference | undefined {
+  if (follow.losses === undefined) return undefined;
+  const unshared = unsharedLosses(losses, follow.losses);
+  if (unshared.length === 0) return undefined;
+  // An electable follower with later records has caught up since the loss. Only a list is missing, as after an upgrade,
+  // and a truncation would let the follower be elected without committed records.
+  const pending = unshared.filter(({ leaderEpoch }) => !isElectable || follow.lastEpoch < leaderEpoch);
+  return { losses, offset: Math.min(follow.logEndOffset, ...pending.map(({ offset }) => offset)) };
+}
+
+function unsharedLosses(one: readonly AcceptedLoss[], other: readonly AcceptedLoss[]): AcceptedLoss[] {
+  const has = (list: readonly AcceptedLoss[], { leaderEpoch, offset }: AcceptedLoss): boolean =>
+    list.some((loss) => loss.leaderEpoch === leaderEpoch && loss.offset === offset);
+  return [...one, ...other].filter((loss) => !has(one, loss) || !has(other, loss));
+}
+
+/**
  * Decides how to truncate the follower's log. `found` is the follower's entry for the largest epoch that does not
- * exceed the one in the leader's response. The log is always shortened or emptied, so the exchange terminates.
+ * exceed the one in the leader's response. The log is always shortened or emptied, or adopts the leader's losses, so
+ * the exchange terminates.
  */
 export function adjustmentFor(
   local: LogBounds,
@@ -81,6 +131,7 @@ export function adjustmentFor(
   found: EpochEndOffset | undefined,
   leaderLogStart: number,
 ): LogAdjustment {
+  if (position.kind === 'afterLoss') return { kind: 'truncate', to: position.loss.offset };
   if (position.kind === 'restart') {
     const { offset, source } = position;
     return { kind: 'restart', at: offset, ...(source && { source }) };

@@ -6,7 +6,7 @@
  *
  *   failed    -> reported   the controller has responded
  *   reported  -> reviving   the metadata log, at or after the offset in that response, shows the replica outside
- *                           the ISR and the eligible replicas, another leader, and a newer leader epoch
+ *                           the ISR and the eligible replicas, another usable leader, and a newer leader epoch
  *
  * Special cases:
  * - A sole replica that is temporarily unusable is not reported, since no other broker could lead. If its disk was
@@ -120,7 +120,7 @@ export class OfflineControl<Token> {
       this.emit({ type: 'reviveLog', partition, corrupt: false, attempt: failure.attempts });
       return;
     }
-    if (!isInIsrOrElr(partition) && partition.leaderEpoch > failure.leaderEpoch && leadsElsewhere(partition)) {
+    if (!isInIsrOrElr(partition) && partition.leaderEpoch > failure.leaderEpoch && partition.isLedElsewhere) {
       failure.isOffline = false;
       partition.opening();
       const { corrupt, attempts } = failure;
@@ -129,7 +129,7 @@ export class OfflineControl<Token> {
     }
     // Report again: the controller may have ignored a report with a stale epoch, and a replica that was the last one
     // may no longer be.
-    if (isInIsrOrElr(partition) && leadsElsewhere(partition)) this.#report(partition, failure);
+    if (isInIsrOrElr(partition) && partition.isLedElsewhere) this.#report(partition, failure);
     else if (mayRetry(partition, failure) && !failure.isWaiting) {
       failure.isWaiting = true;
       this.emit({ type: 'reopenLater', partition, attempt: failure.attempts });
@@ -155,8 +155,4 @@ function isAlone<Token>({ replicas }: Partition<Token>): boolean {
 
 function isInIsrOrElr<Token>({ nodeId, isr, eligibleLeaderReplicas }: Partition<Token>): boolean {
   return isr.includes(nodeId) || eligibleLeaderReplicas.includes(nodeId);
-}
-
-function leadsElsewhere<Token>({ leader, nodeId }: Partition<Token>): boolean {
-  return leader !== -1 && leader !== nodeId;
 }

@@ -96,6 +96,8 @@ export class Partition<Token = unknown> {
   #transactions: OpenedLog['transactions'];
   /** The leader epoch in which `cut` was last applied to the log. */
   #cutInEpoch = -1;
+  /** The leader epoch in which the log last recorded an unclean election. */
+  #lossInEpoch = -1;
   /** The previous values, for checking P2. */
   #checkedEpoch = -1;
   #checkedHighWatermark = -1;
@@ -147,7 +149,19 @@ export class Partition<Token = unknown> {
   }
   /** This replica leads after an accepted data loss, and must confirm that to the controller. */
   get isLossAccepted(): boolean {
+    return this.mayRepairLog || (this.isLeader && this.#assignment.isElectedOutOfSync === true);
+  }
+  /** This replica leads, and the damage to its own log is accepted. */
+  get mayRepairLog(): boolean {
     return this.isLeader && this.#assignment.lost?.isAccepted === true;
+  }
+  /** This replica was elected out of sync, which its log must record before it serves. */
+  get mustRecordLoss(): boolean {
+    return this.isLeader && this.#assignment.isElectedOutOfSync === true && this.#lossInEpoch < this.leaderEpoch;
+  }
+  /** Another broker leads, and its log is usable as far as the controller knows. */
+  get isLedElsewhere(): boolean {
+    return this.leader !== -1 && !this.isLeader && this.#assignment.isLeaderOffline !== true;
   }
   /** The partition accepts records only from its source cluster. */
   get isMirror(): boolean {
@@ -260,7 +274,14 @@ export class Partition<Token = unknown> {
   ): readonly FollowSink[] {
     const { isr, eligibleLeaderReplicas, partitionEpoch } = committed;
     // A committed ISR implies that all of its members are usable.
-    this.#assignment = { ...this.#assignment, isr, eligibleLeaderReplicas, partitionEpoch, lost: undefined };
+    this.#assignment = {
+      ...this.#assignment,
+      isr,
+      eligibleLeaderReplicas,
+      partitionEpoch,
+      lost: undefined,
+      isElectedOutOfSync: false,
+    };
     return this.#leading?.commit(this.replicas, isr, partitionEpoch, now) ?? NO_SINKS;
   }
 
@@ -276,6 +297,11 @@ export class Partition<Token = unknown> {
   markTruncating(): void {
     this.opening();
     this.#cutInEpoch = this.leaderEpoch;
+  }
+
+  markRecordingLoss(): void {
+    this.opening();
+    this.#lossInEpoch = this.leaderEpoch;
   }
 
   opened(log: OpenedLog): void {
@@ -295,6 +321,7 @@ export class Partition<Token = unknown> {
   failed(reason: string, lost?: LostOffsets): void {
     this.#log = { kind: 'offline', reason, lost };
     this.#isLogFailed = true;
+    this.#lossInEpoch = -1;
   }
 
   markRetry(isRetry: boolean): void {

@@ -209,6 +209,7 @@ export class ReplicaManager<Token> {
       this.#leading.endAll(over, () => superseded(partition));
       this.#following.reassigned(partition);
     }
+    if (partition.log.kind === 'online') this.#recordLoss(partition);
     if (partition.isLeader) this.#leading.isrCommitted(partition, isr);
     if (partition.log.kind === 'online') this.#truncate(partition);
     this.#openAccepted(partition);
@@ -310,12 +311,21 @@ export class ReplicaManager<Token> {
     const { partition } = event;
     if (partition.log.kind !== 'opening') return;
     partition.opened(event);
-    if (this.#truncate(partition)) return;
+    if (this.#recordLoss(partition) || this.#truncate(partition)) return;
     this.#effects.push({ type: 'online', partition });
     this.#leading.commit(partition);
     if (partition.isLossAccepted) this.#leading.admit(partition);
     this.#produce.opened(partition);
     this.#following.begin(partition);
+  }
+
+  /** Records an unclean election in the log, before followers compare theirs with it. Returns true if it does. */
+  #recordLoss(partition: Partition<Token>): boolean {
+    if (!partition.mustRecordLoss) return false;
+    this.#abandon(partition, replicaErrors.replicaTruncates(partition));
+    partition.markRecordingLoss();
+    this.#effects.push({ type: 'recordLoss', partition });
+    return true;
   }
 
   /** Truncates records that a mirror's source lacks, before clients are served. Returns true if it is truncating. */

@@ -89,7 +89,8 @@ export class FollowerLink implements ConnectionUser {
     this.#handles.set(partition, handle);
     this.#throttled.setPartitionCount(this.#throttledHandles());
     const { topicId, partition: number } = partition;
-    const follow = { handle, topicId, partition: number, throttled, ...query };
+    const losses = query.losses && { losses: [...query.losses] };
+    const follow = { handle, topicId, partition: number, throttled, ...query, losses };
     this.#connection.write(request({ $case: 'follow', follow }));
   }
 

@@ -11,7 +11,7 @@
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-import { replicaErrors } from '../core/index.js';
+import { lossDifference, replicaErrors } from '../core/index.js';
 import type { Follow, FollowPosition } from '../core/index.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import { BatchSender } from './batch-sender.js';
@@ -145,13 +145,25 @@ export class LeaderSession implements ServedPartitionEvents {
   positioned(served: ServedPartition, position: FollowPosition): void {
     const { log, follow } = served;
     if (served.state !== 'opening' || log === undefined) return;
+    const { isr, eligibleLeaderReplicas } = served.partition;
+    const isElectable = isr.includes(follow.brokerId) || eligibleLeaderReplicas.includes(follow.brokerId);
+    const loss = lossDifference(log.losses, follow, isElectable);
+    const respond = (result: FollowPosition): void => {
+      if (loss === undefined) this.#respond(served, result);
+      else this.#respond(served, result.kind === 'agreed' ? { kind: 'afterLoss', loss } : { ...result, loss });
+    };
+    if (loss !== undefined && position.kind === 'agreed') return respond(position);
     const mayContinue = position.kind === 'agreed' && !mayMissTombstones(log, follow);
     if (position.kind === 'diverging' || (mayContinue && !canSkipRemotePart(log, follow))) {
-      this.#respond(served, position);
+      respond(position);
       return;
     }
     restartPosition(log, follow, mayContinue).then(
-      (result) => (served.state === 'opening' ? this.#respond(served, result) : undefined),
+      (result) => {
+        if (served.state !== 'opening') return;
+        const isDiverging = position.kind === 'restart' && follow.logEndOffset > log.logStartOffset;
+        respond(result.kind === 'restart' && isDiverging ? { ...result, isDiverging } : result);
+      },
       (caught: unknown) => this.failed(served, caught),
     );
   }
@@ -180,7 +192,7 @@ export class LeaderSession implements ServedPartitionEvents {
     const { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset } = request;
     const { tombstonesExpiredTo, hasRemoteStorage } = request;
     const log = { lastEpoch, logStartOffset, logEndOffset, tombstonesExpiredTo, hasRemoteStorage };
-    return { ...this.follower, leaderEpoch, partitionEpoch, ...log };
+    return { ...this.follower, leaderEpoch, partitionEpoch, ...log, losses: request.losses?.losses };
   }
 
   #respond(served: ServedPartition, position: FollowPosition): void {

@@ -44,19 +44,31 @@ export function markToProto(handle: number, mark: LeaderMark): internal.LeaderMa
 }
 
 export function positionToProto(handle: number, position: FollowPosition, mark: LeaderMark): internal.FollowPosition {
-  return { handle, answer: responseToProto(position), mark: markToProto(0, mark) };
+  const loss = position.kind === 'agreed' ? undefined : position.loss;
+  const lossFields = loss && { losses: { losses: [...loss.losses] }, lossOffset: loss.offset };
+  return { handle, answer: responseToProto(position), mark: markToProto(0, mark), ...lossFields };
 }
 
 /** Throws INVALID_REQUEST if this version does not recognize the leader's response. */
-export function positionFromProto({ answer }: internal.FollowPosition): FollowPosition {
+export function positionFromProto({ answer, losses, lossOffset = 0 }: internal.FollowPosition): FollowPosition {
+  const loss = { losses: losses?.losses ?? [], offset: lossOffset };
+  const lossField = losses && { loss };
   switch (answer?.$case) {
     case 'agreed':
       return { kind: 'agreed' };
     case 'diverging':
-      return { kind: 'diverging', epoch: answer.diverging.epoch, endOffset: answer.diverging.endOffset };
+      return { kind: 'diverging', epoch: answer.diverging.epoch, endOffset: answer.diverging.endOffset, ...lossField };
+    case 'afterLoss':
+      return { kind: 'afterLoss', loss };
     case 'restart': {
-      const { offset, compactedTo, remotePart } = answer.restart;
-      return { kind: 'restart', offset, ...(compactedTo !== undefined && { source: { compactedTo, remotePart } }) };
+      const { offset, compactedTo, remotePart, isDiverging } = answer.restart;
+      return {
+        kind: 'restart',
+        offset,
+        ...(compactedTo !== undefined && { source: { compactedTo, remotePart } }),
+        ...(isDiverging === true && { isDiverging }),
+        ...lossField,
+      };
     }
     case undefined:
       throw new BarnabasError('INVALID_REQUEST', 'The leader responded with a position of an unknown type');
@@ -71,12 +83,17 @@ function responseToProto(position: FollowPosition): NonNullable<internal.FollowP
   switch (position.kind) {
     case 'agreed':
       return { $case: 'agreed', agreed: {} };
+    case 'afterLoss':
+      return { $case: 'afterLoss', afterLoss: {} };
     case 'diverging':
       return { $case: 'diverging', diverging: { epoch: position.epoch, endOffset: position.endOffset } };
     case 'restart': {
       const { compactedTo, remotePart: part } = position.source ?? {};
       const remotePart = part && Buffer.from(part.buffer, part.byteOffset, part.byteLength);
-      return { $case: 'restart', restart: { offset: position.offset, compactedTo, remotePart } };
+      return {
+        $case: 'restart',
+        restart: { offset: position.offset, compactedTo, remotePart, isDiverging: position.isDiverging },
+      };
     }
   }
 }

@@ -9,7 +9,7 @@
  *   replication-port.ts  the interface to inter-broker streams (replication/)
  */
 import type { Clock, Logger, Timers } from '@barnabas/common';
-import type { LogManager, PartitionLog } from '@barnabas/log';
+import type { LogManager, LogSummary, PartitionLog } from '@barnabas/log';
 import { BarnabasError } from '@barnabas/protocol';
 import { ReplicaManager } from '../core/index.js';
 import type {
@@ -205,6 +205,15 @@ export class ReplicaDriver {
   /** The open log of a partition that this broker leads or follows. */
   openForReading(partition: ReplicaPartition): Promise<PartitionLog> {
     return this.#whenOpen(partition, partition.readError());
+  }
+
+  /** Describes a log in any role and state. An unused log is opened first, which is faster than reading all of it. */
+  async inspectLog(partition: ReplicaPartition): Promise<LogSummary> {
+    if (!partition.isLogFailed && partition.lost === undefined) {
+      // If this fails, the log goes offline, and its files are read instead.
+      await this.#whenOpen(partition, undefined).catch(() => undefined);
+    }
+    return this.#logs.inspect(partition);
   }
 
   #whenOpen(partition: ReplicaPartition, rejection: BarnabasError | undefined): Promise<PartitionLog> {

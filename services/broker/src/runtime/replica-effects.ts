@@ -106,11 +106,13 @@ export class ReplicaEffects {
       case 'ask':
         return this.#sendFollow(effect.partition, effect.handle);
       case 'truncateLog':
-        return logs.truncate(effect.partition, effect.to);
+        return logs.truncate(effect.partition, effect.to, effect.leader);
+      case 'recordLoss':
+        return logs.recordLoss(effect.partition);
       case 'cutLog':
         return logs.cut(effect.partition, effect.cut);
       case 'restartLog':
-        return logs.restart(effect.partition, effect.at, effect.source);
+        return logs.restart(effect.partition, effect.at, effect.leader, effect.source);
       case 'replicate':
         return this.#appends.asFollower(effect.partition, effect.handle, effect.batches as InboundBatches);
       case 'acknowledge':
@@ -153,7 +155,8 @@ export class ReplicaEffects {
       pauseMs,
     });
     timers.afterPause(pauseMs, () => {
-      if (corrupt) logs.replace(partition);
+      // The leader may have failed during the pause, and this log may then be the best one left.
+      if (corrupt && partition.isLedElsewhere) logs.replace(partition);
       logs.open(partition);
     });
   }
@@ -204,11 +207,11 @@ export class ReplicaEffects {
   // --- follower effects ---
 
   #sendFollow(partition: ReplicaPartition, handle: number): void {
-    const { latestEpoch: lastEpoch, tombstonesExpiredTo, tier } = this.options.logs.onlineLog(partition);
+    const { latestEpoch: lastEpoch, tombstonesExpiredTo, tier, losses } = this.options.logs.onlineLog(partition);
     const { leaderEpoch, partitionEpoch, logStartOffset, logEndOffset } = partition;
     const query = { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset };
     const hasRemoteStorage = tier?.canAdoptRemotePart === true;
-    this.#replication?.sendFollow(partition, handle, { ...query, tombstonesExpiredTo, hasRemoteStorage });
+    this.#replication?.sendFollow(partition, handle, { ...query, tombstonesExpiredTo, hasRemoteStorage, losses });
   }
 
   #pause(partition: ReplicaPartition, handle: number, attempt: number): void {

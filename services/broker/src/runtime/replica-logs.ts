@@ -7,10 +7,11 @@
 import { InvariantError, deferred, present } from '@barnabas/common';
 import type { Deferred, Logger } from '@barnabas/common';
 import { destructionTarget } from '@barnabas/log';
-import type { CopySource, LogManager, PartitionLog } from '@barnabas/log';
+import type { CopySource, LogManager, LogSummary, PartitionLog } from '@barnabas/log';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
-import type { LogCut } from '../core/index.js';
+import { decideDroppedRecords } from '../core/index.js';
+import type { LeaderLog, LogCut } from '../core/index.js';
 import type { AggregatingLogger } from './aggregating-logger.js';
 import type { ReplicaPartition } from './replica-partition.js';
 import { strayAction } from './stray-logs.js';
@@ -81,7 +82,7 @@ export class ReplicaLogs {
     this.#afterFileWork(partition, async () => {
       if (partition.log.kind !== 'opening') return;
       await this.#orFail(partition, async () => {
-        const { isLossAccepted: acceptLoss, leaderEpoch } = partition;
+        const { mayRepairLog: acceptLoss, leaderEpoch } = partition;
         const log = await logs.openLog(partition, configs.logConfig(partition.topic), { acceptLoss, leaderEpoch });
         this.#logs.set(partition, log);
         onOpened(partition, log);
@@ -89,18 +90,47 @@ export class ReplicaLogs {
     });
   }
 
-  truncate(partition: ReplicaPartition, to: number): void {
+  /** Describes the log, once pending file operations such as closing it have finished. */
+  inspect(partition: ReplicaPartition): Promise<LogSummary> {
+    const { logs, configs } = this.options;
+    const inspect = async (): Promise<LogSummary> =>
+      logs.inspectLog(partition, configs.logConfig(partition.topic), partition.leaderEpoch);
+    return new Promise((resolve, reject) => this.#afterFileWork(partition, () => inspect().then(resolve, reject)));
+  }
+
+  /** Records that this replica was elected although other replicas may have committed records beyond its log end. */
+  recordLoss(partition: ReplicaPartition): void {
+    const { leaderEpoch } = partition;
+    this.#modifyLog(partition, (log) => log.setLosses([...log.losses, { leaderEpoch, offset: log.logEndOffset }]));
+  }
+
+  truncate(partition: ReplicaPartition, to: number, leaderLog: LeaderLog): void {
     const { topic, partition: number, leader, leaderEpoch, logEndOffset } = partition;
-    this.options.aggregatedLog.info('Truncating follower log to the point where it diverges from the leader', {
-      topic,
-      partition: number,
-      leader,
-      leaderEpoch,
-      from: logEndOffset,
-      to,
+    if (to < logEndOffset)
+      this.options.aggregatedLog.info('Truncating follower log to the point where it diverges from the leader', {
+        topic,
+        partition: number,
+        leader,
+        leaderEpoch,
+        from: logEndOffset,
+        to,
+      });
+    this.#modifyLog(partition, async (log) => {
+      // After an unclean election, compaction may have removed records in favor of later ones that are now truncated.
+      const offset = to < Math.min(log.compactedTo, log.logEndOffset) ? Math.min(to, log.logStartOffset) : to;
+      await this.#setAsideIfLastCopy(log, offset, leaderLog);
+      await this.#lowerHighWatermark(log, offset);
+      await log.truncateTo(offset);
+      // Last, so that an interrupted truncation is repeated.
+      if (leaderLog.position.kind === 'afterLoss') await log.setLosses(leaderLog.position.loss.losses);
     });
-    // After an unclean election, compaction may have removed records in favor of later ones that are now truncated.
-    this.#modifyLog(partition, (log) => log.truncateTo(to < log.compactedTo ? Math.min(to, log.logStartOffset) : to));
+  }
+
+  /** Runs before a truncation. A crash would otherwise leave a log that ends below its checkpoint and counts as lost. */
+  async #lowerHighWatermark(log: PartitionLog, offset: number): Promise<void> {
+    if (offset >= log.highWatermark) return;
+    log.noteHighWatermark(Math.max(offset, log.logStartOffset));
+    await this.options.logs.checkpoint();
   }
 
   /** Sets aside and truncates, once, the records that a mirror's source does not have. */
@@ -116,16 +146,13 @@ export class ReplicaLogs {
         { kind: 'unknown', detail: "the mirror's source does not have these records" },
       );
       if (decision.verdict === 'set-aside') logs.rule.reportSetAside(decision, await logs.copyAside(log, offset));
-      // Lower the checkpoint first. Otherwise a crash would leave a log that ends below its high watermark, which is
-      // treated as data loss.
-      log.noteHighWatermark(Math.min(log.highWatermark, Math.max(offset, log.logStartOffset)));
-      await logs.checkpoint();
+      await this.#lowerHighWatermark(log, offset);
       await log.truncateTo(Math.max(offset, log.logStartOffset));
     });
   }
 
   /** Empties the log, which then starts at `startOffset`. */
-  restart(partition: ReplicaPartition, startOffset: number, source?: CopySource): void {
+  restart(partition: ReplicaPartition, startOffset: number, leaderLog: LeaderLog, source?: CopySource): void {
     const { topic, partition: number, leader, leaderEpoch, logStartOffset, logEndOffset } = partition;
     if (logEndOffset > logStartOffset) {
       this.options.logger.warn("Resetting follower log because it cannot be continued from the leader's log", {
@@ -139,7 +166,21 @@ export class ReplicaLogs {
         at: startOffset,
       });
     }
-    this.#modifyLog(partition, (log) => log.truncateFullyAndStartAt(startOffset, source));
+    this.#modifyLog(partition, async (log) => {
+      await this.#setAsideIfLastCopy(log, log.logStartOffset, leaderLog);
+      await log.truncateFullyAndStartAt(startOffset, source);
+      const { loss } = leaderLog.position;
+      if (loss !== undefined) await log.setLosses(loss.losses);
+    });
+  }
+
+  /** Runs before a follower drops its records from `offset` on. If the copy fails, the replica goes offline unchanged. */
+  async #setAsideIfLastCopy(log: PartitionLog, offset: number, leaderLog: LeaderLog): Promise<void> {
+    const { logs } = this.options;
+    const { rule } = logs;
+    const decision = rule.record(decideDroppedRecords(log, offset, leaderLog));
+    if (decision.verdict === 'destroy') return;
+    rule.reportSetAside(decision, await logs.copyAside(log, decision.target.startOffset));
   }
 
   /** Advances the log start offset. The log allows this while in use, so it is not queued as a file operation. */

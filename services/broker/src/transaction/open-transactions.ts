@@ -5,26 +5,30 @@
  *
  * A leader asks the coordinators once a transaction has been open for a while, and again when its timeout may have
  * expired. If no coordinator knows the transaction, the leader backs off, and an operator has to abort it.
+ * If a transaction has ended but its marker was lost in an unclean election, the leader writes the marker again.
  * Protocol: docs/protocols/transactions.md, section 2.
  */
 import { callLeaders } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
-import type { Clock, Timer, Timers } from '@barnabas/common';
+import { InvariantError } from '@barnabas/common';
+import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import { TRANSACTION_STATE_TOPIC, internal } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { GroupCoordinator } from '../group/group-coordinator.js';
-import type { ReplicaDriver } from '../runtime/replica-driver.js';
+import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
+import { writeMarker } from './complete-participants.js';
 import { leadersMayCommit } from './transaction-coordinator.js';
 import type { ProducerInEpoch } from './verified-producers.js';
 
 export interface OpenTransactionsOptions {
-  readonly driver: Pick<ReplicaDriver, 'partitions' | 'openedLog'>;
+  readonly driver: ReplicaDriver;
   readonly groups: Pick<GroupCoordinator, 'runners'>;
   readonly router: ClusterRouter;
   readonly image: () => MetadataImage;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly logger: Logger;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -37,6 +41,8 @@ interface Open {
   /** In monotonic milliseconds, as is `nextCheckMs`. */
   readonly sinceMs: number;
   nextCheckMs: number;
+  /** The partition, if it may have lost the transaction's marker. */
+  readonly inDoubtAt: ReplicaPartition | undefined;
 }
 
 interface CallResult {
@@ -68,16 +74,42 @@ export class OpenTransactions {
 
   async #check(): Promise<void> {
     const { clock, image } = this.options;
-    if (!leadersMayCommit(image().features)) return;
+    const checksAll = leadersMayCommit(image().features);
     this.#scan();
     const now = clock.monotonic();
-    const due = [...this.#open.values()].filter(({ nextCheckMs: checkAtMs }) => checkAtMs <= now);
+    const due = [...this.#open.values()].filter(
+      ({ nextCheckMs, inDoubtAt }) => nextCheckMs <= now && (checksAll || inDoubtAt !== undefined),
+    );
     if (due.length === 0) return;
-    const left = await this.#checkWithCoordinator(due, now);
+    const responses = await this.#checkWithCoordinator(due, now);
+    const left = new Map(responses.map(({ producerId, leftMs }) => [producerId, leftMs]));
     for (const transaction of due) {
       const openMs = now - transaction.sinceMs;
-      transaction.nextCheckMs = now + Math.max(CHECK_MS, left.get(transaction.producerId) ?? openMs);
+      const { producerId, producerEpoch, inDoubtAt } = transaction;
+      const pauseMs = inDoubtAt === undefined ? (left.get(producerId) ?? openMs) : 0;
+      transaction.nextCheckMs = now + Math.max(CHECK_MS, pauseMs);
+      if (inDoubtAt === undefined) continue;
+      const ended = responses.find((one) => one.producerId === producerId && one.endedEpoch === producerEpoch);
+      if (ended !== undefined) this.#replaceMarker(inDoubtAt, transaction, ended.isCommitted === true);
     }
+  }
+
+  /** After a failure, the next check tries again. */
+  #replaceMarker(partition: ReplicaPartition, { producerId, producerEpoch }: Open, committed: boolean): void {
+    const { driver, clock, logger, onFault } = this.options;
+    if (this.#isStopped || driver.openedLog(partition)?.isInTransaction(producerId, producerEpoch) !== true) return;
+    const marker = { producerId, producerEpoch: producerEpoch + 1, committed, coordinatorEpoch: 0 };
+    const report = (): void =>
+      logger.warn('Replaced a transaction marker that was missing after an unclean election', {
+        action: "tell the topic's owners; a transaction whose outcome is no longer known is aborted in this partition",
+        topic: partition.topic,
+        partition: partition.partition,
+        producerId,
+        outcome: committed ? 'commit' : 'abort',
+      });
+    writeMarker(driver, partition, clock, marker, report).catch((error: unknown) => {
+      if (error instanceof InvariantError) onFault(error);
+    });
   }
 
   /** Refreshes the set of open transactions from the logs that this broker leads. */
@@ -85,16 +117,26 @@ export class OpenTransactions {
     const { driver, groups, clock } = this.options;
     const sinceMs = clock.monotonic();
     const open = new Map<string, Open>();
-    const isOpen = (key: string, { producerId, producerEpoch }: ProducerInEpoch): void => {
+    const isOpen = (
+      key: string,
+      { producerId, producerEpoch }: ProducerInEpoch,
+      inDoubtAt?: ReplicaPartition,
+    ): void => {
       const existing = this.#open.get(key);
-      open.set(key, existing ?? { producerId, producerEpoch, sinceMs, nextCheckMs: sinceMs + CHECK_MS });
+      const nextCheckMs = inDoubtAt === undefined ? sinceMs + CHECK_MS : sinceMs;
+      const isKnown = existing !== undefined && existing.inDoubtAt === inDoubtAt;
+      open.set(key, isKnown ? existing : { producerId, producerEpoch, sinceMs, nextCheckMs, inDoubtAt });
     };
     for (const partition of driver.partitions()) {
       // A mirror's producers belong to another cluster.
       if (partition.isMirror || partition.leaderError() !== undefined) continue;
       const { topicId, partition: number } = partition;
       for (const transaction of driver.openedLog(partition)?.openTransactions() ?? []) {
-        isOpen(`${topicId}/${number}/${transaction.producerId}/${transaction.firstOffset}`, transaction);
+        isOpen(
+          `${topicId}/${number}/${transaction.producerId}/${transaction.firstOffset}`,
+          transaction,
+          transaction.isInDoubt === true ? partition : undefined,
+        );
       }
     }
     for (const shard of groups.runners()) {
@@ -104,14 +146,12 @@ export class OpenTransactions {
     this.#open = open;
   }
 
-  /**
-   * Returns the milliseconds left until timeout, by producer id. Transactions that no coordinator knows are omitted.
-   */
-  async #checkWithCoordinator(due: readonly Open[], now: number): Promise<ReadonlyMap<number, number>> {
+  /** Transactions that no coordinator knows are omitted. */
+  async #checkWithCoordinator(due: readonly Open[], now: number): Promise<readonly internal.TransactionTimeLeft[]> {
     const { router, image } = this.options;
     const partitions = image().topics.named(TRANSACTION_STATE_TOPIC)?.partitions ?? [];
-    const open = due.map(({ producerId, producerEpoch, sinceMs }) => {
-      return { producerId, producerEpoch, openMs: now - sinceMs };
+    const open = due.map(({ producerId, producerEpoch, sinceMs, inDoubtAt }) => {
+      return { producerId, producerEpoch, openMs: now - sinceMs, ...(inDoubtAt && { isInDoubt: true }) };
     });
     const responses = await callLeaders<{ topic: string; partition: number }, CallResult>(router, {
       entries: partitions.map((_, partition) => ({ topic: TRANSACTION_STATE_TOPIC, partition })),
@@ -122,7 +162,6 @@ export class OpenTransactions {
         return entries.map(() => ({ left }));
       },
     });
-    const left = responses.flatMap((response) => ('left' in response ? response.left : []));
-    return new Map(left.map(({ producerId, leftMs }) => [producerId, leftMs]));
+    return responses.flatMap((response) => ('left' in response ? response.left : []));
   }
 }

@@ -264,8 +264,9 @@ test('holds an unclean election only for topics that enable it', () => {
   core.now += SESSION_TIMEOUT_MS;
   core.heartbeat(2);
   core.expire();
+  core.run(core.dueElections());
   expect(core.show('safe')).toBe('leader -1 at 1, isr 1');
-  expect(core.show('unsafe')).toBe('leader 2 at 1, isr 2');
+  expect(core.show('unsafe')).toBe('leader 2 at 2, isr 2');
 });
 
 test.each([

@@ -52,7 +52,9 @@ test('enabling unclean elections elects a leader for leaderless partitions', () 
   for (const name of ['a', 'b']) core.alterPartition(name, 0, [1]);
   core.heartbeat(1, { wantFence: true });
   set(TOPIC, 'a', 'unclean.leader.election.enable', 'true');
+  core.run(core.dueElections());
   expect([core.show('a'), core.show('b')]).toEqual(['leader 2 at 2, isr 2', 'leader -1 at 1, isr 1']);
   set(BROKER, '', 'unclean.leader.election.enable', 'true');
+  core.run(core.dueElections());
   expect(core.show('b')).toBe('leader 2 at 2, isr 2');
 });

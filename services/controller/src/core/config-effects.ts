@@ -7,15 +7,12 @@
  *   2. The value becomes 1. B1 sees the change and advances the high watermark without B2.
  *   3. B1 dies. If B2 were still eligible, it would lead without records that B1 has acknowledged.
  * If the controller crashes between the two steps, an ELR was cleared unnecessarily, which loses no records.
- *
- * When unclean.leader.election.enable is turned on, leaderless partitions get a leader.
  */
-import { NO_LEADER } from '@barnabas/metadata';
 import type { ConfigResource, ConfiguredBroker, MetadataImage, TopicImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import { Plan } from './decision.js';
 import type { Unit } from './decision.js';
-import { PartitionElections, changePartitions } from './leader-election.js';
+import { PartitionElections } from './leader-election.js';
 
 export function planConfigChange(
   plan: Plan,
@@ -26,15 +23,6 @@ export function planConfigChange(
   const keys = new Set(records.map(({ record }) => (record?.$case === 'config' ? record.config.key : '')));
   if (keys.has('min.insync.replicas')) plan.addAll(lostEligibility(plan.image, resource, records, defaults));
   plan.add(records);
-  if (!keys.has('unclean.leader.election.enable')) return;
-  changePartitions(plan, defaults, ({ topic, partition }) =>
-    partition.leader === NO_LEADER && affects(resource, topic) ? {} : undefined,
-  );
-}
-
-/** Elections ignore per-broker overrides. Such a value applies only to the leaders on that broker. */
-function affects({ type, name }: ConfigResource, topic: TopicImage): boolean {
-  return type === 'topic' ? topic.name === name : name === '';
 }
 
 /** Returns records that clear the ELR of each partition whose ISR meets the new min.insync.replicas. */

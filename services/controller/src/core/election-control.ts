@@ -7,13 +7,13 @@
  *   UNKNOWN_TOPIC_OR_PARTITION
  *   ELECTION_NOT_NEEDED              PREFERRED: the preferred leader already leads; UNCLEAN: there is a leader
  *   PREFERRED_LEADER_NOT_AVAILABLE   it is not serving or not in sync, its replica is offline, or its disk is full
- *   ELIGIBLE_LEADERS_NOT_AVAILABLE   UNCLEAN: no replica is on a serving broker
+ *   ELIGIBLE_LEADERS_NOT_AVAILABLE   UNCLEAN: no usable replica is on a serving broker, or the logs are still being read
  */
 import { NO_LEADER } from '@barnabas/metadata';
-import type { ConfiguredBroker, MetadataImage } from '@barnabas/metadata';
+import type { ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-import { Plan, rejection } from './decision.js';
+import { Plan, rejection, reply } from './decision.js';
 import type { Decision, Unit } from './decision.js';
 import type { FullReplicas } from './full-disk-replicas.js';
 import { PartitionElections } from './leader-election.js';
@@ -21,21 +21,52 @@ import type { PartitionAt } from './leader-election.js';
 import { isReassigning } from './partition-change.js';
 import { namedPartitions, partitionNamed } from './partition-names.js';
 import type { ControllerSettings } from './settings.js';
+import { chooseUncleanLeader } from './unclean-choice.js';
+import type { InspectedLogs } from './unclean-choice.js';
+
+export interface UncleanOptions {
+  /** Undefined if the logs have not been inspected in the partition's current state. */
+  readonly logsOf: (partitionRef: PartitionAt) => InspectedLogs | undefined;
+  readonly isAutomatic: boolean;
+}
+
+const NO_RESPONSES: UncleanOptions = { logsOf: () => new Map(), isAutomatic: false };
+
+/** An offline leader has lost records and is the leader in name only. */
+export function hasUsableLeader({ leader, offlineReplicas }: PartitionImage): boolean {
+  return leader !== NO_LEADER && !offlineReplicas.includes(leader);
+}
+
+/** The partitions that unclean.leader.election.enable may give a leader now. */
+export function dueForUncleanElection(image: MetadataImage, defaults: ConfiguredBroker): v1.TopicPartitions[] {
+  const elections = new PartitionElections(image, defaults);
+  const isDue = (partition: PartitionImage): boolean =>
+    !hasUsableLeader(partition) &&
+    partition.replicas.some((id) => id !== partition.leader && elections.brokerStates.serves(id));
+  return [...image.topics.values()]
+    .filter((topic) => topic.partitions.some(isDue) && elections.rulesOf(topic).isUncleanAllowed())
+    .map(({ name, partitions }) => ({
+      topic: name,
+      partitions: partitions.flatMap((one, number) => (isDue(one) ? [number] : [])),
+    }));
+}
 
 export function electLeaders(
   image: MetadataImage,
   request: Pick<v1.ElectLeadersRequest, 'type' | 'topics'>,
   defaults: ConfiguredBroker,
   full?: FullReplicas,
+  unclean: UncleanOptions = NO_RESPONSES,
 ): Decision<v1.ElectLeadersResult[]> {
-  const elect = electionOf(request.type);
+  const elect = electionOf(request.type, unclean);
   const plan = new Plan(image);
   const elections = new PartitionElections(image, defaults, full);
   const units: Unit[] = [];
   const outcomes = namedPartitions(image, request.topics).map(({ topic, partition }) => {
     try {
-      units.push([elect(elections, partitionNamed(image, topic, partition))]);
-      return { topic, partition, error: undefined, notable: true };
+      const { record, loss } = elect(elections, partitionNamed(image, topic, partition));
+      units.push([record]);
+      return { topic, partition, loss, error: undefined, notable: true };
     } catch (error) {
       const isReportable = !(error instanceof BarnabasError && error.errorName === 'ELECTION_NOT_NEEDED');
       return { topic, partition, error: rejection(error), notable: isReportable };
@@ -43,47 +74,69 @@ export function electLeaders(
   });
   plan.addAll(units);
   const wanted = request.topics.length > 0 ? outcomes : outcomes.filter(({ notable: isReportable }) => isReportable);
-  const results = wanted.map(({ topic, partition, error }): v1.ElectLeadersResult => {
+  const results = wanted.map(({ topic, partition, error, loss }): v1.ElectLeadersResult => {
     const leader = plan.image.topics.named(topic)?.partitions[partition]?.leader ?? NO_LEADER;
-    return { topic, partition, leader, error };
+    return { topic, partition, leader, error, ...(loss && { loss }) };
   });
-  return plan.decide(results);
+  return request.type === v1.ElectionType.UNCLEAN_DRY_RUN ? reply(results) : plan.decide(results);
 }
 
-type Election = (elections: PartitionElections, partitionRef: PartitionAt) => internal.MetadataRecord;
+interface Elected {
+  readonly record: internal.MetadataRecord;
+  readonly loss?: v1.ElectionLoss;
+}
 
-function electionOf(type: v1.ElectionType): Election {
+type Election = (elections: PartitionElections, partitionRef: PartitionAt) => Elected;
+
+function electionOf(type: v1.ElectionType, unclean: UncleanOptions): Election {
   switch (type) {
     case v1.ElectionType.UNSPECIFIED:
     case v1.ElectionType.PREFERRED:
       return electPreferred;
     case v1.ElectionType.UNCLEAN:
-      return electUnclean;
+    case v1.ElectionType.UNCLEAN_DRY_RUN:
+      return (elections, partitionRef) => electUnclean(elections, partitionRef, unclean);
     default:
       throw new BarnabasError('INVALID_REQUEST', 'The election type must be PREFERRED or UNCLEAN');
   }
 }
 
-function electPreferred(elections: PartitionElections, partitionRef: PartitionAt): internal.MetadataRecord {
+function electPreferred(elections: PartitionElections, partitionRef: PartitionAt): Elected {
   const { replicas, leader } = partitionRef.partition;
   const [preferred = NO_LEADER] = replicas;
   if (leader === preferred) throw notNeeded(`the preferred leader, broker ${leader}, is already the leader`);
   const record = elections.canTakeOver(partitionRef)
     ? elections.change(partitionRef, { election: 'preferred' })
     : undefined;
-  if (record !== undefined) return record;
+  if (record !== undefined) return { record };
   throw new BarnabasError(
     'PREFERRED_LEADER_NOT_AVAILABLE',
     `The preferred leader, broker ${preferred}, is unavailable, is not in sync, or has a full disk. Wait for it to recover.`,
   );
 }
 
-function electUnclean(elections: PartitionElections, partitionRef: PartitionAt): internal.MetadataRecord {
-  const { replicas, leader, offlineReplicas } = partitionRef.partition;
-  // An offline leader has lost records and is the leader in name only.
-  if (leader !== NO_LEADER && !offlineReplicas.includes(leader)) throw notNeeded(`broker ${leader} is the leader`);
-  const record = elections.change(partitionRef, { election: 'unclean' });
-  if (record !== undefined) return record;
+function electUnclean(
+  elections: PartitionElections,
+  partitionRef: PartitionAt,
+  { logsOf, isAutomatic }: UncleanOptions,
+): Elected {
+  const { topic, partition } = partitionRef;
+  const { replicas, leader } = partition;
+  if (hasUsableLeader(partition)) throw notNeeded(`broker ${leader} is the leader`);
+  if (isAutomatic && !elections.rulesOf(topic).isUncleanAllowed()) throw notNeeded('unclean elections were disabled');
+  const logs = logsOf(partitionRef);
+  if (logs === undefined) {
+    throw new BarnabasError(
+      'ELIGIBLE_LEADERS_NOT_AVAILABLE',
+      `The logs of ${topic.name}-${partitionRef.number} are still being read, to find the one that loses the fewest records. Nothing was changed. Repeat the election.`,
+    );
+  }
+  const choice = chooseUncleanLeader(partition, logs, {
+    serves: (id) => elections.brokerStates.serves(id),
+    isAutomatic,
+  });
+  const record = choice && elections.change(partitionRef, { uncleanLeader: choice });
+  if (choice !== undefined && record !== undefined) return { record, loss: choice.loss };
   throw new BarnabasError(
     'ELIGIBLE_LEADERS_NOT_AVAILABLE',
     `None of brokers ${replicas.join(', ')} is available with a usable replica. Start one of them.`,

@@ -27,7 +27,8 @@ test('counts clean and unclean elections after a broker failure, but not leaderl
   core.now += SESSION_TIMEOUT_MS - 1;
   for (const id of [2, 3]) core.heartbeat(id);
   core.now += 1;
-  expect(countsOf(core.cluster.expireSessions(core.image, core.now))).toEqual({ elections: 2, unclean: 1 });
+  expect(countsOf(core.cluster.expireSessions(core.image, core.now))).toEqual({ elections: 1, unclean: 0 });
+  expect(countsOf(core.dueElections())).toEqual({ elections: 1, unclean: 1 });
   // After it returns, the broker leads only the partition that has no other leader.
   core.register(core.registration(1));
   const { epoch: brokerEpoch } = core.broker(1);

@@ -1,7 +1,7 @@
 /**
  * Counts the elections in a committed batch, for metrics. The log does not record whether an election was clean. An
  * election counts as unclean if the new leader was in neither the ISR nor the ELR and the previous leader was not
- * running. A running leader can add its successor to the ISR in the same change, on shutdown or at the end of a
+ * usable. A running leader can add its successor to the ISR in the same change, on shutdown or at the end of a
  * reassignment.
  */
 import { NO_LEADER } from '@barnabas/metadata';
@@ -72,7 +72,8 @@ class ElectionReplay {
     if (leader !== NO_LEADER && leader !== before.leader) {
       this.elections++;
       const wasEligible = before.isr.includes(leader) || before.eligibleLeaderReplicas.includes(leader);
-      if (!wasEligible && !this.#isUp(before.leader)) this.unclean++;
+      const isListedAsLost = record.lostReplicas?.replicas.some(({ brokerId }) => brokerId === leader) === true;
+      if (!wasEligible && (isListedAsLost || !this.#isUp(before.leader))) this.unclean++;
     }
     const isr = record.isr?.ids ?? before.isr;
     const eligibleLeaderReplicas = record.eligibleLeaderReplicas?.ids ?? before.eligibleLeaderReplicas;

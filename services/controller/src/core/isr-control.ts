@@ -99,7 +99,11 @@ function offlineEvent({ id }: BrokerImage, { lost }: internal.OfflineReplica): P
   const offsetIfKnown = (offset: number) => (offset < 0 ? undefined : offset);
   return {
     offline: id,
-    lost: { brokerId: id, fromOffset: offsetIfKnown(lost.fromOffset), toOffset: offsetIfKnown(lost.toOffset) },
+    lost: {
+      brokerId: id,
+      fromOffset: offsetIfKnown(lost.fromOffset),
+      toOffset: lost.toOffset > 0 ? lost.toOffset : undefined,
+    },
   };
 }
 

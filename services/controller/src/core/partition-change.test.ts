@@ -17,6 +17,8 @@ function partitionState(change: Partial<PartitionState>): PartitionState {
   return { replicas, isr: replicas, leader: replicas[0] ?? NO_LEADER, offlineReplicas: [], ...none, ...change };
 }
 
+const choose = (brokerId: number): PartitionEvent => ({ uncleanLeader: { brokerId, isDamaged: false } });
+
 function after(partition: PartitionState, event: PartitionEvent, conditions: Conditions): PartitionChange {
   const { up, leaving = [], minIsr = 1, unclean = false } = conditions;
   return changePartition(partition, event, {
@@ -71,12 +73,12 @@ describe('broker failures and restarts', () => {
     expect(show(after(partition, {}, { minIsr: 1, up: [1, 2, 3] }))).toBe('1 isr 1');
   });
 
-  test('holds an unclean election only if allowed, and prefers the last known leader', () => {
+  test('holds an unclean election only once a replica is chosen, and only if no clean one is possible', () => {
     const partition = partitionState({ isr: [3], leader: -1, lastKnownElr: [2] });
     expect(show(after(partition, {}, { up: [1, 2] }))).toBe('-1 isr 3, last 2');
-    expect(show(after(partition, {}, { up: [1, 2], unclean: true }))).toBe('2* isr 2');
-    expect(show(after(partition, { election: 'unclean' }, { up: [1] }))).toBe('1* isr 1');
-    expect(show(after(partition, {}, { up: [1, 2, 3], unclean: true }))).toBe('3* isr 3');
+    expect(show(after(partition, {}, { up: [1, 2], unclean: true }))).toBe('-1 isr 3, last 2');
+    expect(show(after(partition, choose(1), { up: [1] }))).toBe('1* isr 1');
+    expect(show(after(partition, choose(1), { up: [1, 2, 3] }))).toBe('3* isr 3');
   });
 });
 
@@ -120,9 +122,7 @@ describe('offline replicas and possible data loss', () => {
     const reported = after(partitionState({ isr: [1] }), { offline: 1 }, { up });
     expect(show(reported)).toBe('-1* isr 1, last 1, offline 1');
     expect(show(after(reported.next, {}, { up }))).toBe('-1 isr 1, last 1, offline 1');
-    // Not even an unclean election picks it, because it would only report itself again.
-    expect(show(after(reported.next, { election: 'unclean' }, { up: [1] }))).toBe('-1 isr 1, last 1, offline 1');
-    expect(show(after(reported.next, { election: 'unclean' }, { up }))).toBe('2* isr 2, offline 1');
+    expect(show(after(reported.next, choose(2), { up }))).toBe('2* isr 2, offline 1');
     const restarted = after(reported.next, { restarted: 1 }, { up: [2, 3] });
     expect(show(restarted)).toBe('-1 isr 1, last 1');
     expect(show(after(restarted.next, {}, { up }))).toBe('1* isr 1');
@@ -233,7 +233,10 @@ const anyCase = fc
       : undefined;
     // A newly registered broker is fenced.
     const up = raw.kind === 'miss' ? raw.up.filter((id) => id !== raw.who) : raw.up;
-    return { partition, event: eventOf(raw.kind, raw.who, proposedIsr), world: { ...raw, up } };
+    // Only a serving replica is chosen in an unclean election.
+    const canLead = partition.replicas.includes(raw.who) && up.includes(raw.who) && !raw.leaving.includes(raw.who);
+    const kind = raw.kind === 'unclean' && !canLead ? 'nothing' : raw.kind;
+    return { partition, event: eventOf(kind, raw.who, proposedIsr), world: { ...raw, up } };
   });
 
 function eventOf(kind: string, brokerId: number, isr: readonly number[] | undefined): PartitionEvent {
@@ -247,8 +250,9 @@ function eventOf(kind: string, brokerId: number, isr: readonly number[] | undefi
     case 'restart':
       return { restarted: brokerId };
     case 'preferred':
-    case 'unclean':
       return { election: kind };
+    case 'unclean':
+      return choose(brokerId);
     default:
       return {};
   }
@@ -287,7 +291,7 @@ test('the partition invariants hold for every state, event and set of brokers', 
       const clean = next.isr.every((id) => partition.isr.includes(id) || partition.eligibleLeaderReplicas.includes(id));
       if (!clean && event.isr === undefined) {
         expect([next.isr, elr]).toEqual([[next.leader], []]);
-        expect(world.unclean || event.election === 'unclean').toBe(true);
+        expect(event.uncleanLeader?.brokerId).toBe(next.leader);
       }
       const known = new Set([...partition.isr, ...partition.eligibleLeaderReplicas]);
       expect(elr.every((id) => known.has(id) && id !== event.mayMissRecords && id !== event.offline)).toBe(true);

@@ -14,8 +14,8 @@
  *        - the current leader, if it is in the ISR and is serving, or is shutting down while no ISR member is serving
  *        - the first serving replica in the ISR
  *        - the first serving replica in the ELR, which becomes the only ISR member
- *        - if unclean election is allowed, the last known leader or the first serving replica, which becomes the only
- *          ISR member
+ *        - in an unclean election, the replica that unclean-choice.ts has chosen, which becomes the only ISR member. It is
+ *          listed among the lost replicas until it confirms that its log has recorded the election
  *      Otherwise there is no leader. ISR members with a full disk are skipped if min.insync.replicas others remain.
  *   5  The leader epoch increases on every leader change, and also when a replica is removed or goes offline: a
  *      leader's knowledge of a replica must not outlive that replica's log.
@@ -31,11 +31,11 @@
  *   PC3  there is a leader whenever an ISR or ELR member is serving and its replica is usable
  *   PC4  adding and removing replicas are among the replicas; when a reassignment ends, the replicas are
  *        exactly its target, or the original replicas if it was cancelled
- *   PC5  if the last replica known to hold some records loses them, it stays offline until a client accepts the loss by
- *        requesting an unclean election. Meanwhile it is the nominal leader, so that clients learn what was lost
+ *   PC5  if the last replica known to hold some records loses them, it stays offline until an unclean election accepts
+ *        the loss. Meanwhile it is the nominal leader, so that clients learn what was lost
  */
 import { assert } from '@barnabas/common';
-import { NO_LEADER, lostReplicaMessages } from '@barnabas/metadata';
+import { NO_LEADER, isDamagedReplica, lostReplicaMessages } from '@barnabas/metadata';
 import type { LostReplicaImage, PartitionImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import type { BrokerStates } from './broker-states.js';
@@ -61,8 +61,10 @@ export interface PartitionEvent {
   readonly lost?: LostReplicaImage;
   /** A broker that has restarted, so its replica may be retried. */
   readonly restarted?: number;
-  /** `preferred` elects the preferred leader if it is in sync. `unclean` elects any replica if there is no leader. */
-  readonly election?: 'preferred' | 'unclean';
+  /** Elects the preferred leader if it is in sync. */
+  readonly election?: 'preferred';
+  /** Elects this serving replica if no clean election is possible. */
+  readonly uncleanLeader?: { readonly brokerId: number; readonly isDamaged: boolean };
 }
 
 export interface PartitionContext {
@@ -115,13 +117,13 @@ interface Elected {
   readonly leader: number;
   readonly clean: boolean;
   /** The replica whose data loss was accepted. It now leads without the lost records. */
-  readonly accepted?: number;
+  readonly accepted?: LostReplicaImage;
 }
 
-const isOnBroker =
+const isDamagedOn =
   (id: number) =>
-  ({ brokerId }: LostReplicaImage): boolean =>
-    brokerId === id;
+  (lost: LostReplicaImage): boolean =>
+    lost.brokerId === id && isDamagedReplica(lost);
 
 class Transition {
   /** Replicas whose logs can no longer be trusted for a clean election. */
@@ -155,9 +157,11 @@ class Transition {
     const { replicas, addingReplicas, removingReplicas } = assignment;
     const minIsr = this.context.rules.minIsr(replicas.length);
     const { isr, leader, clean, accepted } = this.#elect(assignment, minIsr);
-    const lostReplicas = this.#lostReplicas().filter(({ brokerId }) => isr.includes(brokerId));
+    const lostReplicas = accepted ? [accepted] : this.#lostReplicas().filter(({ brokerId }) => isr.includes(brokerId));
     const isUnusable = (id: number) =>
-      this.#isOffline(id) && id !== accepted && (this.#isKnownOffline(id) || lostReplicas.some(isOnBroker(id)));
+      this.#isOffline(id) &&
+      id !== accepted?.brokerId &&
+      (this.#isKnownOffline(id) || lostReplicas.some(isDamagedOn(id)));
     return {
       replicas,
       addingReplicas,
@@ -173,7 +177,7 @@ class Transition {
 
   #elect(assignment: Assignment, minIsr: number): Elected {
     const { replicas } = assignment;
-    const { brokerStates, rules } = this.context;
+    const { brokerStates } = this.context;
     const running = this.#inSync(assignment);
     const serving = running.filter((id) => brokerStates.serves(id));
     const isr = serving.length >= minIsr ? serving : running;
@@ -185,16 +189,20 @@ class Transition {
     const successor = replicas.find((id) => eligible.includes(id) && canLead(id));
     if (successor !== undefined) return { isr: [successor], leader: successor, clean: true };
 
-    if (this.event.election === 'unclean' || rules.isUncleanAllowed()) {
-      const uncleanLeader = [...this.#lastLeader(), ...replicas].find((id) => replicas.includes(id) && canLead(id));
-      if (uncleanLeader !== undefined) return { isr: [uncleanLeader], leader: uncleanLeader, clean: false };
+    if (this.event.uncleanLeader !== undefined) {
+      const { brokerId, isDamaged } = this.event.uncleanLeader;
+      const offset = isDamaged ? undefined : 0;
+      const accepted = this.#lostReplicas().find(isDamagedOn(brokerId)) ?? {
+        brokerId,
+        fromOffset: offset,
+        toOffset: offset,
+      };
+      return { isr: [brokerId], leader: brokerId, clean: false, accepted };
     }
     const last = this.#lastKnownIsr(assignment, isr, eligible);
     // This leader rejects all clients with a description of its loss, until an unclean election accepts the loss.
-    const replicaWithLoss = last.find((id) => brokerStates.serves(id) && this.#lostReplicas().some(isOnBroker(id)));
-    if (replicaWithLoss === undefined) return { isr: last, leader: NO_LEADER, clean: true };
-    if (this.event.election !== 'unclean') return { isr: last, leader: replicaWithLoss, clean: true };
-    return { isr: [replicaWithLoss], leader: replicaWithLoss, clean: false, accepted: replicaWithLoss };
+    const replicaWithLoss = last.find((id) => brokerStates.serves(id) && this.#lostReplicas().some(isDamagedOn(id)));
+    return { isr: last, leader: replicaWithLoss ?? NO_LEADER, clean: true };
   }
 
   /** Returns the replicas with free space if there are enough of them to commit records, otherwise all replicas. */
@@ -274,7 +282,7 @@ class Transition {
     if (id === offline || id === lost?.brokerId) return true;
     if (!this.partition.offlineReplicas.includes(id) || isr?.includes(id) === true) return false;
     // A restart does not recover lost records.
-    return id !== restarted || this.#lostReplicas().some(isOnBroker(id));
+    return id !== restarted || this.#lostReplicas().some(isDamagedOn(id));
   }
 
   /** Returns the replicas that have lost records and have not yet confirmed that they continue without them. */

@@ -90,8 +90,14 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
     listPartitionReassignments: async ({ topics }) => ({
       reassignments: listReassignments(await runtime.readCommitted(), topics),
     }),
-    electLeaders: (request, context) =>
-      change(request, context, (image) => electLeaders(image, request, defaults, runtime.full)),
+    electLeaders: async (request, context) => {
+      if (request.type !== v1.ElectionType.UNCLEAN && request.type !== v1.ElectionType.UNCLEAN_DRY_RUN) {
+        return change(request, context, (image) => electLeaders(image, request, defaults, runtime.full));
+      }
+      const timeoutMs = timeoutOf(context, request.timeoutMs);
+      const results = await runtime.uncleanElections.elect(request, timeoutMs, requestKey(request, context));
+      return { results, ...offset() };
+    },
     decommissionBroker: async ({ brokerId, cancel, timeoutMs }, context) => {
       const decide = cancel ? cancelDecommission : decommissionBroker;
       const options = { defaults, random: runtime.random };

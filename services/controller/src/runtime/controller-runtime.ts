@@ -13,7 +13,7 @@ import { SnapshotLoader, randomUuid } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal, toBarnabasError } from '@barnabas/protocol';
 import type { AppliedEntry, RaftNode, StateMachine, StoredSnapshot } from '@barnabas/raft';
-import type { Environment } from '@barnabas/rpc';
+import type { Connector, Environment } from '@barnabas/rpc';
 import {
   BrokerSessions,
   ClusterControl,
@@ -43,6 +43,7 @@ import { MetadataFeeds } from './metadata-feeds.js';
 import type { QuorumView } from './metadata-feeds.js';
 import { quorumView } from './quorum-view.js';
 import { SessionWatch } from './broker-session-timer.js';
+import { UncleanElections } from './unclean-elections.js';
 import { WriteQueue } from './write-queue.js';
 
 export interface ControllerRuntimeOptions {
@@ -50,6 +51,8 @@ export interface ControllerRuntimeOptions {
   /** The initial users of a new cluster, created if this controller is its first leader. */
   readonly firstUsers?: readonly FirstUser[] | undefined;
   readonly environment: Environment;
+  /** Connects to brokers, whose logs an unclean election compares. */
+  readonly connector?: Connector;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -73,6 +76,7 @@ export class ControllerRuntime implements StateMachine {
   readonly healer: Healer;
   /** Whether the disk had a log when it was opened. Undefined until then. */
   hadLogAtStart: boolean | undefined;
+  readonly uncleanElections: UncleanElections;
   readonly #queue: WriteQueue;
   readonly #watch: SessionWatch;
   readonly #balance: LeaderBalance;
@@ -119,6 +123,16 @@ export class ControllerRuntime implements StateMachine {
       environment,
       image: () => this.timeline.latest,
       submit: (decide) => this.submit(decide, NO_DEADLINE_MS).catch((error: unknown) => void this.#onSuperseded(error)),
+    });
+    this.uncleanElections = new UncleanElections({
+      defaults: settings.defaults,
+      full: this.full,
+      environment,
+      connector: options.connector,
+      image: () => this.timeline.latest,
+      checkActive: () => this.checkActive(),
+      submit: (decide, timeoutMs, key) => this.submit(decide, timeoutMs, key),
+      onError: (error) => this.#onSuperseded(error),
     });
     this.#balance = new LeaderBalance({
       timers: environment.timers,
@@ -228,6 +242,7 @@ export class ControllerRuntime implements StateMachine {
   }
 
   #publishCommitted(committed: CommittedBatch): void {
+    if (this.isActive) this.uncleanElections.check();
     const counts = electionsIn(committed);
     const elapsedMs = this.now() - this.#queue.decidedAtMs;
     this.#commits.committed(elapsedMs);
@@ -265,6 +280,7 @@ export class ControllerRuntime implements StateMachine {
     this.#watch.stop();
     this.#balance.stop();
     this.healer.stop();
+    this.uncleanElections.stop();
     this.#queue.deactivate();
     this.timeline.dropStaged();
     if (term !== undefined) this.#activate(term);
@@ -278,6 +294,7 @@ export class ControllerRuntime implements StateMachine {
     this.#watch.stop();
     this.#balance.stop();
     this.healer.stop();
+    this.uncleanElections.stop();
     this.#queue.deactivate();
     this.feeds.stop();
   }
@@ -305,6 +322,7 @@ export class ControllerRuntime implements StateMachine {
         this.#watch.arm();
         if (this.isActive && this.settings.autoLeaderRebalance) this.#balance.start();
         if (this.isActive) this.healer.start();
+        if (this.isActive) this.uncleanElections.check();
         this.#active.resolve();
         void this.#updateOwnEndpoint();
       })

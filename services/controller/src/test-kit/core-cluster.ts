@@ -11,6 +11,8 @@ import {
   TopicControl,
   alterPartitions,
   bootstrapCluster,
+  dueForUncleanElection,
+  electLeaders,
   reportOffline,
 } from '../core/index.js';
 import type { ControllerSettings, Decision } from '../core/index.js';
@@ -47,6 +49,17 @@ export class CoreCluster {
       this.timeline.commitStaged();
     }
     return response;
+  }
+
+  /** The automatic unclean elections that are due, if no broker can be asked for its log. */
+  dueElections(): Decision<unknown> {
+    const { defaults } = this.settings;
+    const topics = dueForUncleanElection(this.image, defaults);
+    if (topics.length === 0) return { units: [], response: [] };
+    return electLeaders(this.image, { type: v1.ElectionType.UNCLEAN, topics }, defaults, this.full, {
+      logsOf: () => new Map(),
+      isAutomatic: true,
+    });
   }
 
   /** Adds records as they are. */

@@ -320,6 +320,11 @@ export class RandomizedClusterRun {
       this.core.run(rebalanceLeaders(this.core.image, this.core.settings, this.core.full));
       return 'leaderships go back';
     }
+    const due = this.core.dueElections();
+    if (due.units.length > 0) {
+      this.core.run(due);
+      return 'automatic unclean elections';
+    }
     const target = this.#pick();
     const type = target.topic === 'unclean' ? v1.ElectionType.UNCLEAN : v1.ElectionType.PREFERRED;
     const topics = [{ topic: target.topic, partitions: [target.number] }];

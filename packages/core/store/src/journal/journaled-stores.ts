@@ -163,6 +163,13 @@ export class JournaledStores implements StoreFactory {
     return [...this.#parts.dirty].map(({ name }) => name.text);
   }
 
+  /** The first and last key of a store's puts that are in the journal only. Empty if there are none. */
+  pendingKeyBounds(location: string): readonly Uint8Array[] {
+    const pending = this.#databases.get(this.#nameOf(location))?.pending;
+    if (pending === undefined || pending.length === 0) return [];
+    return [0, pending.length - 1].flatMap((index) => pending.slice(index, 1, 1).puts.map(({ key }) => key));
+  }
+
   openReadOnly(location: string): Promise<KeyValueStore> {
     return this.factory.openReadOnly(location);
   }

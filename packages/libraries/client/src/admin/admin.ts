@@ -366,8 +366,22 @@ export class Admin {
     type: ElectionType,
     options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] } = {},
   ): Promise<readonly ElectedLeader[]> {
+    return this.#elect(ELECTION_TYPES[type], options);
+  }
+
+  /** Returns the leaders that an unclean election would choose now, and what it would lose. Changes nothing. */
+  async previewUncleanElection(
+    options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] } = {},
+  ): Promise<readonly ElectedLeader[]> {
+    return this.#elect(v1.ElectionType.UNCLEAN_DRY_RUN, options);
+  }
+
+  async #elect(
+    type: v1.ElectionType,
+    options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] },
+  ): Promise<readonly ElectedLeader[]> {
     const topics = toWireSelection(options.topics ?? []);
-    const request = { type: ELECTION_TYPES[type], topics, timeoutMs: this.#timeoutMs(options) };
+    const request = { type, topics, timeoutMs: this.#timeoutMs(options) };
     const { results } = await this.#admin((stub, call) => stub.electLeaders(request, call), options);
     return allOf(results.map(fromWireElection));
   }

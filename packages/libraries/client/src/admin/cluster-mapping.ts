@@ -32,8 +32,8 @@ export function toWireSelection(topics: readonly TopicSelection[]): v1.TopicPart
 
 /** ELECTION_NOT_NEEDED is not treated as an error. */
 export function fromWireElection(result: v1.ElectLeadersResult): ElectedLeader | BarnabasError {
-  const { topic, partition, leader } = result;
-  if (result.error === undefined) return { topic, partition, leader, elected: true };
+  const { topic, partition, leader, loss } = result;
+  if (result.error === undefined) return { topic, partition, leader, elected: true, ...(loss && { loss }) };
   const error = errorFromProto(result.error);
   return error.errorName === 'ELECTION_NOT_NEEDED' ? { topic, partition, leader, elected: false } : error;
 }

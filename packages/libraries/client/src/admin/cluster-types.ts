@@ -84,6 +84,22 @@ export interface ElectedLeader extends TopicPartition {
   readonly leader: number;
   /** False if no election was needed. */
   readonly elected: boolean;
+  /** The cost of an unclean election. */
+  readonly loss?: ElectionLoss;
+}
+
+/** The records that an unclean election loses. A replica that still has some of them sets them aside on its disk. */
+export interface ElectionLoss {
+  /** Offsets that an inspected replica has or had, and whose records the new leader lacks. `toOffset` is exclusive. */
+  readonly lostOffsets: readonly { readonly fromOffset: number; readonly toOffset: number }[];
+  /** Committed records from this offset on that the new leader lacks are lost too; -1 if `lostOffsets` is complete. */
+  readonly uncertainFromOffset: number;
+  /** Transactions from this offset on are aborted if their outcome is lost; -1 if the log shows every outcome. */
+  readonly undecidedFromOffset: number;
+  /** The brokers whose replicas could not be inspected. */
+  readonly unaskedBrokers: readonly number[];
+  /** The same information as text. */
+  readonly summary: string;
 }
 
 export interface ReplicaDescription {

@@ -94,8 +94,12 @@ export class FakeReplicaSets {
 
   elect({ type, topics }: v1.ElectLeadersRequest): v1.ElectLeadersResult[] {
     const results = this.#selectPartitions(topics).map((partition) => {
-      const error = failure(() => this.#elect(partition, type));
-      return { topic: partition.topic, partition: partition.partition, leader: partition.leader, error };
+      let { leader } = partition;
+      const error = failure(() => {
+        leader = this.#chooseLeader(partition, type);
+        if (type !== v1.ElectionType.UNCLEAN_DRY_RUN) elect(partition, leader);
+      });
+      return { topic: partition.topic, partition: partition.partition, leader, error };
     });
     this.ports.changed(true);
     const notNeeded = v1.ErrorCode.ELECTION_NOT_NEEDED;
@@ -167,20 +171,20 @@ export class FakeReplicaSets {
     set.replicas = [...target, ...set.before.filter((id) => !target.includes(id))];
   }
 
-  #elect(partition: FakePartition, type: v1.ElectionType): void {
+  #chooseLeader(partition: FakePartition, type: v1.ElectionType): number {
     const { replicas, isr } = this.of(partition);
-    if (type === v1.ElectionType.UNCLEAN) {
+    if (type === v1.ElectionType.UNCLEAN || type === v1.ElectionType.UNCLEAN_DRY_RUN) {
       if (this.ports.isRunning(partition.leader)) throw new BarnabasError('ELECTION_NOT_NEEDED', 'there is a leader');
       const next = replicas.find((id) => this.ports.isRunning(id));
       if (next === undefined) throw new BarnabasError('ELIGIBLE_LEADERS_NOT_AVAILABLE', 'no replica serves');
-      return elect(partition, next);
+      return next;
     }
     const [preferred = -1] = replicas;
     if (partition.leader === preferred) throw new BarnabasError('ELECTION_NOT_NEEDED', 'the preferred leader leads');
     if (!isr.includes(preferred) || !this.ports.isRunning(preferred)) {
       throw new BarnabasError('PREFERRED_LEADER_NOT_AVAILABLE', `broker ${preferred} cannot lead now`);
     }
-    elect(partition, preferred);
+    return preferred;
   }
 
   #describe(partition: FakePartition): v1.DescribeReplicasResult {

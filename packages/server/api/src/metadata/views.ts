@@ -2,7 +2,13 @@
 import type { QuorumVoter } from '@barnabas/common/config';
 import { BarnabasError, errorToProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { clientEndpointOf, isInternalTopic, lostReplicaMessages, topicNameProblem } from '@barnabas/metadata';
+import {
+  clientEndpointOf,
+  isDamagedReplica,
+  isInternalTopic,
+  lostReplicaMessages,
+  topicNameProblem,
+} from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage, TopicImage } from '@barnabas/metadata';
 
 const converted = new WeakMap<TopicImage, v1.Topic>();
@@ -24,7 +30,7 @@ export function topicMessage(topic: TopicImage): v1.Topic {
       addingReplicas: [...state.addingReplicas],
       removingReplicas: [...state.removingReplicas],
       partitionEpoch: state.partitionEpoch,
-      lostReplicas: lostReplicaMessages(state.lostReplicas),
+      lostReplicas: lostReplicaMessages(state.lostReplicas?.filter(isDamagedReplica)),
     })),
     error: undefined,
   };

@@ -27,8 +27,8 @@ import { conformBatches, isStampedDelayed, stampDelayed } from './reencode-batch
 import { checkCondition } from '../key-index/append-condition.js';
 import type { ConditionView } from '../key-index/append-condition.js';
 import type { LogConfig } from '../log-config.js';
+import { followsLostMarker, outcomeOf } from './log-transactions.js';
 import type { LogState } from '../log-state.js';
-import { outcomeOf } from './log-transactions.js';
 import type { Continuation, ProducedBatch } from './producer-states.js';
 import type { LeaderAppendOptions, TransactionalProducer } from '../types.js';
 
@@ -51,6 +51,7 @@ export function planLeaderAppend(
   batches: Buffer,
   options: LeaderAppendOptions,
   view: () => ConditionView,
+  lastLossEpoch = -1,
 ): LeaderPlan {
   assert(options.leaderEpoch >= Math.max(0, state.epochs.latest), 'a leader must append in the latest leader epoch', {
     leaderEpoch: options.leaderEpoch,
@@ -67,6 +68,7 @@ export function planLeaderAppend(
   if (headers.every((header) => hasEnded(state, header))) {
     return { kind: 'duplicate', baseOffset: logEndOffset - 1, lastOffset: logEndOffset - 1 };
   }
+  if (lastLossEpoch >= 0) checkLostMarkers(state, slicesOf(conforming, headers), lastLossEpoch);
   if (options.origin !== 'coordinator') for (const header of headers) checkTransaction(state, header, options);
   if (config.cleanupPolicy.includes('compact')) checkDelays(headers, conforming, options.now);
   const duplicates = findDuplicates(state, headers, continuationOf(options, config));
@@ -225,6 +227,24 @@ function checkTransaction(
       : `Producer ${producerId} sent a non-transactional batch while it has an open transaction. End the transaction first.`,
     { producerId, producerEpoch },
   );
+}
+
+/**
+ * Holds a producer back while the log lacks the marker of its earlier transaction, which the broker gets from the
+ * coordinator. As Kafka does for CONCURRENT_TRANSACTIONS, this returns an error that every producer retries.
+ */
+function checkLostMarkers(state: LogState, batches: readonly PlannedBatch[], lastLossEpoch: number): void {
+  for (const { header, bytes } of batches) {
+    const { producerId } = header;
+    if (!state.isOpenSinceBefore(producerId, lastLossEpoch)) continue;
+    const openEpoch = state.producers.entry(producerId)?.producerEpoch ?? -1;
+    if (!followsLostMarker(openEpoch, header, outcomeOf(header, bytes))) continue;
+    throw new BarnabasError(
+      'NOT_ENOUGH_REPLICAS',
+      `The marker of an earlier transaction of producer ${producerId} was lost in an unclean election, and is being replaced. Retry.`,
+      { producerId },
+    );
+  }
 }
 
 /** Rejects a producer's own commit marker if the producer has no open transaction in this log. */

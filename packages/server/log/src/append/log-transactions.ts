@@ -9,7 +9,7 @@
  * for the active segment and, for each older segment, the location of its list and the lowest offset that it covers.
  */
 import { firstNotBefore } from '@barnabas/common';
-import { RecordReader, readControlRecord } from '@barnabas/protocol';
+import { RecordReader, isCoordinatorsMarker, readControlRecord } from '@barnabas/protocol';
 import type { BatchHeader, TransactionOutcome } from '@barnabas/protocol';
 
 export interface OpenTransaction {
@@ -176,4 +176,16 @@ export function outcomeOf(header: BatchHeader, bytes: Buffer): TransactionOutcom
   if (!header.isControl || !header.isTransactional || header.recordCount === 0) return undefined;
   const control = readControlRecord(new RecordReader(bytes).read());
   return control.kind === 'other' ? undefined : control.kind;
+}
+
+/**
+ * Whether a producer's batch shows that its open transaction has ended without a marker in this log, and could commit
+ * that transaction's records. A coordinator's marker has the epoch after the transaction's, and later batches follow it.
+ */
+export function followsLostMarker(
+  openEpoch: number,
+  header: BatchHeader,
+  outcome: TransactionOutcome | undefined,
+): boolean {
+  return outcome !== 'abort' && header.producerEpoch > openEpoch + (isCoordinatorsMarker(header) ? 1 : 0);
 }

@@ -15,6 +15,12 @@ import { BarnabasError, crc32c } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
 
+/** An unclean election. From `offset` on, the elected log may differ from a replica that has not followed it since. */
+export interface AcceptedLoss {
+  readonly leaderEpoch: number;
+  readonly offset: number;
+}
+
 /** Identifies a log even if its topic's name is not known. */
 export interface LogId {
   readonly topicId: string;
@@ -216,6 +222,19 @@ export class Checkpoints {
     await this.database.write([operation], { sync: true });
   }
 
+  /** A damaged list counts as empty, so the replica is copied again from the first loss that its leader knows. */
+  async readLosses({ topicId, partition }: LogId): Promise<readonly AcceptedLoss[]> {
+    return (
+      (decodeChecked(await this.database.get(lossesKeyFor(topicId, partition))) as AcceptedLoss[] | undefined) ?? []
+    );
+  }
+
+  /** Synced, because the log is repaired or continued next. */
+  async writeLosses({ topicId, partition }: LogId, losses: readonly AcceptedLoss[]): Promise<void> {
+    const value = encodeChecked(losses.map(({ leaderEpoch, offset }) => ({ leaderEpoch, offset })));
+    await this.database.write([{ type: 'put', key: lossesKeyFor(topicId, partition), value }], { sync: true });
+  }
+
   /** See recovery/state-checkpoint.ts. */
   readState({ topicId, partition }: LogId): Promise<Buffer | undefined> {
     return this.database.get(stateKeyFor(topicId, partition));
@@ -297,10 +316,7 @@ export class Checkpoints {
 
   /** Synced, because the generation is reported to the controller next. */
   async writeMark(mark: DiskMark): Promise<void> {
-    const text = Buffer.from(JSON.stringify(mark));
-    const crc = Buffer.alloc(4);
-    crc.writeUInt32BE(crc32c(text));
-    await this.database.write([{ type: 'put', key: MARK_KEY, value: Buffer.concat([crc, text]) }], { sync: true });
+    await this.database.write([{ type: 'put', key: MARK_KEY, value: encodeChecked(mark) }], { sync: true });
   }
 
   /** The logs whose move to this directory has started, and whether each copy is complete. */
@@ -394,8 +410,20 @@ async function takeCleanShutdown(store: KeyValueStore, mayBeOutdated: boolean): 
 
 /** A corrupt mark is treated as missing, so the directory counts as an older copy. */
 function decodeMark(value: Buffer | undefined): DiskMark | undefined {
+  return decodeChecked(value) as DiskMark | undefined;
+}
+
+/** A CRC32C, followed by JSON. */
+function encodeChecked(content: object): Buffer {
+  const text = Buffer.from(JSON.stringify(content));
+  const crc = Buffer.alloc(4);
+  crc.writeUInt32BE(crc32c(text));
+  return Buffer.concat([crc, text]);
+}
+
+function decodeChecked(value: Buffer | undefined): unknown {
   if (value === undefined || value.length < 4 || value.readUInt32BE() !== crc32c(value.subarray(4))) return undefined;
-  return JSON.parse(value.subarray(4).toString()) as DiskMark;
+  return JSON.parse(value.subarray(4).toString());
 }
 
 function keyFor(topicId: string, partition: number): string {
@@ -412,6 +440,10 @@ function tierKeyFor(topicId: string, partition: number): Buffer {
 
 function stateKeyFor(topicId: string, partition: number): Buffer {
   return Buffer.from(`state/${topicId}/${partition}`);
+}
+
+function lossesKeyFor(topicId: string, partition: number): Buffer {
+  return Buffer.from(`losses/${topicId}/${partition}`);
 }
 
 function doubtKeyFor(topicId: string, partition: number): Buffer {
@@ -439,6 +471,7 @@ function keysOf(topicId: string, partition: number): readonly Buffer[] {
     tierKeyFor(topicId, partition),
     doubtKeyFor(topicId, partition),
     stateKeyFor(topicId, partition),
+    lossesKeyFor(topicId, partition),
   ];
 }
 

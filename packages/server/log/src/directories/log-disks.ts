@@ -29,6 +29,7 @@ import type {
   LogManager,
   LogManagerOptions,
   LogManagerStats,
+  LogSummary,
   OpenLogOptions,
   PartitionLog,
   StoredLog,
@@ -134,6 +135,13 @@ class LogDisks implements LogManager {
     this.#leaving.delete(id);
     const open = (disk: StoredLogManager): Promise<PartitionLog> => disk.openLog(partition, config, options);
     return known === undefined ? this.#create(partition, manager, this.disks, open) : open(manager);
+  }
+
+  async inspectLog(partition: TopicPartition, config: LogConfig, leaderEpoch: number): Promise<LogSummary> {
+    const id = idOf(partition);
+    await this.#changing.get(id);
+    const disk = this.managersByLog.get(id) ?? this.managersOfLost.get(id) ?? this.#leastLoaded(this.disks);
+    return disk.inspectLog(partition, config, leaderEpoch);
   }
 
   /** A disk may have failed without anybody noticing, so a new log that it rejects goes to another one. */

@@ -12,12 +12,15 @@ import type { Expected, LogLosses } from '../recovery/log-losses.js';
 import { verifyLastSegment } from '../recovery/recovery.js';
 import type { Recovered } from '../recovery/recovery.js';
 import { repairLog } from '../recovery/repair-log.js';
+import { summaryOf } from '../recovery/log-summary.js';
+import { scanLog } from '../recovery/scan-log.js';
+import type { LogScan, ScanOptions } from '../recovery/scan-log.js';
 import { encodeStateCheckpoint, resumeState } from '../recovery/state-checkpoint.js';
 import type { StateCheckpoint } from '../recovery/state-checkpoint.js';
 import { corruptLog, failedStorage, nameOf } from '../storage-errors.js';
 import { StoredPartitionLog } from '../stored-partition-log.js';
 import type { LogEnvironment } from '../stored-partition-log.js';
-import type { LogId, OpenLogOptions, TopicPartition } from '../types.js';
+import type { LogId, LogSummary, OpenLogOptions, TopicPartition } from '../types.js';
 import type { Checkpoints } from './checkpoints.js';
 import type { DeletedLogs } from './deleted-logs.js';
 import { directoryName } from './log-directory.js';
@@ -28,13 +31,15 @@ export interface LogOpenerOptions {
   readonly directory: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly factory: Pick<StoreFactory, 'salvage'>;
+  readonly factory: Pick<StoreFactory, 'salvage' | 'openReadOnly'>;
   readonly checkpoints: Checkpoints;
   readonly stores: OpenStores;
   readonly losses: LogLosses;
   readonly deleted: Pick<DeletedLogs, 'restoreStray'>;
   /** The journaled stores, if logs may open without their databases. */
   readonly resumable: () => Pick<JournaledStores, 'resume'> | undefined;
+  /** The first and last key of a database that only the journal has, if any. */
+  readonly journalKeys: (location: string) => readonly Uint8Array[];
   /** Whether the log has a directory. */
   readonly isStored: (log: LogId) => Promise<boolean>;
   /** Durably checkpoints the log's offsets. */
@@ -78,6 +83,37 @@ export class LogOpener {
     }
   }
 
+  /** Reads a closed log without repairing it. Throws KAFKA_STORAGE_ERROR if the disk fails. */
+  async inspect(partition: TopicPartition, config: LogConfig, leaderEpoch: number): Promise<LogSummary> {
+    const { losses, journalKeys } = this.options;
+    const location = this.#locationOf(partition);
+    try {
+      const expected = await losses.read(partition, config, { leaderEpoch });
+      const isStored = await this.options.isStored(partition);
+      const options = losses.repairOf(expected, isStored);
+      const scan = await (isStored
+        ? this.#recoveries.run(() => this.#scan(location, options))
+        : scanLog(undefined, options));
+      return summaryOf(expected, scan, journalKeys(location));
+    } catch (error) {
+      throw error instanceof StoreError ? failedStorage(partition, error) : error;
+    }
+  }
+
+  /** A database that does not open is read from a private copy, because salvaging it would hide its loss. */
+  async #scan(location: string, options: ScanOptions): Promise<LogScan> {
+    const { stores, factory } = this.options;
+    try {
+      return await stores.use(location, (store) => scanLog(store, options));
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+    } finally {
+      await stores.close(location);
+    }
+    const copy = await factory.openReadOnly(location);
+    return scanLog(copy, options).finally(() => copy.close());
+  }
+
   /** Moves the journal's records of a log that is not open to its files. Returns its state, or undefined if it cannot. */
   async flushUnopened(log: LogId, location: string): Promise<CheckpointedLog | undefined> {
     const { checkpoints, losses, stores } = this.options;
@@ -116,9 +152,12 @@ export class LogOpener {
     resumed: Recovered | undefined,
   ): Promise<StoredPartitionLog> {
     const { checkpoints, losses, stores, persistOffsets } = this.options;
-    const { partition, checkpoint } = expected;
+    const { partition } = expected;
     const { acceptLoss = false } = expected.options;
     if (acceptLoss) await this.#repair(expected);
+    const checkpoint = acceptLoss
+      ? { ...expected.checkpoint, losses: await checkpoints.readLosses(partition) }
+      : expected.checkpoint;
     let log: StoredPartitionLog | undefined;
     try {
       const cleaner = await checkpoints.readCleaner(partition.topicId, partition.partition);
@@ -129,7 +168,6 @@ export class LogOpener {
       }
       log = await StoredPartitionLog.open(partition, config, environment, checkpoint, cleaner, resumed);
       losses.verify(log, expected);
-      // If the first records were lost, the log starts after them now.
       if (acceptLoss) await persistOffsets(log);
       await losses.opened(expected);
       return log;
@@ -154,10 +192,12 @@ export class LogOpener {
       const isStored = await this.options.isStored(partition);
       if (isStored) await factory.salvage?.(location);
       const options = losses.repairOf(expected, isStored);
-      const lost = await stores.use(location, (store) => repairLog(store, options));
+      const lost = await stores.use(location, (store) =>
+        repairLog(store, options, (offset) => losses.accept(expected, offset)),
+      );
       logger.warn('Brought a partition log back online without its lost records', {
         partition: nameOf(partition),
-        lost: lost.map(({ from, to }) => `${from} to ${to - 1}`).join(', ') || 'unknown',
+        lost: lost.map(({ fromOffset, toOffset }) => `${fromOffset} to ${toOffset - 1}`).join(', ') || 'unknown',
         action: 'none; the loss was accepted',
       });
     } catch (error) {

@@ -51,6 +51,7 @@ import type {
   LogManager,
   LogManagerOptions,
   LogManagerStats,
+  LogSummary,
   OpenLogOptions,
   PartitionLog,
   StoredLog,
@@ -149,7 +150,7 @@ export class StoredLogManager implements LogManager {
     const { totalBytes = Infinity } = this.diskNow(options.directory) ?? {};
     const maxSegmentBytes = Math.max(MIN_SEGMENT_BYTES, totalBytes / MIN_SEGMENTS_PER_DISK);
     this.#limits = { ...DEFAULT_LOG_LIMITS, maxSegmentBytes, ...options.limits };
-    this.#losses = new LogLosses(checkpoints, options.skipsUnknownOffsets ?? true);
+    this.#losses = new LogLosses(checkpoints);
     this.#cache = new TailCache(this.#limits.tailCacheBytes);
     this.#metrics = logMetrics(options.metrics);
     // A journaled store holds no files. The journal's own pool limits the open databases.
@@ -188,6 +189,7 @@ export class StoredLogManager implements LogManager {
       deleted: this.#deleted,
       resumable: () => (this.#usesStateCheckpoints ? journaled?.stores : undefined),
       isStored: async ({ topicId, partition }) => (await this.#find(topicId, partition)) !== undefined,
+      journalKeys: (location) => journaled?.stores.pendingKeyBounds(location) ?? [],
       persistOffsets: (log) => this.#writeCheckpoints([log], true),
     });
     sampleLogs(options.metrics, () => this.stats());
@@ -207,6 +209,16 @@ export class StoredLogManager implements LogManager {
       const location = this.#location(directoryName(partition));
       if (this.journaled?.databases.isOpen(location) === true) this.filesChanged(location);
       return log;
+    });
+  }
+
+  inspectLog(partition: TopicPartition, config: LogConfig, leaderEpoch: number): Promise<LogSummary> {
+    return this.#runSerialized(partition, async () => {
+      this.#checkOpen();
+      if (this.isUndecided(partition)) throw moveInDoubt(partition);
+      const log = this.#logs.get(idOf(partition));
+      if (log?.offline !== undefined) throw log.offline;
+      return log?.summary() ?? this.#opener.inspect(partition, config, leaderEpoch);
     });
   }
 
@@ -238,6 +250,7 @@ export class StoredLogManager implements LogManager {
       },
       persistLogStart: () => home.use((owner) => owner.#writeCheckpoints([owner.#requireLog(partition)], true)),
       persistCleaner: (checkpoint) => home.use((owner) => owner.checkpoints.writeCleaner(topicId, number, checkpoint)),
+      persistLosses: (losses) => home.use((owner) => owner.checkpoints.writeLosses(partition, losses)),
       remote: this.options.remote,
       // Even without a journal: an earlier run may have had one.
       forgetState: () =>

@@ -25,8 +25,10 @@ export const SKIPPED_OFFSETS = 100_000_000;
  * epoch, which grows with each accepted loss.
  */
 export const OFFSETS_PER_EPOCH = 10_000_000_000;
-/** Keeps that offset far below 2^53. */
-const MAX_COUNTED_EPOCH = 10_000;
+/** Later epochs take smaller steps, which keeps that offset far below 2^53. */
+const FULL_STEP_EPOCHS = 10_000;
+const OFFSETS_PER_LATER_EPOCH = 1_000_000_000;
+const MAX_COUNTED_EPOCH = 1_000_000;
 
 /** What is known about a log before it is opened. */
 export interface Expected {
@@ -43,26 +45,36 @@ export class LogLosses {
   /** Logs that are closed only because the journal may have lost their latest records. */
   readonly #incomplete = new Set<string>();
 
-  constructor(
-    private readonly checkpoints: Checkpoints,
-    private readonly skipsUnknownOffsets: boolean,
-  ) {}
+  constructor(private readonly checkpoints: Checkpoints) {}
 
-  async expect(partition: TopicPartition, config: LogConfig, options: OpenLogOptions): Promise<Expected> {
+  /** The log is about to be opened. */
+  expect(partition: TopicPartition, config: LogConfig, options: OpenLogOptions): Promise<Expected> {
+    this.#incomplete.delete(idOf(partition));
+    return this.read(partition, config, options);
+  }
+
+  async read(partition: TopicPartition, config: LogConfig, options: OpenLogOptions): Promise<Expected> {
     const { checkpoints } = this;
     const { topicId, partition: number } = partition;
-    this.#incomplete.delete(idOf(partition));
-    const [offsets, localStartOffset, doubt, state] = await Promise.all([
+    const [offsets, localStartOffset, doubt, state, losses] = await Promise.all([
       checkpoints.read(topicId, number),
       checkpoints.readLocalStart(topicId, number),
       checkpoints.readDoubt(topicId, number),
       this.readState(partition),
+      checkpoints.readLosses(partition),
     ]);
     const knownSyncedTo = Math.max(offsets.highWatermark, sealedOffsetOf(state));
     const isSynced = config.flushMessages === 1 || checkpoints.syncedLogs.has(idOf(partition));
     // Everything in the journal was synced, so a gap is no longer a sign of unsynced writes.
     const syncedTo = doubt === 'gap' || doubt === 'journal' ? Infinity : isSynced ? knownSyncedTo : undefined;
-    return { partition, checkpoint: { ...offsets, localStartOffset, syncedTo }, isSynced, doubt, state, options };
+    return {
+      partition,
+      checkpoint: { ...offsets, localStartOffset, syncedTo, losses },
+      isSynced,
+      doubt,
+      state,
+      options,
+    };
   }
 
   /** A repaired database may have lost the removal of a state checkpoint, so it has none that can be trusted. */
@@ -73,13 +85,30 @@ export class LogLosses {
   /** How to repair a log whose loss is accepted. `isStored` is false if the log has no directory. */
   repairOf({ checkpoint, doubt, state, options }: Expected, isStored: boolean): RepairOptions {
     const { localStartOffset } = checkpoint;
+    const logStartOffset = checkpoint.highWatermark > 0 ? checkpoint.logStartOffset : undefined;
     const highWatermark = Math.max(checkpoint.highWatermark, sealedOffsetOf(state));
     const isDiskLost = doubt === 'disk' || (!isStored && highWatermark === 0);
-    const epochs = this.skipsUnknownOffsets && isDiskLost ? Math.min(options.leaderEpoch ?? 0, MAX_COUNTED_EPOCH) : 0;
-    const committedTo = Math.max(highWatermark, epochs * OFFSETS_PER_EPOCH);
+    const epochs = isDiskLost ? Math.min(options.leaderEpoch ?? 0, MAX_COUNTED_EPOCH) : 0;
+    const fullSteps = Math.min(epochs, FULL_STEP_EPOCHS);
+    const committedTo = Math.max(
+      highWatermark,
+      fullSteps * OFFSETS_PER_EPOCH + (epochs - fullSteps) * OFFSETS_PER_LATER_EPOCH,
+    );
     const isEndUnknown = doubt === 'journal' || doubt === 'end' || (doubt === 'disk' && committedTo === highWatermark);
-    const skippedOffsets = this.skipsUnknownOffsets && isEndUnknown ? SKIPPED_OFFSETS : 0;
-    return { committedTo, localStartOffset, skippedOffsets, maxLeaderEpoch: options.leaderEpoch ?? Infinity };
+    const skippedOffsets = isEndUnknown ? SKIPPED_OFFSETS : 0;
+    return {
+      committedTo,
+      logStartOffset,
+      localStartOffset,
+      skippedOffsets,
+      maxLeaderEpoch: options.leaderEpoch ?? Infinity,
+    };
+  }
+
+  /** Durably adds a loss to those of a closed log. */
+  async accept({ partition, checkpoint, options }: Expected, offset: number): Promise<void> {
+    const losses = [...(checkpoint.losses ?? []), { leaderEpoch: options.leaderEpoch ?? 0, offset }];
+    await this.checkpoints.writeLosses(partition, losses);
   }
 
   /** Throws KAFKA_STORAGE_ERROR if a recovered log cannot be complete. */

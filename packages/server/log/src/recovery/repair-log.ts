@@ -1,106 +1,70 @@
 /**
  * Repairs a log that has lost records, so that it opens, once an operator has accepted the loss. Intact batches stay at
  * their offsets; missing and damaged ones become batches without records, as compaction leaves them. So no offset is
- * assigned twice.
+ * assigned twice. Lost transaction markers are replaced (lost-markers.ts). An interrupted repair can be repeated.
  */
-import { MAX_OFFSET_DELTA, fillerBatch } from '@barnabas/protocol';
-import type { BatchHeader } from '@barnabas/protocol';
-import type { Entry, KeyValueStore, StoreOperation } from '@barnabas/store';
-import { decodeKey, encodeKey, keyAfterSegmentEnd } from '../segments/keys.js';
-import { batchOf, CorruptEntry } from '../read/stored-batches.js';
+import { present } from '@barnabas/common';
+import { MAX_OFFSET_DELTA, buildTransactionMarker, fillerBatch } from '@barnabas/protocol';
+import type { KeyValueStore, StoreOperation } from '@barnabas/store';
+import { encodeKey } from '../segments/keys.js';
+import type { OffsetRange } from '../types.js';
+import { scanLog } from './scan-log.js';
+import type { LogScan, ScanOptions } from './scan-log.js';
 
-/** A range of offsets whose records are lost. `to` is exclusive. */
-export interface LostRange {
-  readonly from: number;
-  readonly to: number;
-}
-
-const CHUNK_BYTES = 4 * 1024 * 1024;
 const LEADER_EPOCH_AT = 12;
 
-export interface RepairOptions {
+export interface RepairOptions extends ScanOptions {
   /** The log is known to have held every offset below this one. */
   readonly committedTo: number;
-  /** Batches below this offset are in remote storage. */
-  readonly localStartOffset: number;
   /** The offsets to leave empty after the last known one, because lost records may have had them. */
   readonly skippedOffsets: number;
-  readonly maxLeaderEpoch: number;
 }
 
-/** Repairs and syncs the log. */
-export async function repairLog(store: KeyValueStore, options: RepairOptions): Promise<LostRange[]> {
-  const { committedTo, localStartOffset, skippedOffsets, maxLeaderEpoch } = options;
-  const lost: LostRange[] = [];
-  let leaderEpoch = 0;
-  /** The next expected offset. Undefined before the first entry, which defines the log start. */
-  let expected: number | undefined;
-  const fill = (to: number): StoreOperation[] => {
-    const from = Math.max(expected ?? to, localStartOffset);
-    if (from >= to) return [];
-    lost.push({ from, to });
-    return fillers(from, to, leaderEpoch);
-  };
-  for await (const entries of store.read({ chunkBytes: CHUNK_BYTES })) {
-    const operations: StoreOperation[] = [];
-    for (const entry of entries) {
-      const key = decodeKey(entry.key);
-      const header = key === undefined || key.kind === 'segmentEnd' ? undefined : intact(entry, key.offset);
-      const isMisplaced = key === undefined || key.offset < (expected ?? 0);
-      if (isMisplaced || (key.kind !== 'segmentEnd' && header === undefined)) {
-        operations.push({ type: 'del', key: entry.key });
-        // If the log's first batch is corrupt, the next entry shows where it ended.
-        if (key !== undefined) expected ??= key.offset;
-        continue;
-      }
-      operations.push(...fill(key.offset));
-      expected = header === undefined ? key.offset : header.lastOffset + 1;
-      if (header === undefined || header.partitionLeaderEpoch === leaderEpoch) continue;
-      // No checksum covers the epoch. If one does not fit, the records are kept with the epoch of the batch before.
-      const { partitionLeaderEpoch: epoch } = header;
-      const next = epoch > leaderEpoch ? await nextEpoch(store, header) : undefined;
-      const isAboveNext = next !== undefined && next >= leaderEpoch && epoch > next;
-      if (epoch > leaderEpoch && epoch <= maxLeaderEpoch && !isAboveNext) leaderEpoch = epoch;
-      else operations.push({ type: 'put', key: entry.key, value: withEpoch(entry.value, leaderEpoch) });
-    }
-    if (operations.length > 0) await store.write(operations, { sync: false });
+/**
+ * Repairs and syncs the log, and returns the lost offsets. `beforeChange` gets the offset from which the log will differ
+ * from other replicas. It must store that offset first, because a repaired log no longer shows it.
+ */
+export async function repairLog(
+  store: KeyValueStore,
+  options: RepairOptions,
+  beforeChange: (offset: number) => Promise<void>,
+): Promise<OffsetRange[]> {
+  const scan = await scanLog(store, options);
+  const fromOffset = Math.max(scan.endOffset, options.localStartOffset);
+  const toOffset = Math.max(scan.endOffset, options.committedTo) + options.skippedOffsets;
+  const gaps = fromOffset < toOffset ? [...scan.gaps, { fromOffset, toOffset }] : [...scan.gaps];
+  const firstRelabeled = scan.corrections.find(({ bytes }) => bytes === undefined)?.offset ?? Infinity;
+  await beforeChange(Math.min(gaps[0]?.fromOffset ?? scan.endOffset, firstRelabeled));
+  for (const { key, leaderEpoch, bytes } of scan.corrections) {
+    const value = Buffer.from(bytes ?? present(await store.get(key), 'a batch that was just read'));
+    value.writeInt32BE(leaderEpoch, LEADER_EPOCH_AT);
+    await store.write([{ type: 'put', key, value }], { sync: false });
   }
-  expected ??= 0;
-  const rest = fill(Math.max(expected, committedTo) + skippedOffsets);
-  if (rest.length > 0) await store.write(rest, { sync: false });
+  // One atomic write: a gap that was filled without its markers would no longer show that they are missing.
+  const operations: StoreOperation[] = [
+    ...scan.unusableKeys.map((key) => ({ type: 'del', key }) as const),
+    ...gaps.flatMap((gap) => fill(gap, scan)),
+  ];
+  if (operations.length > 0) await store.write(operations, { sync: false });
   await store.sync();
-  return lost;
+  return gaps;
 }
 
-/** Returns undefined for a batch that recovery or a reader would reject. */
-function intact(entry: Entry, offset: number): BatchHeader | undefined {
-  try {
-    return batchOf(entry, offset).header;
-  } catch (error) {
-    if (error instanceof CorruptEntry) return undefined;
-    throw error;
-  }
-}
-
-/** The leader epoch of the batch that follows directly, if it is intact. */
-async function nextEpoch(store: KeyValueStore, { lastOffset }: BatchHeader): Promise<number | undefined> {
-  const [entry] = (await store.readChunk({ gte: keyAfterSegmentEnd(lastOffset + 1), limit: 1, chunkBytes: 1 })).entries;
-  return entry && intact(entry, lastOffset + 1)?.partitionLeaderEpoch;
-}
-
-function withEpoch(batch: Buffer, leaderEpoch: number): Buffer {
-  const copy = Buffer.from(batch);
-  copy.writeInt32BE(leaderEpoch, LEADER_EPOCH_AT);
-  return copy;
-}
-
-function fillers(from: number, to: number, partitionLeaderEpoch: number): StoreOperation[] {
+function fill({ fromOffset, toOffset }: OffsetRange, { epochs, markers }: LogScan): StoreOperation[] {
   const operations: StoreOperation[] = [];
-  for (let baseOffset = from; baseOffset < to; ) {
-    const lastOffset = Math.min(to - 1, baseOffset + MAX_OFFSET_DELTA);
-    const value = fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch });
+  for (let next = fromOffset; next < toOffset; ) {
+    const baseOffset = next;
+    const partitionLeaderEpoch = epochs.findLast(({ startOffset }) => startOffset <= baseOffset)?.leaderEpoch ?? 0;
+    const epochEnd = epochs.find(({ startOffset }) => startOffset > baseOffset)?.startOffset ?? Infinity;
+    const marker = markers.find(({ offset }) => offset >= baseOffset);
+    const isMarker = marker?.offset === baseOffset;
+    next = isMarker
+      ? baseOffset + 1
+      : Math.min(toOffset, epochEnd, marker?.offset ?? Infinity, baseOffset + MAX_OFFSET_DELTA + 1);
+    const value = isMarker
+      ? buildTransactionMarker({ ...marker, baseOffset, partitionLeaderEpoch, coordinatorEpoch: 0, timestamp: -1 })
+      : fillerBatch({ baseOffset, lastOffset: next - 1, partitionLeaderEpoch });
     operations.push({ type: 'put', key: encodeKey(baseOffset, 'batch'), value });
-    baseOffset = lastOffset + 1;
   }
   return operations;
 }

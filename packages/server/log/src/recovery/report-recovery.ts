@@ -2,10 +2,11 @@
 import type { Clock, Logger } from '@barnabas/common';
 import type { Recovered } from './recovery.js';
 import { nameOf } from '../storage-errors.js';
-import type { TopicPartition } from '../types.js';
+import type { AcceptedLoss, TopicPartition } from '../types.js';
 
 /** A log's checkpointed offsets. */
 export interface Checkpointed {
+  readonly losses?: readonly AcceptedLoss[];
   readonly highWatermark: number;
   readonly logStartOffset: number;
   /** Batches below this offset exist only in remote storage. */

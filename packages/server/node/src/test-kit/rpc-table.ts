@@ -248,6 +248,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
   }),
   ...rows(internal.ReplicationServiceDefinition, {
     replicate: [{ parts: [{ part: { $case: 'hello', hello: clusterRequest } }] }, asNode],
+    inspectLogs: [clusterRequest, asNode],
   }),
   ...rows(internal.TransactionParticipantServiceDefinition, {
     addToTransaction: [{ transactionalId: GONE }, asNode],

@@ -1,6 +1,7 @@
 /** `barnabas leader-election`. */
 import { PartialFailureError } from '@barnabas/client';
 import type { ElectedLeader, ElectionType, TopicSelection } from '@barnabas/client';
+import { toBarnabasError } from '@barnabas/protocol';
 import { z } from 'zod';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_USAGE, UsageError } from '../errors.js';
@@ -15,26 +16,28 @@ interface ElectionFlags extends ConfirmFlags {
   readonly topic?: string;
   readonly partition?: readonly number[];
   readonly all?: boolean;
+  readonly dryRun?: boolean;
   readonly fromFile?: string;
 }
 
 export const electLeaders: Action<ElectionFlags> = async (context, _args, flags) => {
-  const { type } = flags;
+  const { type, dryRun = false } = flags;
+  if (dryRun && type !== 'unclean') throw new UsageError('--dry-run requires --type unclean');
   const topics = flags.fromFile === undefined ? selectionOf(flags) : await selectionIn(context, flags.fromFile);
-  if (type === 'unclean')
-    await requireConfirmation(
-      context,
-      flags,
-      'elect out-of-sync leaders and lose the records that only unavailable replicas have',
-    );
-  const { results, failure } = await context.withClient((client) =>
-    outcomeOf(client.admin().electLeaders(type, topics === undefined ? {} : { topics })),
-  );
+  const selection = topics === undefined ? {} : { topics };
+  const { results, failure } = await context.withClient(async (client) => {
+    const admin = client.admin();
+    if (dryRun) return outcomeOf(admin.previewUncleanElection(selection));
+    if (type === 'unclean')
+      await requireConfirmation(context, flags, () => questionOf(admin.previewUncleanElection(selection)));
+    return outcomeOf(admin.electLeaders(type, selection));
+  });
   const elected = results.filter((result) => result.elected);
   if (context.json) context.output.json(results);
   else if (elected.length > 0) {
     const rows = elected.map(({ topic, partition, leader }) => [topic, String(partition), String(leader)]);
     context.output.table(['topic', 'partition', 'leader'], rows);
+    for (const line of lossesOf(elected)) context.note(line);
   }
   if (failure !== undefined) throw failure;
   if (context.json) return undefined;
@@ -42,10 +45,27 @@ export const electLeaders: Action<ElectionFlags> = async (context, _args, flags)
   context.note(
     elected.length === 0
       ? `no election was needed: ${type === 'preferred' ? 'the preferred replicas are already leaders' : 'all partitions have leaders'}`
-      : `${count(elected.length, 'leader')} elected${rest === 0 ? '' : `, ${count(rest, 'partition')} needed no election`}`,
+      : `${count(elected.length, 'leader')} ${dryRun ? 'would be elected' : 'elected'}${rest === 0 ? '' : `, ${count(rest, 'partition')} needed no election`}`,
   );
   return undefined;
 };
+
+function lossesOf(results: readonly ElectedLeader[]): string[] {
+  return results.flatMap(({ topic, partition, loss }) =>
+    loss === undefined ? [] : [`${topic}-${partition}: ${loss.summary}`],
+  );
+}
+
+async function questionOf(preview: Promise<readonly ElectedLeader[]>): Promise<string> {
+  const question = 'elect out-of-sync leaders and lose the records that only unavailable replicas have';
+  try {
+    const { results, failure } = await outcomeOf(preview);
+    return [...lossesOf(results), ...(failure === undefined ? [] : [failure.message]), question].join('\n');
+  } catch (error) {
+    if (toBarnabasError(error).errorName !== 'INVALID_REQUEST') throw error;
+    return `The controller's release cannot compare the logs, so the loss is unknown.\n${question}`;
+  }
+}
 
 /** After a partial failure, the successful elections are still reported. */
 async function outcomeOf(election: Promise<readonly ElectedLeader[]>) {

@@ -11,7 +11,7 @@ export function addLeaderElectionCommand(program: Command, run: Run): void {
     .addOption(
       new Option(
         '--type <type>',
-        'preferred: the first replica, if it is in sync; unclean: any replica, for partitions without a leader',
+        'preferred: the first replica, if it is in sync; unclean: the replica that loses least, for partitions without a leader',
       )
         .choices(['preferred', 'unclean'])
         .makeOptionMandatory(),
@@ -25,6 +25,7 @@ export function addLeaderElectionCommand(program: Command, run: Run): void {
         'partitions listed in a kafka-leader-election file; - reads standard input',
       ).conflicts(['topic', 'partition', 'all']),
     )
+    .option('--dry-run', 'show what an unclean election would lose, and change nothing')
     .addOption(yes())
     .action(run(async () => (await import('../actions/leader-election.js')).electLeaders));
 }

@@ -79,11 +79,16 @@ export type AddParticipantsRequest = Omit<AddRequest, 'direct' | 'registers'>;
 /** A producer's open transaction, as reported by a leader. */
 export interface OpenAtLeader extends ProducerIdentity {
   readonly openMs: number;
+  /** Its marker may have been lost in an unclean election. */
+  readonly isInDoubt?: boolean | undefined;
 }
 
 export interface TimeLeft {
   readonly producerId: number;
   readonly leftMs: number;
+  /** Both are set if a transaction in doubt has ended. */
+  readonly endedEpoch?: number;
+  readonly isCommitted?: boolean;
 }
 
 export interface EndRequest extends TransactionOf {
@@ -435,9 +440,11 @@ export class TransactionShard {
   /** Aborts transactions that have been open at leaders past their timeout. Returns the time left for the others. */
   expire(open: readonly OpenAtLeader[], now: Now): TransactionDecision<TimeLeft[]> {
     const requested = new Map(open.map((item) => [item.producerId, item]));
+    const inDoubt = open.filter(({ isInDoubt }) => isInDoubt === true);
     const records: TransactionRecord[] = [];
     const response: TimeLeft[] = [];
     for (const [transactionalId, value] of this.#ids) {
+      for (const doubted of inDoubt) response.push(...outcomeIfEnded(value, doubted));
       const one = requested.get(value.producerId);
       if (one === undefined || one.producerEpoch !== value.producerEpoch) continue;
       const remainingMs = value.timeoutMs - one.openMs;
@@ -603,6 +610,13 @@ function preparing(
     prepared: false,
   };
   return { transactionalId, value };
+}
+
+/** Only the outcome of the latest transaction is stored. Any other counts as aborted, which exposes no record. */
+function outcomeIfEnded(value: Value, { producerId, producerEpoch: endedEpoch }: ProducerIdentity): TimeLeft[] {
+  if (producerId !== value.producerId || endedEpoch >= value.producerEpoch) return [];
+  const isCommit = value.state === State.PREPARE_COMMIT || value.state === State.COMPLETE_COMMIT;
+  return [{ producerId, leftMs: 0, endedEpoch, isCommitted: isCommit && value.endedEpoch === endedEpoch }];
 }
 
 /** Records a committed request's digest, evicting the oldest one if the limit is reached. */

@@ -1,7 +1,6 @@
 /**
  * After all faults are healed, reads every broker's logs from the first offset that all replicas have to the end of the
- * committed records. Replicas must be byte-identical and must match what was committed. The one exception is an accepted
- * loss: a replica that was offline then still has the batches for which the repaired one has empty batches.
+ * committed records. Replicas must be byte-identical and must match what was committed.
  */
 import type { PartitionLog } from '@barnabas/log';
 import { isInternalTopic } from '@barnabas/metadata';
@@ -27,8 +26,7 @@ export async function audit(cluster: Cluster): Promise<void> {
         cluster.counters.count('logs read');
         const [first] = contents;
         // Each replica compacts internal topics independently.
-        const mayHaveHoles = existing?.mayHaveLost === true;
-        if (first !== undefined && !isInternalTopic(topic.name) && !areEqual(first, content, mayHaveHoles)) {
+        if (first !== undefined && !isInternalTopic(topic.name) && !first.equals(content)) {
           throw new Violation('audit', 'two replicas differ', { partition: name, broker: id });
         }
         contents.push(content);
@@ -48,18 +46,6 @@ export async function audit(cluster: Cluster): Promise<void> {
       }
     }
   }
-}
-
-function areEqual(first: Buffer, second: Buffer, mayHaveHoles: boolean): boolean {
-  if (!mayHaveHoles) return first.equals(second);
-  const holes = [...splitBatches(first), ...splitBatches(second)].filter(({ header }) => header.recordCount === 0);
-  const isInHole = (offset: number): boolean =>
-    holes.some(({ header }) => header.baseOffset <= offset && offset <= header.lastOffset);
-  const outsideHoles = (content: Buffer): Buffer =>
-    Buffer.concat(
-      [...splitBatches(content)].flatMap(({ header, bytes }) => (isInHole(header.baseOffset) ? [] : [bytes])),
-    );
-  return outsideHoles(first).equals(outsideHoles(second));
 }
 
 async function readAll(log: PartitionLog, startOffset: number, endOffset: number): Promise<Buffer> {

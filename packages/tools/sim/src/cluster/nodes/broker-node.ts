@@ -75,8 +75,7 @@ export class BrokerNode extends RoleNode {
       minValueFileBytes: 300,
     };
     const stores = hasValueFiles(idleCloseMs) ? factory : withoutValueFiles(factory);
-    // The checks expect a record at every offset.
-    const own = { factory: stores, limits, skipsUnknownOffsets: false };
+    const own = { factory: stores, limits };
     const logs = truth.watching(this.id, await openLogManager({ ...options, ...own }));
     this.#logs = checkingIntactLogs(checkingReadErrors(bug.logs?.(logs, this.env) ?? logs, this.env), this.env);
     return this.#logs;

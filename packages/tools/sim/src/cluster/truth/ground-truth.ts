@@ -115,7 +115,10 @@ export class GroundTruth {
     const existing = (log: PartitionLog): PartitionLog => wrapped.get(log) ?? log;
     return withOverrides(logs, {
       openLog: async (at, config, options) => {
+        const replica = this.replica(brokerId, at.topicId, at.partition);
+        replica.mayBeRepaired ||= options?.acceptLoss === true;
         const log = await logs.openLog(at, config, options);
+        if (replica.mayBeRepaired) await this.#readRepaired(brokerId, replica, log);
         if (!wrapped.has(log)) wrapped.set(log, this.#watch(brokerId, log, at));
         return existing(log);
       },
@@ -127,9 +130,25 @@ export class GroundTruth {
     });
   }
 
-  #watch(brokerId: number, log: PartitionLog, { topic, topicId, partition }: TopicPartition): PartitionLog {
+  /** A repair changes a log without an append, so its shadow is read back. Only fillers and markers may be new. */
+  async #readRepaired(brokerId: number, replica: ReplicaLog, log: PartitionLog): Promise<void> {
+    const { topicId, partition, logEndOffset: maxOffset } = log;
+    const batches: Buffer[] = [];
+    for (let offset = log.tier?.localStartOffset ?? log.logStartOffset; offset < maxOffset; ) {
+      const read = await log.read({ offset, maxOffset, maxBytes: 1_000_000, minOneBatch: true });
+      batches.push(...read.batches);
+      offset = read.nextOffset;
+    }
+    replica.isCompacted = isCompacted(log);
+    for (const { fingerprint } of replica.repairedTo(Buffer.concat(batches), maxOffset)) {
+      const facts = { brokerId, topicId, partition, batch: fingerprint };
+      this.parts.fail(new Violation('durable', 'a repaired log holds records that were never written to it', facts));
+    }
+  }
+
+  #watch(brokerId: number, log: PartitionLog, { topicId, partition }: TopicPartition): PartitionLog {
     const replica = this.replica(brokerId, topicId, partition);
-    replica.isCompacted = isInternalTopic(topic) || log.config.cleanupPolicy.includes('compact');
+    replica.isCompacted = isCompacted(log);
     // A process may exit after a disk operation completes but before it sees the result. An emptied log may also have
     // stored only some of its leader's tiered segments.
     const isEmpty = (log.tier?.localStartOffset ?? log.logStartOffset) === log.logEndOffset;
@@ -171,4 +190,8 @@ export class GroundTruth {
       },
     });
   }
+}
+
+function isCompacted({ topic, config }: PartitionLog): boolean {
+  return isInternalTopic(topic) || config.cleanupPolicy.includes('compact');
 }

@@ -29,6 +29,8 @@ export class ReplicaLog {
   isCompacted = false;
   /** It was restored from an older copy, and the controller does not know that yet. */
   isRestored = false;
+  /** A repair has started, and the log has not been read back since. */
+  mayBeRepaired = false;
   /** While the log is being emptied: the offset at which it starts again. */
   beginning: number | undefined;
   /** Fingerprints of all batches ever held. */
@@ -59,6 +61,7 @@ export class ReplicaLog {
     this.#startOffset = from.#startOffset;
     this.#isCorrupt = from.#isCorrupt;
     this.beginning = from.beginning;
+    this.mayBeRepaired = from.mayBeRepaired;
     this.#truncations += 1;
     return this;
   }
@@ -88,6 +91,23 @@ export class ReplicaLog {
         checkBatch(each);
       }
     }
+  }
+
+  /** Takes over the local batches of a repaired log. Returns those with records that this log has never held. */
+  repairedTo(batches: Buffer, endOffset: number): readonly ShadowBatch[] {
+    const unknown: ShadowBatch[] = [];
+    const repaired = [...splitBatches(batches)].flatMap(({ header, bytes }) => {
+      const batch = this.#shadowOf(header, bytes, header.baseOffset, header.partitionLeaderEpoch);
+      if (header.recordCount > 0 && !header.isControl && !this.hasEverHeld(batch)) unknown.push(batch);
+      return (this.isCompacted ? this.batchesCovering(batch) : undefined) ?? [batch];
+    });
+    const startOffset = repaired[0]?.baseOffset ?? endOffset;
+    this.cutTo(startOffset);
+    if (this.endOffset < startOffset) this.beginAt(startOffset);
+    for (const batch of repaired) this.#add(batch);
+    this.mayBeRepaired = false;
+    this.#isCorrupt = false;
+    return unknown;
   }
 
   /** Returns the batches of the same epoch that exactly cover these offsets, or undefined if there are none. */

@@ -96,8 +96,10 @@ export enum ElectionType {
   UNSPECIFIED = 0,
   /** PREFERRED - Elect the first replica of each partition, if it is in sync. */
   PREFERRED = 1,
-  /** UNCLEAN - If a partition has no leader and no in-sync replica, elect any live replica. Records may be lost. */
+  /** UNCLEAN - If a partition has no leader and no in-sync replica, elect the live replica whose log loses the fewest records. */
   UNCLEAN = 2,
+  /** UNCLEAN_DRY_RUN - Return the leader and the loss that UNCLEAN would result in, and change nothing. Earlier releases reject this type. */
+  UNCLEAN_DRY_RUN = 3,
 }
 
 /** The role of a node. */
@@ -566,7 +568,33 @@ export interface ElectLeadersResult {
    * ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE, ELIGIBLE_LEADERS_NOT_AVAILABLE,
    * UNKNOWN_TOPIC_OR_PARTITION; absent on success.
    */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /** The cost of a successful unclean election; absent otherwise. */
+  loss?: ElectionLoss | undefined;
+}
+
+/** The records that an unclean election loses. A replica that still has some of them sets them aside on its disk. */
+export interface ElectionLoss {
+  /** Offsets that an inspected replica has or had, and whose records the new leader lacks. */
+  lostOffsets: LostOffsets[];
+  /** Committed records from this offset on that the new leader lacks are lost too; -1 if `lost_offsets` is complete. */
+  uncertainFromOffset: number;
+  /** Transactions from this offset on are aborted if their outcome is lost; -1 if the log shows every outcome. */
+  undecidedFromOffset: number;
+  /** The ids of the brokers whose replicas could not be inspected. */
+  unaskedBrokers: number[];
+  /** The same information as text. */
+  summary: string;
+}
+
+/** A range of lost offsets. */
+export interface LostOffsets {
+  /** The first lost offset. */
+  fromOffset: number;
+  /** The offset after the last lost one. */
+  toOffset: number;
 }
 
 /** Requests the replication progress of partitions. */
@@ -3895,7 +3923,7 @@ export const ElectLeadersResponse = {
 };
 
 function createBaseElectLeadersResult(): ElectLeadersResult {
-  return { topic: "", partition: 0, leader: 0, error: undefined };
+  return { topic: "", partition: 0, leader: 0, error: undefined, loss: undefined };
 }
 
 export const ElectLeadersResult = {
@@ -3911,6 +3939,9 @@ export const ElectLeadersResult = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.loss !== undefined) {
+      ElectionLoss.encode(message.loss, writer.uint32(42).fork()).ldelim();
     }
     return writer;
   },
@@ -3950,6 +3981,13 @@ export const ElectLeadersResult = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.loss = ElectionLoss.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3968,6 +4006,166 @@ export const ElectLeadersResult = {
     message.partition = object.partition ?? 0;
     message.leader = object.leader ?? 0;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.loss = (object.loss !== undefined && object.loss !== null)
+      ? ElectionLoss.fromPartial(object.loss)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseElectionLoss(): ElectionLoss {
+  return { lostOffsets: [], uncertainFromOffset: 0, undecidedFromOffset: 0, unaskedBrokers: [], summary: "" };
+}
+
+export const ElectionLoss = {
+  encode(message: ElectionLoss, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.lostOffsets) {
+      LostOffsets.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.uncertainFromOffset !== 0) {
+      writer.uint32(16).int64(message.uncertainFromOffset);
+    }
+    if (message.undecidedFromOffset !== 0) {
+      writer.uint32(24).int64(message.undecidedFromOffset);
+    }
+    writer.uint32(34).fork();
+    for (const v of message.unaskedBrokers) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    if (message.summary !== "") {
+      writer.uint32(42).string(message.summary);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ElectionLoss {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseElectionLoss();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.lostOffsets.push(LostOffsets.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.uncertainFromOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.undecidedFromOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 4:
+          if (tag === 32) {
+            message.unaskedBrokers.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 34) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.unaskedBrokers.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.summary = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ElectionLoss>): ElectionLoss {
+    return ElectionLoss.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ElectionLoss>): ElectionLoss {
+    const message = createBaseElectionLoss();
+    message.lostOffsets = object.lostOffsets?.map((e) => LostOffsets.fromPartial(e)) || [];
+    message.uncertainFromOffset = object.uncertainFromOffset ?? 0;
+    message.undecidedFromOffset = object.undecidedFromOffset ?? 0;
+    message.unaskedBrokers = object.unaskedBrokers?.map((e) => e) || [];
+    message.summary = object.summary ?? "";
+    return message;
+  },
+};
+
+function createBaseLostOffsets(): LostOffsets {
+  return { fromOffset: 0, toOffset: 0 };
+}
+
+export const LostOffsets = {
+  encode(message: LostOffsets, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.fromOffset !== 0) {
+      writer.uint32(8).int64(message.fromOffset);
+    }
+    if (message.toOffset !== 0) {
+      writer.uint32(16).int64(message.toOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LostOffsets {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLostOffsets();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.fromOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.toOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LostOffsets>): LostOffsets {
+    return LostOffsets.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LostOffsets>): LostOffsets {
+    const message = createBaseLostOffsets();
+    message.fromOffset = object.fromOffset ?? 0;
+    message.toOffset = object.toOffset ?? 0;
     return message;
   },
 };

@@ -9,6 +9,20 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Error } from "../../v1/error.js";
 
+/** The condition of an inspected log. */
+export enum LogCondition {
+  /** UNSPECIFIED - The log cannot be read. */
+  UNSPECIFIED = 0,
+  /** PENDING - The broker is still reading the log. Repeat the request. */
+  PENDING = 1,
+  /** ONLINE - The log is open, and no damage is known. */
+  ONLINE = 2,
+  /** DAMAGED - The log has lost records. */
+  DAMAGED = 3,
+  /** FAILED - The log is readable, but offline after a disk error. */
+  FAILED = 4,
+}
+
 /**
  * The follower's messages from one event loop iteration, in order. After a leader change, a thousand partitions may
  * send requests in one iteration, and a gRPC message for each would cost more than handling them.
@@ -96,7 +110,11 @@ export interface Follow {
     | number
     | undefined;
   /** The follower can read the partition from tiered storage, and need not copy that part. Absent: it cannot. */
-  hasRemoteStorage?: boolean | undefined;
+  hasRemoteStorage?:
+    | boolean
+    | undefined;
+  /** The unclean elections that the follower's log reflects. Absent in older releases. */
+  losses?: AcceptedLosses | undefined;
 }
 
 /** Stops replicating a partition. There is no response, and batches in flight may still arrive. */
@@ -158,9 +176,18 @@ export interface FollowPosition {
     | { $case: "agreed"; agreed: AgreedPosition }
     | { $case: "diverging"; diverging: DivergingPosition }
     | { $case: "restart"; restart: RestartPosition }
+    | { $case: "afterLoss"; afterLoss: AgreedPosition }
     | undefined;
   /** The leader's offsets. */
-  mark: LeaderMark | undefined;
+  mark:
+    | LeaderMark
+    | undefined;
+  /** The leader's accepted losses, if they differ from the follower's. */
+  losses?:
+    | AcceptedLosses
+    | undefined;
+  /** Set with `losses`: the offset from which the logs may differ although their epochs agree. */
+  lossOffset?: number | undefined;
 }
 
 /** The logs agree. */
@@ -187,7 +214,11 @@ export interface RestartPosition {
    * The state of the log below `offset`, whose batches are in tiered storage (packages/server/log, tier/tiered-log-state.ts).
    * Absent: the log starts at `offset`.
    */
-  remotePart?: Buffer | undefined;
+  remotePart?:
+    | Buffer
+    | undefined;
+  /** The follower's records are not known to be a prefix of the leader's. Absent: false. */
+  isDiverging?: boolean | undefined;
 }
 
 /** Record batches of one partition. */
@@ -229,6 +260,90 @@ export interface FollowEnded {
   handle: number;
   /** The reason. */
   error: Error | undefined;
+}
+
+/** The unclean elections that a log reflects. */
+export interface AcceptedLosses {
+  /** Oldest first. */
+  losses: AcceptedLoss[];
+}
+
+/** One unclean election. */
+export interface AcceptedLoss {
+  /** The leader epoch in which the elected replica recorded it. */
+  leaderEpoch: number;
+  /** From this offset on, the elected log may differ from a replica that has not followed it since. */
+  offset: number;
+}
+
+/** Asks a broker what its logs hold. */
+export interface InspectLogsRequest {
+  /** The controller's cluster. */
+  clusterId: string;
+  /** node.id of the expected broker. */
+  brokerId: number;
+  /** The partitions to inspect. */
+  partitions: PartitionToInspect[];
+}
+
+/** A partition that has no usable leader. */
+export interface PartitionToInspect {
+  /** The topic id. */
+  topicId: string;
+  /** The partition index, from 0. */
+  partition: number;
+  /** The broker inspects its log only once it has seen this leader epoch. */
+  leaderEpoch: number;
+}
+
+/** The contents of a broker's logs. */
+export interface InspectLogsResponse {
+  /** One entry per requested partition, in the same order. */
+  logs: InspectedLog[];
+}
+
+/** One log of a broker. */
+export interface InspectedLog {
+  /** Whether the log is usable. */
+  condition: LogCondition;
+  /** Absent if the log cannot be read, or is still being read. */
+  summary?: LogSummary | undefined;
+}
+
+/** The contents of a log that may be damaged. */
+export interface LogSummary {
+  /** Records below this offset were deleted on purpose. */
+  logStartOffset: number;
+  /** The log is known to have reached this offset, even if its last records are lost. */
+  logEndOffset: number;
+  /** The replica's high watermark, which is a lower bound. */
+  highWatermark: number;
+  /** The offsets whose records are lost, in order. */
+  gaps: LogGap[];
+  /** The leader epochs of the records, in order. */
+  epochs: LogEpoch[];
+  /** The unclean elections that the log reflects. */
+  losses: AcceptedLoss[];
+  /** False if the log may once have had records after `log_end_offset`. */
+  isEndKnown: boolean;
+  /** The start of the first transaction whose outcome the log does not show, or -1. */
+  undecidedFromOffset: number;
+}
+
+/** Offsets whose records a log has lost. */
+export interface LogGap {
+  /** The first lost offset. */
+  fromOffset: number;
+  /** The offset after the last lost one. */
+  toOffset: number;
+}
+
+/** A leader epoch in a log. */
+export interface LogEpoch {
+  /** The epoch. */
+  leaderEpoch: number;
+  /** The offset of its first record. */
+  startOffset: number;
 }
 
 function createBaseReplicateRequest(): ReplicateRequest {
@@ -724,6 +839,7 @@ function createBaseFollow(): Follow {
     throttled: false,
     tombstonesExpiredTo: undefined,
     hasRemoteStorage: undefined,
+    losses: undefined,
   };
 }
 
@@ -761,6 +877,9 @@ export const Follow = {
     }
     if (message.hasRemoteStorage !== undefined) {
       writer.uint32(88).bool(message.hasRemoteStorage);
+    }
+    if (message.losses !== undefined) {
+      AcceptedLosses.encode(message.losses, writer.uint32(98).fork()).ldelim();
     }
     return writer;
   },
@@ -849,6 +968,13 @@ export const Follow = {
 
           message.hasRemoteStorage = reader.bool();
           continue;
+        case 12:
+          if (tag !== 98) {
+            break;
+          }
+
+          message.losses = AcceptedLosses.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -874,6 +1000,9 @@ export const Follow = {
     message.throttled = object.throttled ?? false;
     message.tombstonesExpiredTo = object.tombstonesExpiredTo ?? undefined;
     message.hasRemoteStorage = object.hasRemoteStorage ?? undefined;
+    message.losses = (object.losses !== undefined && object.losses !== null)
+      ? AcceptedLosses.fromPartial(object.losses)
+      : undefined;
     return message;
   },
 };
@@ -1215,7 +1344,7 @@ export const ReplicaPing = {
 };
 
 function createBaseFollowPosition(): FollowPosition {
-  return { handle: 0, answer: undefined, mark: undefined };
+  return { handle: 0, answer: undefined, mark: undefined, losses: undefined, lossOffset: undefined };
 }
 
 export const FollowPosition = {
@@ -1233,9 +1362,18 @@ export const FollowPosition = {
       case "restart":
         RestartPosition.encode(message.answer.restart, writer.uint32(34).fork()).ldelim();
         break;
+      case "afterLoss":
+        AgreedPosition.encode(message.answer.afterLoss, writer.uint32(50).fork()).ldelim();
+        break;
     }
     if (message.mark !== undefined) {
       LeaderMark.encode(message.mark, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.losses !== undefined) {
+      AcceptedLosses.encode(message.losses, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.lossOffset !== undefined) {
+      writer.uint32(64).int64(message.lossOffset);
     }
     return writer;
   },
@@ -1275,12 +1413,33 @@ export const FollowPosition = {
 
           message.answer = { $case: "restart", restart: RestartPosition.decode(reader, reader.uint32()) };
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.answer = { $case: "afterLoss", afterLoss: AgreedPosition.decode(reader, reader.uint32()) };
+          continue;
         case 5:
           if (tag !== 42) {
             break;
           }
 
           message.mark = LeaderMark.decode(reader, reader.uint32());
+          continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.losses = AcceptedLosses.decode(reader, reader.uint32());
+          continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.lossOffset = longToNumber(reader.int64() as Long);
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -1310,9 +1469,20 @@ export const FollowPosition = {
     if (object.answer?.$case === "restart" && object.answer?.restart !== undefined && object.answer?.restart !== null) {
       message.answer = { $case: "restart", restart: RestartPosition.fromPartial(object.answer.restart) };
     }
+    if (
+      object.answer?.$case === "afterLoss" &&
+      object.answer?.afterLoss !== undefined &&
+      object.answer?.afterLoss !== null
+    ) {
+      message.answer = { $case: "afterLoss", afterLoss: AgreedPosition.fromPartial(object.answer.afterLoss) };
+    }
     message.mark = (object.mark !== undefined && object.mark !== null)
       ? LeaderMark.fromPartial(object.mark)
       : undefined;
+    message.losses = (object.losses !== undefined && object.losses !== null)
+      ? AcceptedLosses.fromPartial(object.losses)
+      : undefined;
+    message.lossOffset = object.lossOffset ?? undefined;
     return message;
   },
 };
@@ -1408,7 +1578,7 @@ export const DivergingPosition = {
 };
 
 function createBaseRestartPosition(): RestartPosition {
-  return { offset: 0, compactedTo: undefined, remotePart: undefined };
+  return { offset: 0, compactedTo: undefined, remotePart: undefined, isDiverging: undefined };
 }
 
 export const RestartPosition = {
@@ -1421,6 +1591,9 @@ export const RestartPosition = {
     }
     if (message.remotePart !== undefined) {
       writer.uint32(26).bytes(message.remotePart);
+    }
+    if (message.isDiverging !== undefined) {
+      writer.uint32(32).bool(message.isDiverging);
     }
     return writer;
   },
@@ -1453,6 +1626,13 @@ export const RestartPosition = {
 
           message.remotePart = reader.bytes() as Buffer;
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isDiverging = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1470,6 +1650,7 @@ export const RestartPosition = {
     message.offset = object.offset ?? 0;
     message.compactedTo = object.compactedTo ?? undefined;
     message.remotePart = object.remotePart ?? undefined;
+    message.isDiverging = object.isDiverging ?? undefined;
     return message;
   },
 };
@@ -1733,6 +1914,587 @@ export const FollowEnded = {
   },
 };
 
+function createBaseAcceptedLosses(): AcceptedLosses {
+  return { losses: [] };
+}
+
+export const AcceptedLosses = {
+  encode(message: AcceptedLosses, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.losses) {
+      AcceptedLoss.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AcceptedLosses {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAcceptedLosses();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.losses.push(AcceptedLoss.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AcceptedLosses>): AcceptedLosses {
+    return AcceptedLosses.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AcceptedLosses>): AcceptedLosses {
+    const message = createBaseAcceptedLosses();
+    message.losses = object.losses?.map((e) => AcceptedLoss.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseAcceptedLoss(): AcceptedLoss {
+  return { leaderEpoch: 0, offset: 0 };
+}
+
+export const AcceptedLoss = {
+  encode(message: AcceptedLoss, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.leaderEpoch !== 0) {
+      writer.uint32(8).int32(message.leaderEpoch);
+    }
+    if (message.offset !== 0) {
+      writer.uint32(16).int64(message.offset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AcceptedLoss {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAcceptedLoss();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.leaderEpoch = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.offset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AcceptedLoss>): AcceptedLoss {
+    return AcceptedLoss.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AcceptedLoss>): AcceptedLoss {
+    const message = createBaseAcceptedLoss();
+    message.leaderEpoch = object.leaderEpoch ?? 0;
+    message.offset = object.offset ?? 0;
+    return message;
+  },
+};
+
+function createBaseInspectLogsRequest(): InspectLogsRequest {
+  return { clusterId: "", brokerId: 0, partitions: [] };
+}
+
+export const InspectLogsRequest = {
+  encode(message: InspectLogsRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.clusterId !== "") {
+      writer.uint32(10).string(message.clusterId);
+    }
+    if (message.brokerId !== 0) {
+      writer.uint32(16).int32(message.brokerId);
+    }
+    for (const v of message.partitions) {
+      PartitionToInspect.encode(v!, writer.uint32(26).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): InspectLogsRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseInspectLogsRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.clusterId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.brokerId = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.partitions.push(PartitionToInspect.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<InspectLogsRequest>): InspectLogsRequest {
+    return InspectLogsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InspectLogsRequest>): InspectLogsRequest {
+    const message = createBaseInspectLogsRequest();
+    message.clusterId = object.clusterId ?? "";
+    message.brokerId = object.brokerId ?? 0;
+    message.partitions = object.partitions?.map((e) => PartitionToInspect.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBasePartitionToInspect(): PartitionToInspect {
+  return { topicId: "", partition: 0, leaderEpoch: 0 };
+}
+
+export const PartitionToInspect = {
+  encode(message: PartitionToInspect, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.topicId !== "") {
+      writer.uint32(10).string(message.topicId);
+    }
+    if (message.partition !== 0) {
+      writer.uint32(16).int32(message.partition);
+    }
+    if (message.leaderEpoch !== 0) {
+      writer.uint32(24).int32(message.leaderEpoch);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PartitionToInspect {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePartitionToInspect();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.topicId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.partition = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.leaderEpoch = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PartitionToInspect>): PartitionToInspect {
+    return PartitionToInspect.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PartitionToInspect>): PartitionToInspect {
+    const message = createBasePartitionToInspect();
+    message.topicId = object.topicId ?? "";
+    message.partition = object.partition ?? 0;
+    message.leaderEpoch = object.leaderEpoch ?? 0;
+    return message;
+  },
+};
+
+function createBaseInspectLogsResponse(): InspectLogsResponse {
+  return { logs: [] };
+}
+
+export const InspectLogsResponse = {
+  encode(message: InspectLogsResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.logs) {
+      InspectedLog.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): InspectLogsResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseInspectLogsResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.logs.push(InspectedLog.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<InspectLogsResponse>): InspectLogsResponse {
+    return InspectLogsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InspectLogsResponse>): InspectLogsResponse {
+    const message = createBaseInspectLogsResponse();
+    message.logs = object.logs?.map((e) => InspectedLog.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseInspectedLog(): InspectedLog {
+  return { condition: 0, summary: undefined };
+}
+
+export const InspectedLog = {
+  encode(message: InspectedLog, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.condition !== 0) {
+      writer.uint32(8).int32(message.condition);
+    }
+    if (message.summary !== undefined) {
+      LogSummary.encode(message.summary, writer.uint32(18).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): InspectedLog {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseInspectedLog();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.condition = reader.int32() as any;
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.summary = LogSummary.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<InspectedLog>): InspectedLog {
+    return InspectedLog.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InspectedLog>): InspectedLog {
+    const message = createBaseInspectedLog();
+    message.condition = object.condition ?? 0;
+    message.summary = (object.summary !== undefined && object.summary !== null)
+      ? LogSummary.fromPartial(object.summary)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseLogSummary(): LogSummary {
+  return {
+    logStartOffset: 0,
+    logEndOffset: 0,
+    highWatermark: 0,
+    gaps: [],
+    epochs: [],
+    losses: [],
+    isEndKnown: false,
+    undecidedFromOffset: 0,
+  };
+}
+
+export const LogSummary = {
+  encode(message: LogSummary, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.logStartOffset !== 0) {
+      writer.uint32(8).int64(message.logStartOffset);
+    }
+    if (message.logEndOffset !== 0) {
+      writer.uint32(16).int64(message.logEndOffset);
+    }
+    if (message.highWatermark !== 0) {
+      writer.uint32(24).int64(message.highWatermark);
+    }
+    for (const v of message.gaps) {
+      LogGap.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    for (const v of message.epochs) {
+      LogEpoch.encode(v!, writer.uint32(42).fork()).ldelim();
+    }
+    for (const v of message.losses) {
+      AcceptedLoss.encode(v!, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.isEndKnown !== false) {
+      writer.uint32(56).bool(message.isEndKnown);
+    }
+    if (message.undecidedFromOffset !== 0) {
+      writer.uint32(64).int64(message.undecidedFromOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LogSummary {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLogSummary();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.logStartOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.logEndOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.highWatermark = longToNumber(reader.int64() as Long);
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.gaps.push(LogGap.decode(reader, reader.uint32()));
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.epochs.push(LogEpoch.decode(reader, reader.uint32()));
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.losses.push(AcceptedLoss.decode(reader, reader.uint32()));
+          continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.isEndKnown = reader.bool();
+          continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.undecidedFromOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LogSummary>): LogSummary {
+    return LogSummary.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LogSummary>): LogSummary {
+    const message = createBaseLogSummary();
+    message.logStartOffset = object.logStartOffset ?? 0;
+    message.logEndOffset = object.logEndOffset ?? 0;
+    message.highWatermark = object.highWatermark ?? 0;
+    message.gaps = object.gaps?.map((e) => LogGap.fromPartial(e)) || [];
+    message.epochs = object.epochs?.map((e) => LogEpoch.fromPartial(e)) || [];
+    message.losses = object.losses?.map((e) => AcceptedLoss.fromPartial(e)) || [];
+    message.isEndKnown = object.isEndKnown ?? false;
+    message.undecidedFromOffset = object.undecidedFromOffset ?? 0;
+    return message;
+  },
+};
+
+function createBaseLogGap(): LogGap {
+  return { fromOffset: 0, toOffset: 0 };
+}
+
+export const LogGap = {
+  encode(message: LogGap, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.fromOffset !== 0) {
+      writer.uint32(8).int64(message.fromOffset);
+    }
+    if (message.toOffset !== 0) {
+      writer.uint32(16).int64(message.toOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LogGap {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLogGap();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.fromOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.toOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LogGap>): LogGap {
+    return LogGap.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LogGap>): LogGap {
+    const message = createBaseLogGap();
+    message.fromOffset = object.fromOffset ?? 0;
+    message.toOffset = object.toOffset ?? 0;
+    return message;
+  },
+};
+
+function createBaseLogEpoch(): LogEpoch {
+  return { leaderEpoch: 0, startOffset: 0 };
+}
+
+export const LogEpoch = {
+  encode(message: LogEpoch, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.leaderEpoch !== 0) {
+      writer.uint32(8).int32(message.leaderEpoch);
+    }
+    if (message.startOffset !== 0) {
+      writer.uint32(16).int64(message.startOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LogEpoch {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLogEpoch();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.leaderEpoch = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.startOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LogEpoch>): LogEpoch {
+    return LogEpoch.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LogEpoch>): LogEpoch {
+    const message = createBaseLogEpoch();
+    message.leaderEpoch = object.leaderEpoch ?? 0;
+    message.startOffset = object.startOffset ?? 0;
+    return message;
+  },
+};
+
 /**
  * Replicates partition logs from leaders to followers. docs/protocols/replication.md explains the messages and their
  * fields.
@@ -1755,6 +2517,18 @@ export const ReplicationServiceDefinition = {
       requestStream: true,
       responseType: ReplicateResponse,
       responseStream: true,
+      options: {},
+    },
+    /**
+     * Describes this broker's logs of partitions that have no usable leader, for an unclean election (KIP-966). It repairs
+     * nothing. Errors: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST and BROKER_NOT_AVAILABLE, as for Replicate.
+     */
+    inspectLogs: {
+      name: "InspectLogs",
+      requestType: InspectLogsRequest,
+      requestStream: false,
+      responseType: InspectLogsResponse,
+      responseStream: false,
       options: {},
     },
   },

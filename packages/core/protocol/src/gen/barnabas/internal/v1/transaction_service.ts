@@ -107,6 +107,8 @@ export interface OpenTransaction {
   producerEpoch: number;
   /** How long it has been open, in milliseconds. */
   openMs: number;
+  /** Its marker may have been lost in an unclean election. Absent: false. */
+  isInDoubt?: boolean | undefined;
 }
 
 /** The result for the transactions that the receiving broker coordinates. */
@@ -121,6 +123,15 @@ export interface TransactionTimeLeft {
   producerId: number;
   /** The remaining time in milliseconds. */
   leftMs: number;
+  /**
+   * Set if the transaction has already ended: whether it is known to have been committed. A leader that lost the marker
+   * writes it again.
+   */
+  isCommitted?:
+    | boolean
+    | undefined;
+  /** Set with `is_committed`: the producer epoch of that transaction. */
+  endedEpoch?: number | undefined;
 }
 
 function createBaseAddToTransactionRequest(): AddToTransactionRequest {
@@ -620,7 +631,7 @@ export const ExpireTransactionsRequest = {
 };
 
 function createBaseOpenTransaction(): OpenTransaction {
-  return { producerId: 0, producerEpoch: 0, openMs: 0 };
+  return { producerId: 0, producerEpoch: 0, openMs: 0, isInDoubt: undefined };
 }
 
 export const OpenTransaction = {
@@ -633,6 +644,9 @@ export const OpenTransaction = {
     }
     if (message.openMs !== 0) {
       writer.uint32(24).int64(message.openMs);
+    }
+    if (message.isInDoubt !== undefined) {
+      writer.uint32(32).bool(message.isInDoubt);
     }
     return writer;
   },
@@ -665,6 +679,13 @@ export const OpenTransaction = {
 
           message.openMs = longToNumber(reader.int64() as Long);
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isInDoubt = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -682,6 +703,7 @@ export const OpenTransaction = {
     message.producerId = object.producerId ?? 0;
     message.producerEpoch = object.producerEpoch ?? 0;
     message.openMs = object.openMs ?? 0;
+    message.isInDoubt = object.isInDoubt ?? undefined;
     return message;
   },
 };
@@ -732,7 +754,7 @@ export const ExpireTransactionsResponse = {
 };
 
 function createBaseTransactionTimeLeft(): TransactionTimeLeft {
-  return { producerId: 0, leftMs: 0 };
+  return { producerId: 0, leftMs: 0, isCommitted: undefined, endedEpoch: undefined };
 }
 
 export const TransactionTimeLeft = {
@@ -742,6 +764,12 @@ export const TransactionTimeLeft = {
     }
     if (message.leftMs !== 0) {
       writer.uint32(16).int64(message.leftMs);
+    }
+    if (message.isCommitted !== undefined) {
+      writer.uint32(24).bool(message.isCommitted);
+    }
+    if (message.endedEpoch !== undefined) {
+      writer.uint32(32).int32(message.endedEpoch);
     }
     return writer;
   },
@@ -767,6 +795,20 @@ export const TransactionTimeLeft = {
 
           message.leftMs = longToNumber(reader.int64() as Long);
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isCommitted = reader.bool();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.endedEpoch = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -783,6 +825,8 @@ export const TransactionTimeLeft = {
     const message = createBaseTransactionTimeLeft();
     message.producerId = object.producerId ?? 0;
     message.leftMs = object.leftMs ?? 0;
+    message.isCommitted = object.isCommitted ?? undefined;
+    message.endedEpoch = object.endedEpoch ?? undefined;
     return message;
   },
 };

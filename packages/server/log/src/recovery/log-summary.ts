@@ -1,0 +1,39 @@
+/** Describes what is left of a closed log, for an unclean election. Pure. */
+import { decodeKey } from '../segments/keys.js';
+import type { LogSummary, OffsetRange } from '../types.js';
+import type { Expected } from './log-losses.js';
+import type { LogScan } from './scan-log.js';
+import { sealedOffsetOf } from './state-checkpoint.js';
+
+/**
+ * `journalKeys` are the first and last key that only the journal has, because the database could not take them. The last
+ * of those batches counts as one record.
+ */
+export function summaryOf(
+  { checkpoint, doubt, state }: Expected,
+  scan: LogScan,
+  journalKeys: readonly Uint8Array[],
+): LogSummary {
+  const { logStartOffset, highWatermark, localStartOffset, losses = [] } = checkpoint;
+  const [first, last] = journalKeys.map((key) => decodeKey(Buffer.from(key)));
+  const storedEnd = Math.max(scan.endOffset, logStartOffset, localStartOffset);
+  const journalEnd = last === undefined ? 0 : last.offset + (last.kind === 'segmentEnd' ? 0 : 1);
+  const intactEnd = Math.max(storedEnd, journalEnd);
+  const logEndOffset = Math.max(intactEnd, highWatermark, sealedOffsetOf(state));
+  const gaps: OffsetRange[] = [
+    ...scan.gaps,
+    { fromOffset: storedEnd, toOffset: first?.offset ?? 0 },
+    { fromOffset: intactEnd, toOffset: logEndOffset },
+  ];
+  const isEndDamaged = scan.unusableKeys.some((key) => (decodeKey(key)?.offset ?? 0) >= intactEnd);
+  return {
+    logStartOffset,
+    logEndOffset,
+    highWatermark,
+    gaps: gaps.filter(({ fromOffset, toOffset }) => fromOffset < toOffset),
+    epochs: scan.epochs,
+    losses,
+    isEndKnown: doubt === undefined && scan.endOffset > 0 && storedEnd === logEndOffset && !isEndDamaged,
+    undecidedFromOffset: scan.undecidedFromOffset,
+  };
+}

@@ -1,0 +1,190 @@
+/**
+ * Reads all of a log that may be damaged, and reports what is intact and what a repair must change. It writes nothing,
+ * so an election can compare logs before any loss is accepted. repair-log.ts applies the result.
+ */
+import { buildTransactionMarker } from '@barnabas/protocol';
+import type { BatchHeader } from '@barnabas/protocol';
+import { StoreError } from '@barnabas/store';
+import type { Entry, KeyValueStore } from '@barnabas/store';
+import { outcomeOf } from '../append/log-transactions.js';
+import { batchOf, CorruptEntry } from '../read/stored-batches.js';
+import type { StoredBatch } from '../read/stored-batches.js';
+import { decodeKey, keyAfterSegmentEnd } from '../segments/keys.js';
+import { decodeSegmentEnd } from '../segments/segment-end.js';
+import type { EpochStart, OffsetRange } from '../types.js';
+import { LostMarkers } from './lost-markers.js';
+import type { ReplacedMarker } from './lost-markers.js';
+
+export interface ScanOptions {
+  /** Undefined if the log has no checkpoint, so that it is not known which batches were deleted on purpose. */
+  readonly logStartOffset: number | undefined;
+  /** Batches below this offset are in remote storage. */
+  readonly localStartOffset: number;
+  readonly maxLeaderEpoch: number;
+}
+
+export interface LogScan {
+  /** The end of the last intact entry, or 0. */
+  readonly endOffset: number;
+  /** The lost offsets before and between entries, in order. */
+  readonly gaps: readonly OffsetRange[];
+  readonly epochs: readonly EpochStart[];
+  readonly unusableKeys: readonly Buffer[];
+  /** Batches that are kept with another leader epoch, or with corrected bytes. */
+  readonly corrections: readonly Correction[];
+  readonly markers: readonly ReplacedMarker[];
+  readonly undecidedFromOffset: number;
+}
+
+interface Correction {
+  readonly key: Buffer;
+  readonly offset: number;
+  readonly leaderEpoch: number;
+  readonly bytes: Buffer | undefined;
+}
+
+const CHUNK_BYTES = 4 * 1024 * 1024;
+const KEYS_PER_DAMAGED_CHUNK = 256;
+const NO_BYTES = Buffer.alloc(0);
+const MARKER_BYTES = buildTransactionMarker({
+  outcome: 'abort',
+  coordinatorEpoch: 0,
+  producerId: 0,
+  producerEpoch: 0,
+  timestamp: 0,
+}).length;
+
+/** `store` is undefined if the log has no files. */
+export async function scanLog(store: KeyValueStore | undefined, options: ScanOptions): Promise<LogScan> {
+  const scanner = new Scanner(options);
+  if (store !== undefined) for await (const entry of entriesOf(store)) await scanner.take(store, entry);
+  return scanner.result();
+}
+
+class Scanner {
+  readonly #gaps: OffsetRange[] = [];
+  readonly #unusableKeys: Buffer[] = [];
+  readonly #corrections: Correction[] = [];
+  readonly #markers = new LostMarkers();
+  #epochs: EpochStart[] = [];
+  #startOffset: number | undefined;
+  #hasSegmentEnd = false;
+  #endOffset = 0;
+
+  constructor(private readonly options: ScanOptions) {}
+
+  async take(store: KeyValueStore, entry: Entry): Promise<void> {
+    const key = decodeKey(entry.key);
+    if (key === undefined || key.offset < this.#endOffset) return void this.#unusableKeys.push(entry.key);
+    const { offset } = key;
+    if (this.#startOffset === undefined) {
+      // Lost first records are a gap too. If the log started after them, followers and mirrors would delete their copies.
+      const wasEmptied = key.kind === 'segmentEnd' && decodeSegmentEnd(entry.value)?.segments.length === 0;
+      this.#startOffset = wasEmptied ? offset : Math.min(offset, this.options.logStartOffset ?? offset);
+      this.#endOffset = this.#startOffset;
+    }
+    if (key.kind === 'segmentEnd') return this.#segmentEnd(offset, entry.value);
+    const batch = intact(entry, offset) ?? correctedMarker(entry, offset);
+    if (batch === undefined) return void this.#unusableKeys.push(entry.key);
+    const { header } = batch;
+    this.#advance(offset, header.lastOffset + 1);
+    this.#markers.batch(header, outcomeOf(header, batch.bytes));
+    const leaderEpoch = await this.#epochOf(store, header);
+    if (leaderEpoch !== this.#epochs.at(-1)?.leaderEpoch) this.#epochs.push({ leaderEpoch, startOffset: offset });
+    const bytes = batch.bytes === entry.value ? undefined : batch.bytes;
+    if (bytes !== undefined || leaderEpoch !== header.partitionLeaderEpoch) {
+      this.#corrections.push({ key: entry.key, offset, leaderEpoch, bytes });
+    }
+  }
+
+  result(): LogScan {
+    // Recovery expects a log without a segment end to start at offset 0.
+    const toOffset = this.#hasSegmentEnd ? 0 : (this.#startOffset ?? 0);
+    return {
+      endOffset: this.#endOffset,
+      gaps: toOffset > 0 ? [{ fromOffset: 0, toOffset }, ...this.#gaps] : this.#gaps,
+      epochs: this.#epochs,
+      unusableKeys: this.#unusableKeys,
+      corrections: this.#corrections,
+      ...this.#markers.plan(this.#gaps),
+    };
+  }
+
+  #segmentEnd(offset: number, value: Buffer): void {
+    this.#advance(offset, offset);
+    this.#hasSegmentEnd = true;
+    const end = decodeSegmentEnd(value);
+    if (end === undefined) return;
+    this.#markers.segmentEnd(offset, end);
+    // It also knows the epochs that started in a gap.
+    const [first] = end.epochs;
+    if (first === undefined || end.epochs.some(({ leaderEpoch }) => leaderEpoch > this.options.maxLeaderEpoch)) return;
+    const earlier = this.#epochs.filter(
+      (one) => one.leaderEpoch <= first.leaderEpoch && one.startOffset < first.startOffset,
+    );
+    this.#epochs = [...earlier, ...end.epochs.slice(earlier.at(-1)?.leaderEpoch === first.leaderEpoch ? 1 : 0)];
+  }
+
+  #advance(offset: number, endOffset: number): void {
+    const fromOffset = Math.max(this.#endOffset, this.options.localStartOffset);
+    this.#endOffset = endOffset;
+    if (fromOffset >= offset) return;
+    this.#gaps.push({ fromOffset, toOffset: offset });
+    this.#markers.gap();
+  }
+
+  /** No checksum covers the epoch. If one does not fit, the records are kept with the epoch of the batch before. */
+  async #epochOf(store: KeyValueStore, { partitionLeaderEpoch: epoch, lastOffset }: BatchHeader): Promise<number> {
+    const latest = this.#epochs.at(-1)?.leaderEpoch ?? 0;
+    if (epoch <= latest || epoch > this.options.maxLeaderEpoch) return latest;
+    const range = { gte: keyAfterSegmentEnd(lastOffset + 1), limit: 1, chunkBytes: 1 };
+    const entry = (await unlessCorrupt(store.readChunk(range)))?.entries[0];
+    const next = entry && intact(entry, lastOffset + 1)?.header.partitionLeaderEpoch;
+    return next !== undefined && next >= latest && epoch > next ? latest : epoch;
+  }
+}
+
+/** Yields every entry in order. An entry whose value is lost has an empty one. */
+async function* entriesOf(store: KeyValueStore): AsyncGenerator<Entry> {
+  for (let from = {}; ; ) {
+    const range = { ...from, chunkBytes: CHUNK_BYTES };
+    const chunk = await unlessCorrupt(store.readChunk(range));
+    const { entries } = chunk ?? (await store.readChunk({ ...range, keysOnly: true, limit: KEYS_PER_DAMAGED_CHUNK }));
+    const last = entries.at(-1);
+    if (last === undefined) return;
+    if (chunk !== undefined) yield* entries;
+    else for (const { key } of entries) yield { key, value: (await unlessCorrupt(store.get(key))) ?? NO_BYTES };
+    from = { gte: Buffer.concat([last.key, Buffer.alloc(1)]) };
+  }
+}
+
+async function unlessCorrupt<T>(read: Promise<T>): Promise<T | undefined> {
+  try {
+    return await read;
+  } catch (error) {
+    if (error instanceof StoreError && error.kind === 'corrupt') return undefined;
+    throw error;
+  }
+}
+
+/** Returns undefined for a batch that recovery or a reader would reject. */
+function intact(entry: Entry, offset: number): StoredBatch | undefined {
+  try {
+    return batchOf(entry, offset);
+  } catch (error) {
+    if (error instanceof CorruptEntry) return undefined;
+    throw error;
+  }
+}
+
+/** A lost marker can cost a whole transaction. A marker is small enough to find a flipped bit by trying each one. */
+function correctedMarker({ key, value: damaged }: Entry, offset: number): StoredBatch | undefined {
+  if (damaged.length !== MARKER_BYTES) return undefined;
+  for (let bit = 0; bit < 8 * MARKER_BYTES; bit++) {
+    const value = Buffer.from(damaged);
+    value.writeUInt8(value.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
+    const batch = intact({ key, value }, offset);
+    if (batch !== undefined) return batch.header.isControl ? batch : undefined;
+  }
+  return undefined;
+}
