@@ -28,6 +28,8 @@ export const suites = {
     power: ['power cuts on real ext4 and XFS, as root', program('faults/power/main')],
     healing: ['a broker is lost and another added, without an operator', program('faults/recovery/healing')],
     quorum: ['controllers while their leader is killed', program('faults/quorum/main')],
+    model: ['founding, voter replacement and recovery, checked with Spin', program('faults/model/main')],
+    'replace-disks': ['each disk in turn is replaced under load', program('faults/chaos/replace-disks')],
     chaos: ['a cluster under process, network and disk faults', program('faults/chaos/main')],
     'chaos:transactions': [
       'transactions of kafkajs and librdkafka under delays',

@@ -120,9 +120,8 @@ development:
 #   files                                                    file contents by name, mounted in /etc/barnabas.
 controller:
   replicas: 3        # An odd number: 1, 3 or 5.
-  # The number of initial voters: the pods, counted from 0, that bootstrap the quorum if their disk is empty. Upgrading a
-  # running cluster disables bootstrapping automatically. Tools that render the chart offline, such as Argo CD, cannot
-  # detect a running cluster: with those, set this to 0 once the cluster is running, and never raise it again.
+  # The number of initial voters: the pods, counted from 0, that bootstrap the quorum if all their disks are empty.
+  # Upgrading a running cluster with Helm disables bootstrapping, and so does 0.
   founders: 3
   config: {}
   storage: 5Gi

@@ -38,7 +38,7 @@ app.kubernetes.io/component: {{ .role }}
 
 {{/*
 id@host:port of the first voters of a new cluster; ids are the pods' ordinals. Empty once it runs: a broker that is
-ready has been taken in by its controllers. A controller with an empty disk then joins without a vote.
+ready has been taken in by its controllers. Controllers that have all lost their disks then wait for a recovery.
 */}}
 {{- define "barnabas.founders" -}}
 {{- if gt (int .Values.controller.founders) (int .Values.controller.replicas) -}}
