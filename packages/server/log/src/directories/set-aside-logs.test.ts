@@ -42,3 +42,18 @@ test('the count drops once an operator has removed a copy', async () => {
   expect(manager.stats().setAsideLogs).toBe(0);
   await world.stop();
 });
+
+test('a stray log outlives its delay while the clock is not trusted', async () => {
+  const world = new World();
+  let isTrusted = false;
+  Object.assign(world.time, { expiryNow: () => (isTrusted ? world.time.now() : 0) });
+  await world.open();
+  await (await world.manager()).deleteLog(ORDERS.topicId, ORDERS.partition, { keepMs: 1000 });
+  for (const expected of [1, 0]) {
+    world.time.advance(60_000);
+    await new Promise(setImmediate);
+    expect(world.memory.locations().filter((location) => location.includes('.stray-'))).toHaveLength(expected);
+    isTrusted = true;
+  }
+  await world.stop();
+});

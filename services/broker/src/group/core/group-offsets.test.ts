@@ -249,6 +249,18 @@ describe('committed offsets', () => {
     expect(coordinator.shard.group('g')).toBeUndefined();
   });
 
+  test('committed offsets do not expire while the clock is not trusted', () => {
+    const coordinator = createCoordinator(1, { settings: { offsetsRetentionMs: 3_600_000 } });
+    commit(coordinator, new TestMember(coordinator, 'one'), 0, 9, nonMember);
+    coordinator.advance(8_000_000);
+    coordinator.now = { ...coordinator.now, expiryMs: 0 };
+    coordinator.tick();
+    expect(committedOffset(coordinator, 0)).toBe(9);
+    coordinator.advance(8_000_000);
+    coordinator.tick();
+    expect(state(coordinator)).toBe('Dead');
+  });
+
   test('committed offsets and then their group expire, but not while a member subscribes to the topic', () => {
     const coordinator = createCoordinator(1, { settings: { offsetsRetentionMs: 3_600_000 } });
     const firstMember = new TestMember(coordinator, 'one');

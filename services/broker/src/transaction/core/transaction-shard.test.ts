@@ -150,6 +150,13 @@ test('allocates a new producer id when the epoch is exhausted', () => {
   expect(requestInit(undefined, 8)).toEqual({ kind: 'ready', producerId: 8, producerEpoch: 0 });
 });
 
+test('does not expire a transactional id while the clock is not trusted', () => {
+  init();
+  wallMs += SETTINGS.idExpirationMs;
+  expect(core.tick({ wallMs, monotonicMs: 1e9, expiryMs: 0 })).toEqual([]);
+  expect(core.tick({ wallMs, monotonicMs: 2e9, expiryMs: wallMs })).toHaveLength(1);
+});
+
 test('expires an idle transactional id, but not while a transaction is open', () => {
   const producer = init();
   add(producer);
