@@ -33,7 +33,7 @@ export class SiteServer {
     await once(this.#server.close(), 'close');
   }
 
-  /** Rejects if the response breaks off. */
+  /** Rejects if the response breaks off. The error's `text` is the part that arrived. */
   async request(
     method: string,
     path: string,
@@ -44,7 +44,8 @@ export class SiteServer {
     const request = http.request({ host: '127.0.0.1', port, method, path, headers, agent: false }).end(body);
     const [response] = (await once(request, 'response')) as [http.IncomingMessage];
     let text = '';
-    for await (const chunk of response.setEncoding('utf8')) text += String(chunk);
+    response.setEncoding('utf8').on('data', (chunk: string) => (text += chunk));
+    await once(response, 'end').catch((error: Error) => Promise.reject(Object.assign(error, { text })));
     return { status: response.statusCode ?? 0, text };
   }
 }

@@ -359,6 +359,7 @@ class GatewayRole implements Gateway {
         metricsPage,
         site,
         moreSites,
+        logger: this.#environment.logger,
         tls,
       });
     } catch (error) {

@@ -7,7 +7,8 @@ const LINES = { 'content-type': 'application/x-ndjson' };
 const RECORDS = '/v1/topics/orders/records';
 const produce = jest.fn<Promise<v1.ProduceResponse>, [v1.ProduceRequest]>();
 const consume = jest.fn<unknown, [v1.ConsumeRequest]>();
-const site = new SiteServer({ produce, consume }, (localServer) => [new HttpApi({ localServer, hosts: [] })]);
+const execute = jest.fn<unknown, []>();
+const site = new SiteServer({ produce, consume, execute }, (localServer) => [new HttpApi({ localServer, hosts: [] })]);
 
 beforeAll(() => site.listen());
 afterAll(() => site.close());
@@ -17,7 +18,7 @@ beforeEach(() => {
 });
 afterEach(() => expect(site.openConnectors).toBe(0));
 
-function streamOf(messages: readonly v1.ConsumeResponse[], error?: Error): unknown {
+function streamOf(messages: readonly object[], error?: Error): unknown {
   return {
     cancel() {},
     handle({ onMessage, onClose }: { onMessage(message: unknown): void; onClose(error?: Error): void }) {
@@ -92,4 +93,17 @@ test('requests with an unknown path, an unsupported method or a cross-site origi
   expect((await site.request('DELETE', RECORDS)).status).toBe(405);
   expect((await site.request('POST', RECORDS, 'a', { origin: 'https://other.example' })).status).toBe(403);
   expect([produce.mock.calls, consume.mock.calls]).toEqual([[], []]);
+});
+
+test('a SQL error before the first row sets the HTTP status, and a later one is the last line', async () => {
+  const error = new BarnabasError('POLICY_VIOLATION', 'memory limit');
+  const text = '{"error":"POLICY_VIOLATION","message":"memory limit"}';
+  const columns = v1.ExecuteResponse.create({ columns: [{ name: 'n' }] });
+  execute.mockReturnValue(streamOf([columns], error));
+  expect(await site.request('POST', '/v1/sql', 'SELECT n FROM t')).toEqual({ status: 400, text });
+  execute.mockReturnValue(streamOf([columns, v1.ExecuteResponse.create({ rows: [{ json: '{"n":1}' }] })], error));
+  await expect(site.request('POST', '/v1/sql', 'SELECT n FROM t')).rejects.toMatchObject({
+    code: 'ECONNRESET',
+    text: `{"n":1}\n${text}\n`,
+  });
 });

@@ -38,6 +38,8 @@ type Log = ServiceClient<v1.LogServiceDefinition>;
 const ROOT = '/v1';
 const RECORDS = /^\/v1\/topics\/([^/]+)\/records$/;
 const SQL = '/v1/sql';
+/** A streaming query may have no rows for a long time, so its caller must learn sooner that it has started. */
+const MAY_STREAM = /\bEMIT\b/i;
 const LINES_TYPE = 'application/x-ndjson';
 const CLIENT_ID = 'http';
 const MAX_BODY_BYTES = 16 * 1024 * 1024;
@@ -94,7 +96,12 @@ export class HttpApi implements HttpSite {
           const fromBeginning = parameters.oneOf('from', ['latest', 'earliest']) === 'earliest';
           const sql = textOf(await readBody(request, MAX_BODY_BYTES));
           const stream = channel.client(v1.SqlServiceDefinition).execute({ sql, fromBeginning });
-          await this.#follow(stream, toSqlLines, { response, isValid, onStart: false });
+          await this.#follow(stream, toSqlLines, {
+            response,
+            isValid,
+            startsAt: MAY_STREAM.test(sql) ? 'first-message' : 'first-line',
+            hasErrorLine: true,
+          });
         } else if (method === 'POST') sendJson(response, 200, await produce(log, topic, parameters, request));
         else await this.#consume(log, topic, parameters, response, isValid);
       } finally {
@@ -132,18 +139,16 @@ export class HttpApi implements HttpSite {
     await this.#follow(log.consume(request), ({ records }) => records.map(toLine).join(''), {
       response,
       isValid,
-      onStart: isFollowing,
+      startsAt: isFollowing ? 'request' : 'first-message',
+      hasErrorLine: false,
     });
   }
 
-  /**
-   * Writes a stream's messages until it ends or the caller disconnects. With `onStart`, the response starts before the
-   * first line is available.
-   */
+  /** Writes a stream's messages until it ends or the caller disconnects. */
   async #follow<T>(
     stream: MessageStream<T, never>,
     linesOf: (message: T) => string,
-    { response, isValid, onStart }: FollowContext,
+    { response, isValid, startsAt, hasErrorLine }: FollowContext,
   ): Promise<void> {
     if (this.#reading.size >= MAX_FOLLOWERS) {
       stream.handle({ onMessage: () => undefined, onClose: () => undefined });
@@ -170,8 +175,8 @@ export class HttpApi implements HttpSite {
       await new Promise<void>((resolve, reject) => {
         stream.handle({
           onMessage: (message) => {
-            begin();
             const lines = linesOf(message);
+            if (lines !== '' || startsAt === 'first-message') begin();
             if (lines === '' || response.write(lines)) return;
             stream.pause();
             once(response, 'drain').then(
@@ -181,13 +186,13 @@ export class HttpApi implements HttpSite {
           },
           onClose: (error) => (error === undefined || response.destroyed ? resolve() : reject(error)),
         });
-        if (onStart) begin();
+        if (startsAt === 'request') begin();
       });
       begin();
       response.end();
     } catch (error) {
-      // Once the response has started, aborting it is the only way to signal that it is incomplete.
-      if (response.headersSent) response.destroy();
+      // A response that has started is then aborted, which is HTTP's only way to signal that it is incomplete.
+      if (response.headersSent && hasErrorLine) await writeErrorLine(response, toBarnabasError(error));
       throw error;
     } finally {
       timer.cancel();
@@ -200,7 +205,17 @@ export class HttpApi implements HttpSite {
 interface FollowContext {
   readonly response: ServerResponse;
   readonly isValid: () => boolean;
-  readonly onStart: boolean;
+  /** When status 200 is sent. Until then, an error has its own status. */
+  readonly startsAt: 'request' | 'first-message' | 'first-line';
+  /** Whether a later error is sent as a line. A reader of records would take that line for a record. */
+  readonly hasErrorLine: boolean;
+}
+
+/** Resolves when the line has been sent, or the caller has disconnected. */
+function writeErrorLine(response: ServerResponse, { errorName, message }: BarnabasError): Promise<unknown> {
+  return new Promise((resolve) => {
+    response.once('close', resolve).write(`${JSON.stringify({ error: errorName, message })}\n`, resolve);
+  });
 }
 
 /** Webhooks add their own parameters, so those without an effect are reported instead of rejected. */

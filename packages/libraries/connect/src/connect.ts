@@ -76,7 +76,7 @@ export class ConnectWorker {
     const access = await accessOf(config);
     const certificates = listener.scheme === 'https' ? certificatesOf(config, logger) : undefined;
     warnOfOthers(listener, access !== undefined || certificates?.clientAuth === 'required', logger);
-    const rest = await startRestServer({ listener, certificates, access });
+    const rest = await startRestServer({ listener, certificates, access, logger });
     const host = read.text('rest.advertised.host.name') || listener.host;
     const address = `${host}:${read.number('rest.advertised.port') || rest.port}`;
     try {

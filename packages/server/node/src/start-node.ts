@@ -386,7 +386,7 @@ async function serveHttp(
   const host = node['http.host'];
   const port = node[key];
   try {
-    return await startHttpServer({ host, port, ...served });
+    return await startHttpServer({ host, port, logger, ...served });
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
     if (given.has(key))

@@ -11,6 +11,9 @@ import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { hostToListenOn } from '../config/index.js';
+import { silentLogger } from '../logger.js';
+import type { Logger } from '../logger.js';
+import { ConnectionGuard } from './connection-guard.js';
 import { rejectionOf, secureHttp } from './http-tls.js';
 import type { HttpTls } from './http-tls.js';
 
@@ -42,6 +45,8 @@ export interface HttpServerOptions {
   readonly moreSites?: readonly HttpSite[] | undefined;
   /** If absent, the server does not use TLS. */
   readonly tls?: HttpTls | undefined;
+  /** Receives unexpected errors. */
+  readonly logger?: Logger | undefined;
 }
 
 export interface HttpServer {
@@ -56,10 +61,15 @@ const PROBES: readonly string[] = ['/livez', '/health/live', '/readyz', '/health
 /** Starts the server. Rejects with the system error, such as EADDRINUSE. */
 export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS });
-  server.on('request', (request, response) => {
-    handleRequest(options, request, response).catch(() => response.destroy());
+  const guard = new ConnectionGuard(options.logger ?? silentLogger);
+  guard.protect(server).on('request', (request, response) => {
+    const { socket } = request;
+    handleRequest(options, request, response).catch((error: unknown) => {
+      guard.report(socket, error);
+      guard.run(socket, () => sendFailure(response, error));
+    });
   });
-  const endTls = options.tls && secureHttp(server, options.tls);
+  const endTls = options.tls && secureHttp(server, options.tls, guard);
   server.listen(options.port, hostToListenOn(options.host));
   await once(server, 'listening').catch((error: unknown) => {
     endTls?.();
@@ -133,6 +143,20 @@ async function handleRequest(
     default:
       send(404, JSON_TYPE, JSON.stringify({ message: `Path ${path} was not found` }));
   }
+}
+
+function sendFailure(response: ServerResponse, error: unknown): void {
+  if (response.headersSent) {
+    response.destroy();
+    return;
+  }
+  const body = JSON.stringify({ error: 'UNKNOWN_SERVER_ERROR', message: `Unexpected error: ${String(error)}` });
+  response.writeHead(500, {
+    'content-type': JSON_TYPE,
+    'content-length': Buffer.byteLength(body),
+    connection: 'close',
+  });
+  response.end(body);
 }
 
 async function close(server: Server): Promise<void> {

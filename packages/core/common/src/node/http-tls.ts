@@ -9,6 +9,7 @@ import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { createServer } from 'node:tls';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
+import type { ConnectionGuard } from './connection-guard.js';
 
 export interface HttpTls {
   /** Returns the TLS options with the current certificates. */
@@ -30,7 +31,11 @@ const TLS_HANDSHAKE = 22;
  * Call before the server listens. Returns a function that stops certificate renewal and closes connections that have
  * not yet been handed to the server.
  */
-export function secureHttp(server: Server, { context, onChange, clientAuth }: HttpTls): () => void {
+export function secureHttp(
+  server: Server,
+  { context, onChange, clientAuth }: HttpTls,
+  guard: ConnectionGuard,
+): () => void {
   const secure = createServer({
     ...context(),
     ALPNProtocols: ['http/1.1'],
@@ -38,6 +43,7 @@ export function secureHttp(server: Server, { context, onChange, clientAuth }: Ht
     rejectUnauthorized: false,
     handshakeTimeout: HANDSHAKE_MS,
   });
+  guard.protect(secure);
   const stopRenewing = onChange(() => secure.setSecureContext(context()));
   const serveHttp = server.listeners('connection') as ((socket: Socket) => void)[];
   const dispatch = (socket: Socket): void => {

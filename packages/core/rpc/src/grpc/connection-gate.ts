@@ -1,5 +1,6 @@
 /** Admits, delays or rejects a server's incoming connections. */
 import type { Server, Socket } from 'node:net';
+import type { ConnectionGuard } from '@barnabas/common/connection-guard';
 
 /** Decides how to handle connections, based on their remote address. */
 export interface ConnectionGate {
@@ -12,7 +13,7 @@ export interface ConnectionGate {
 }
 
 /** Call this after all other connection listeners have been added. */
-export function gateConnections(server: Server, gate: ConnectionGate): void {
+export function gateConnections(server: Server, gate: ConnectionGate, guard: ConnectionGuard): void {
   const listeners = server.listeners('connection') as ((socket: Socket) => void)[];
   server.removeAllListeners('connection');
   server.on('connection', (socket: Socket) => {
@@ -36,7 +37,7 @@ export function gateConnections(server: Server, gate: ConnectionGate): void {
     const timer = setTimeout(() => {
       waiting.delete(socket);
       socket.off('error', ignore).off('close', cancel);
-      serve();
+      guard.run(socket, serve);
     }, waitMs).unref();
     const cancel = () => {
       waiting.delete(socket);

@@ -13,6 +13,7 @@ import type {
   ServerWritableStream,
 } from '@grpc/grpc-js';
 import { systemTimers } from '@barnabas/common/system';
+import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import { ListenerAdmission } from '../admission.js';
 import type { CallAdmission, ListenerIdentity } from '../admission.js';
 import { callContext, Cancellation } from '../call-context.js';
@@ -83,10 +84,12 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   // If both are accepted, the plaintext server listens and hands over connections that begin with TLS.
   let secure: ConnectionInjector | undefined;
   const serveTls = acceptsPlaintext ? (socket: Socket) => secure?.injectConnection(socket) : undefined;
+  const guard = new ConnectionGuard(logger);
   const sessions = tuneServer(server, limits, connectionAge, (http2Server) => {
+    guard.protect(http2Server);
     rejectKafkaClients(http2Server, logger, serveTls);
     const isGated = acceptsPlaintext && 'setSecureContext' in http2Server;
-    if (connectionGate !== undefined && !isGated) gateConnections(http2Server, connectionGate);
+    if (connectionGate !== undefined && !isGated) gateConnections(http2Server, connectionGate, guard);
   });
   if (acceptsPlaintext) secure = server.createConnectionInjector(serverCredentials(tls));
 

@@ -145,3 +145,20 @@ test('a TLS listener counts each connection toward the connection limit of the c
   await until(() => open <= 0);
   expect(await nextData(connectPlaintext())).toBe('nobody');
 });
+
+test.each([
+  ['a TLS connection', {}, secure, 0],
+  ['a plaintext connection', undefined, connectPlaintext, 0],
+  ['a delayed connection', undefined, connectPlaintext, 1],
+])('an exception while serving %s closes only that connection', async (_, tls, connect, delayMs) => {
+  let connections = 0;
+  await listen(tls, {
+    gate: { opened: () => delayMs, closed() {} },
+    onConnection(socket) {
+      if (++connections === 1) throw new TypeError('a bug');
+      socket.write('served');
+    },
+  });
+  expect(await nextData(connect())).toBe('closed');
+  expect(await nextData(connect())).toBe('served');
+});

@@ -12,6 +12,7 @@ import type { Server as TlsServer, TLSSocket } from 'node:tls';
 import type { Logger } from '@barnabas/common';
 import { hostToListenOn } from '@barnabas/common/hosts';
 import { BarnabasError } from '@barnabas/protocol';
+import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import type { PeerFacts } from '../admission.js';
 import { gateConnections } from '../grpc/connection-gate.js';
 import type { ConnectionGate } from '../grpc/connection-gate.js';
@@ -42,6 +43,8 @@ const MAX_REMEMBERED_HOSTS = 1_000;
 const TLS_HANDSHAKE = 22;
 
 export class ConnectionServer {
+  /** Guards the events of all sockets. Use it for other work on behalf of a connection. */
+  readonly guard: ConnectionGuard;
   readonly #server: Server;
   readonly #tls: TlsServer | undefined;
   readonly #sockets = new Set<Socket>();
@@ -50,9 +53,10 @@ export class ConnectionServer {
 
   constructor(private readonly options: ConnectionServerOptions) {
     const { tls, gate, maxConnections } = options;
-    this.#server = createServer((socket) => this.#accept(socket));
+    this.guard = new ConnectionGuard(options.logger);
+    this.#server = this.guard.protect(createServer((socket) => this.#accept(socket)));
     if (maxConnections !== undefined) this.#server.maxConnections = maxConnections;
-    if (gate !== undefined) gateConnections(this.#server, gate);
+    if (gate !== undefined) gateConnections(this.#server, gate, this.guard);
     if (tls !== undefined) this.#tls = this.#serveTls(tls);
   }
 
@@ -145,7 +149,7 @@ export class ConnectionServer {
       }
       socket.destroy();
     });
-    return server;
+    return this.guard.protect(server);
   }
 
   #handOff(socket: Socket): void {

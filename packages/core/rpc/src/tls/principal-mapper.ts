@@ -30,12 +30,16 @@ export class PrincipalMapper {
       const match = pattern?.exec(subject) ?? pattern?.exec(toKafkaSpelling(subject));
       if (pattern !== undefined && match === null) continue;
       const name = match === null || match === undefined ? subject : expand(replacement, match);
+      // Otherwise unrelated clients would share the principal `User:`.
+      if (subject === '' && name === '') continue;
       if (letterCase === 'L') return `User:${name.toLowerCase()}`;
       return `User:${letterCase === 'U' ? name.toUpperCase() : name}`;
     }
     throw new BarnabasError(
       'SASL_AUTHENTICATION_FAILED',
-      `No rule in ssl.principal.mapping.rules (${this.text}) matches the certificate subject ${subject}`,
+      subject === ''
+        ? 'The client certificate has no subject, so it identifies no user. Use a certificate with a subject, such as CN=NAME.'
+        : `No rule in ssl.principal.mapping.rules (${this.text}) matches the certificate subject ${subject}`,
     );
   }
 }
@@ -75,9 +79,12 @@ function expand(replacement: string, match: readonly (string | undefined)[]): st
   );
 }
 
-/** Converts a subject from Node's X509Certificate (one attribute per line, most general first) to RFC 2253 form. */
-export function distinguishedName(subject: string): string {
-  return subject
+/**
+ * Converts a subject from Node's X509Certificate (one attribute per line, most general first) to RFC 2253 form. Despite
+ * its declared type, Node's subject is undefined if the certificate has only alternative names.
+ */
+export function distinguishedName(subject: string | undefined): string {
+  return (subject ?? '')
     .split('\n')
     .filter((line) => line !== '')
     .reverse()

@@ -47,7 +47,9 @@ export class PostgresListener {
       maxConnections: access.maxConnections,
       logger: environment.logger,
       requestsTls: true,
-      onConnection: (socket, peer) => void this.#serve(socket, peer),
+      onConnection: (socket, peer) => {
+        this.#serve(socket, peer).catch((error: unknown) => this.#server.guard.fail(socket, error));
+      },
     });
   }
 
@@ -99,8 +101,7 @@ export class PostgresListener {
     const name = key.toString('hex');
     this.#served.set(name, { connection, since: clock.monotonic() });
     this.#watch();
-    await connection.serve();
-    this.#served.delete(name);
+    await connection.serve().finally(() => this.#served.delete(name));
   }
 
   /** Runs while there are connections. */

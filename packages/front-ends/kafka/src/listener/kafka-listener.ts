@@ -142,7 +142,7 @@ export class KafkaListener {
     this.#services = services;
     for (const [socket, { peer, limit }] of this.#early) {
       limit.cancel();
-      if (!socket.destroyed) this.#serve(socket, peer, services);
+      if (!socket.destroyed) this.#server.guard.run(socket, () => this.#serve(socket, peer, services));
     }
     this.#early.clear();
   }
@@ -213,7 +213,8 @@ export class KafkaListener {
     });
     const fail = (error: unknown) => {
       const knownError = toBarnabasError(error);
-      if (!socket.destroyed) logger.info('Closed a Kafka client connection', { address, error: knownError });
+      if (!socket.destroyed && knownError !== error) this.#server.guard.report(socket, error);
+      else if (!socket.destroyed) logger.info('Closed a Kafka client connection', { address, error: knownError });
       socket.destroy();
     };
     const frames = new Frames();

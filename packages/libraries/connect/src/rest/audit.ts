@@ -94,7 +94,8 @@ export class AuditReports {
     const user = this.hasLogins ? /^([^:]+):/.exec(basic)?.[1] : undefined;
     const certified =
       (request.socket as Partial<TLSSocket>).authorized === true ? (request.socket as TLSSocket) : undefined;
-    const subject = certified?.getPeerX509Certificate()?.subject.split('\n').reverse().join(',');
+    // A certificate that has only alternative names has no subject.
+    const subject = certified?.getPeerX509Certificate()?.subject?.split('\n').reverse().join(',');
     const ownCaller = {
       principal: `User:${user ?? subject ?? 'ANONYMOUS'}`,
       address: request.socket.remoteAddress?.replace(/^::ffff:/, '') ?? '',

@@ -27,6 +27,7 @@ test('a Connect worker serves its REST API over TLS, and reloads a changed passw
     listener: listenerOf(['https://127.0.0.1:0']),
     certificates: certificatesOf(config, silentLogger),
     access: await accessOf(config),
+    logger: silentLogger,
   });
   server.serve([['GET', 'connectors', () => ({ status: 200, body: [] })]]);
   const call = (where: string, authorization = '', more: object = {}): Promise<number | undefined> =>

@@ -10,6 +10,8 @@ import type { AddressInfo } from 'node:net';
 import { hostToListenOn } from '@barnabas/common/config';
 import { decodeText } from '@barnabas/common/text';
 import { parseJsonExactly, parseJsonTexts, stringifyJson } from '@barnabas/protocol';
+import type { Logger } from '@barnabas/common';
+import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import { badRequest, ConnectError } from '../errors.js';
 import type { Access } from './access.js';
 import type { RestEvent } from './audit.js';
@@ -37,18 +39,27 @@ export interface RestServerOptions {
   readonly certificates: ServerCertificates | undefined;
   /** Undefined if authentication is disabled. */
   readonly access: Access | undefined;
+  readonly logger: Logger;
 }
 
 /** Probe endpoints need no authentication. They reveal nothing about connectors. */
 const OPEN_PATHS = ['/livez', '/readyz', '/healthz', '/health'];
 
 /** Starts listening immediately, so that the port is known. Rejects with the system error, such as EADDRINUSE. */
-export async function startRestServer({ listener, certificates, access }: RestServerOptions): Promise<RestServer> {
+export async function startRestServer({
+  listener,
+  certificates,
+  access,
+  logger,
+}: RestServerOptions): Promise<RestServer> {
   let routes: readonly Route[] | undefined;
   let onEvent: OnEvent | undefined;
-  const server = makeServer(certificates);
+  const guard = new ConnectionGuard(logger);
+  const server = guard.protect(makeServer(certificates));
   server.on('request', (request: IncomingMessage, response: ServerResponse) => {
-    restResponse(() => respond(routes, access, request, onEvent), request, response).catch(() => response.destroy());
+    restResponse(() => respond(routes, access, request, onEvent), request, response).catch((error: unknown) =>
+      guard.fail(request, error),
+    );
   });
   server.listen(listener.port, hostToListenOn(listener.host.replace(/^\[|\]$/g, '')));
   await once(server, 'listening').catch((error: unknown) => {

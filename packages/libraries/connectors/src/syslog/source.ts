@@ -14,6 +14,7 @@ import type {
   SourceTask,
   SourceTaskContext,
 } from '@barnabas/connect';
+import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import { Settings, atLeast, notEmpty } from '../shared/settings.js';
 import { Notifier } from '../shared/wait.js';
 import { SyslogFrames, parseSyslog, textOfMessage } from './parse.js';
@@ -108,7 +109,10 @@ class SyslogTask implements SourceTask {
     const host = settings.text('syslog.host');
     let port = settings.number('syslog.port');
     if (protocols.includes('tcp')) {
-      const server = net.createServer((connection) => this.#accept(connection));
+      const guard = new ConnectionGuard({
+        error: (message, { error }) => context.log(`${message}: ${String(error)}`, 'warn'),
+      });
+      const server = guard.protect(net.createServer((connection) => this.#accept(connection)));
       this.#server = server;
       await new Promise<void>((resolve, reject) => server.once('error', reject).listen(port, host, resolve));
       port = (server.address() as net.AddressInfo).port;
