@@ -24,6 +24,8 @@ const (
 	maxBatchBytes   = 900_000
 	maxBatchRecords = 10_000
 	maxRecordBytes  = 15 << 20
+	// With maxBatchRecords, this stays below a node's limit of 1,000,000 records and headers in a request.
+	maxBatchHeaders = 500_000
 	// The cluster remembers a request id for 10 minutes. A later retry could write a duplicate.
 	maxDeliveryTimeout = 9 * time.Minute
 	maxKeptFailures    = 100_000
@@ -63,6 +65,7 @@ type batch struct {
 	deadline   time.Time
 	deliveries []*Delivery
 	size       int
+	headers    int
 	done       chan struct{}
 }
 
@@ -163,7 +166,8 @@ func (p *Producer) Send(ctx context.Context, message Message) *Delivery {
 	}
 
 	lane, running := p.lanes[to]
-	if n := len(lane); n == 0 || lane[n-1].size+size > p.config.BatchBytes || len(lane[n-1].deliveries) >= maxBatchRecords {
+	if n := len(lane); n == 0 || lane[n-1].size+size > p.config.BatchBytes || len(lane[n-1].deliveries) >= maxBatchRecords ||
+		lane[n-1].headers+len(record.Headers) > maxBatchHeaders {
 		lane = append(lane, &batch{deadline: time.Now().Add(p.config.DeliveryTimeout), done: make(chan struct{})})
 		p.lanes[to] = lane
 		p.pending[lane[n]] = struct{}{}
@@ -172,6 +176,7 @@ func (p *Producer) Send(ctx context.Context, message Message) *Delivery {
 	delivery := &Delivery{done: open.done, record: record, span: span}
 	open.deliveries = append(open.deliveries, delivery)
 	open.size += size
+	open.headers += len(record.Headers)
 	p.buffered += size
 	if !running {
 		go p.run(to)

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 DELIVERY_TIMEOUT = 120
 _PRODUCE = Method("LogService/Produce", log_service_pb2.ProduceResponse)
 _MAX_BATCH_RECORDS = 10_000
+# With the records, this stays below a node's limit of 1,000,000 records and headers in a request.
+_MAX_BATCH_HEADERS = 500_000
 _MAX_RECORD_BYTES = 15 * 1024 * 1024
 # The cluster remembers a request id for 10 minutes. A later retry could write a duplicate.
 _MAX_DELIVERY_TIMEOUT = 540.0
@@ -48,6 +50,7 @@ class _Batch:
         self.deadline = deadline
         self.records: list[record_pb2.Record] = []
         self.size = 0
+        self.headers = 0
         self.outcomes: list[_Outcome] = []
         self.done = False
         self.monitor = Monitor()
@@ -203,7 +206,13 @@ class ProducerCore:
                 start_thread(f"producer-{topic}", partial(self._run, lane))
                 self._lanes[topic, partition] = lane
             batch = lane.batches[-1] if lane.batches else None
-            if batch is None or batch.size + size > self._batch_bytes or len(batch.records) >= _MAX_BATCH_RECORDS:
+            headers = len(record.headers)
+            if (
+                batch is None
+                or batch.size + size > self._batch_bytes
+                or len(batch.records) >= _MAX_BATCH_RECORDS
+                or batch.headers + headers > _MAX_BATCH_HEADERS
+            ):
                 batch = _Batch(self.connection, time.monotonic() + self._delivery_timeout)
                 lane.batches.append(batch)
                 self._pending.add(batch)
@@ -212,6 +221,7 @@ class ProducerCore:
                 batch.spans.append((len(batch.records), span))
             batch.records.append(record)
             batch.size += size
+            batch.headers += headers
             self._buffered += size
             return Delivery(batch, len(batch.records) - 1)
 

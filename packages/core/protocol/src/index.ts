@@ -25,6 +25,7 @@ export * from './consumer-protocol.js';
 export * from './record-json.js';
 export * from './request-producer-ids.js';
 export * from '@barnabas/common/retry-after';
+export { checkJsonLimits, REQUEST_LIMITS, RequestBudget } from './request-limits.js';
 export { TopicPattern } from './topic-pattern.js';
 export * from './compression/index.js';
 export * from './record-batch/index.js';
@@ -32,6 +33,7 @@ export * from './record-batch/index.js';
 // Hot paths use these. A name from `export *` compiles to a generic getter that V8 cannot inline.
 export { BarnabasError } from './errors.js';
 export { crc32c } from './crc32c.js';
+export { BatchBudget } from './record-batch/batch-budget.js';
 export { BatchBuilder } from './record-batch/builder.js';
 export { checkRecords } from './record-batch/check-records.js';
 export { consumedRecords } from './record-batch/consumed-records.js';

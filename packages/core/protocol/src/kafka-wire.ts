@@ -5,6 +5,7 @@
  * the tagged fields.
  */
 import { BarnabasError } from './errors.js';
+import type { RequestBudget } from './request-limits.js';
 
 const UUID_BYTES = 16;
 const NO_UUID = Buffer.alloc(UUID_BYTES);
@@ -196,7 +197,11 @@ export class KafkaReader {
   #position = 0;
   #isFlexible = false;
 
-  constructor(private readonly buffer: Buffer) {}
+  /** With a budget, lists that exceed the request limits cause INVALID_REQUEST. */
+  constructor(
+    private readonly buffer: Buffer,
+    private readonly budget?: RequestBudget,
+  ) {}
 
   flexible(): this {
     this.#isFlexible = true;
@@ -293,6 +298,7 @@ export class KafkaReader {
   /** Skips tagged fields, none of which this reader interprets. */
   tags(): void {
     for (let remaining = this.unsigned(); remaining > 0; remaining--) {
+      this.budget?.charge('elements', 1);
       this.unsigned();
       this.raw(this.unsigned());
     }
@@ -305,6 +311,7 @@ export class KafkaReader {
   #items<T>(length: number, read: () => T): T[] {
     // Each item takes at least one byte. This check keeps a corrupt length from causing a large allocation.
     if (length > this.buffer.length - this.#position) throw corrupt('an array is longer than its message');
+    this.budget?.charge('entries', length);
     return Array.from({ length: Math.max(0, length) }, read);
   }
 
@@ -339,3 +346,6 @@ export const writePlainString = (writer: KafkaWriter, value: string): KafkaWrite
 export const readText = (reader: KafkaReader, length: number): string => reader['text'](length);
 
 export const readUint16 = (reader: KafkaReader): number => reader['uint16']();
+
+/** Returns the budget that the reader was created with. */
+export const budgetOf = (reader: KafkaReader): RequestBudget | undefined => reader['budget'];

@@ -5,6 +5,7 @@
 import { BarnabasError } from '@barnabas/protocol';
 import { tooLarge } from './call-errors.js';
 import { MessageWriter } from './message-writer.js';
+import { checkRequestCounts } from './request-counts.js';
 import type { MessageType } from './types.js';
 
 /** The identity function that grpc-js gets as its encoder and decoder. */
@@ -36,9 +37,10 @@ function encode<T>(type: MessageType<T>, message: T): Uint8Array {
   }
 }
 
-/** Decodes a caller's message. Throws INVALID_REQUEST for malformed bytes and for integers beyond 2^53. */
+/** Decodes a caller's message. Throws INVALID_REQUEST for malformed bytes, integers beyond 2^53 and too many items. */
 export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array, method: string): T {
   try {
+    checkRequestCounts(method, bytes);
     return type.decode(bytes);
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);

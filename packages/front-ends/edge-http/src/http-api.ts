@@ -16,9 +16,11 @@ import type { Timers } from '@barnabas/common';
 import type { HttpSite } from '@barnabas/common/node';
 import {
   BarnabasError,
+  checkJsonLimits,
   errorFromProto,
   readJsonRecord,
   RecordInputError,
+  REQUEST_LIMITS,
   toBarnabasError,
   toJsonRecord,
   v1,
@@ -43,7 +45,7 @@ const MAY_STREAM = /\bEMIT\b/i;
 const LINES_TYPE = 'application/x-ndjson';
 const CLIENT_ID = 'http';
 const MAX_BODY_BYTES = 16 * 1024 * 1024;
-const MAX_LINES = 10_000;
+const MAX_LINES = REQUEST_LIMITS.produceEntries;
 const MAX_REPORTED_NAMES = 10;
 const TIMEOUT_MS = 30_000;
 /** As with gRPC streams, a streaming response ends within this time after the caller's credentials expire. */
@@ -297,7 +299,9 @@ function recordsOf(
   body: Buffer,
   defaultKey: v1.Record['key'],
 ): { readonly partition: number | undefined; readonly record: v1.Record }[] {
-  const lines = textOf(body).split('\n');
+  const content = textOf(body);
+  checkJsonLimits(content);
+  const lines = content.split('\n', MAX_LINES + 2);
   if (lines.length > MAX_LINES + 1) {
     throw new BarnabasError(
       'INVALID_REQUEST',

@@ -9,7 +9,7 @@
  */
 import type { Clock } from '@barnabas/common';
 import { timeToTry } from '@barnabas/api/log';
-import { BarnabasError, errorFromProto, otlp, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, otlp, REQUEST_LIMITS, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, FaultListener, ServiceClient, ServiceRegistration } from '@barnabas/rpc';
 import type { LocalServer } from '@barnabas/edge/local-server';
@@ -33,7 +33,7 @@ export interface OtlpServiceOptions {
 }
 
 const CLIENT_ID = 'otlp';
-const MAX_ENTRIES = 10_000;
+const MAX_ENTRIES = REQUEST_LIMITS.produceEntries;
 
 /** The signals that have a topic. */
 export function servedSignals({ topics }: OtlpSettings): readonly otlp.Signal[] {

@@ -3,7 +3,7 @@
  * or, when keys are enabled, one per trace, or one per resource for logs and metrics.
  */
 import { createHash } from 'node:crypto';
-import { otlp } from '@barnabas/protocol';
+import { otlp, RequestBudget } from '@barnabas/protocol';
 
 export const OTLP_ENCODINGS = ['otlp_proto', 'otlp_json'] as const;
 export type OtlpEncoding = (typeof OTLP_ENCODINGS)[number];
@@ -20,9 +20,14 @@ export function partsOf(signal: otlp.Signal, resources: readonly Uint8Array[], h
   if (signal !== 'traces')
     return resources.map((resource) => ({ key: keyOfResource(resource), resources: [resource] }));
   const traces = new Map<string, otlp.TelemetryItem[]>();
+  const budget = new RequestBudget();
   for (const item of otlp.itemsOf(resources)) {
     const id = otlp.traceIdOf(item.bytes);
     const existing = traces.get(id);
+    // Each trace gets its own copy of its resources and scopes.
+    const previous = existing?.at(-1);
+    if (previous?.resource !== item.resource) budget.charge('expandedBytes', item.resource.length);
+    if (previous?.scope !== item.scope) budget.charge('expandedBytes', item.scope.length);
     if (existing === undefined) traces.set(id, [item]);
     else existing.push(item);
   }

@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HttpSite } from '@barnabas/common/node';
-import { BarnabasError, parseJson, stringifyJson, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, checkJsonLimits, parseJson, stringifyJson, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { LocalServer } from '@barnabas/edge/local-server';
 import { OriginGuard, Parameters, readBody, send, statusOf, textOf } from '@barnabas/edge/http';
 import { ROUTES, Text } from './routes.js';
@@ -84,6 +84,7 @@ const isMatch = (pattern: readonly string[], parts: readonly string[]): boolean 
 
 async function fieldsOf(request: IncomingMessage): Promise<Fields> {
   const text = textOf(await readBody(request, MAX_BODY_BYTES));
+  checkJsonLimits(text);
   let fields: unknown;
   try {
     fields = parseJson(text);

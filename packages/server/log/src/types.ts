@@ -3,7 +3,7 @@
  * For the layout, recovery and invariants, see docs/protocols/partition-log.md.
  */
 import type { Clock, DestructionPermit, DestructionRule, Logger, Metrics, Timers } from '@barnabas/common';
-import type { BarnabasError } from '@barnabas/protocol';
+import type { BarnabasError, BatchBudget } from '@barnabas/protocol';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
 import type { AppendCondition, KeyReadRequest, KeyReadResult } from './key-index/types.js';
@@ -69,6 +69,8 @@ export interface LeaderAppendOptions {
    * backing memory.
    */
   readonly ownsBuffer?: boolean;
+  /** Shared by the entries of one request. By default, an entry has its own. */
+  readonly budget?: BatchBudget | undefined;
 }
 
 export interface AppendResult {

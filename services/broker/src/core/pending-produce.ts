@@ -8,7 +8,7 @@
 import { assert } from '@barnabas/common';
 import type { Deadlined } from '@barnabas/common';
 import type { AppendCondition, TransactionalProducer } from '@barnabas/log';
-import type { BarnabasError } from '@barnabas/protocol';
+import type { BarnabasError, BatchBudget } from '@barnabas/protocol';
 
 /** The durability that a response guarantees: none, the leader's disk, or the disk of every in-sync replica. */
 export type Acks = 'none' | 'leader' | 'all';
@@ -46,6 +46,8 @@ export interface ProduceInput<Token> {
   readonly inTransaction?: TransactionalProducer;
   /** Evaluated by the log at append time. */
   readonly condition?: AppendCondition | undefined;
+  /** Shared by the entries of one request. By default, an entry has its own. */
+  readonly budget?: BatchBudget | undefined;
 }
 
 /** Names the partition in messages. */
@@ -70,6 +72,7 @@ export class PendingProduce<Token> implements Deadlined {
   readonly origin: ProduceOrigin;
   readonly inTransaction: TransactionalProducer | undefined;
   readonly condition: AppendCondition | undefined;
+  readonly budget: BatchBudget | undefined;
   /** Exclusive; -1 before the append. */
   endOffset = -1;
   baseOffset = -1;
@@ -91,6 +94,7 @@ export class PendingProduce<Token> implements Deadlined {
     this.origin = input.origin ?? 'client';
     this.inTransaction = input.inTransaction;
     this.condition = input.condition;
+    this.budget = input.budget;
     this.#batches = input.batches;
   }
 

@@ -61,7 +61,7 @@ export class ReplicaWriter implements WritePort, Writer {
     leader: ReplicaPartition,
     batches: Buffer,
     ownsBuffer: boolean,
-    { acks, deadlineMs, transactionalId, registersPartitions, condition }: WriteTerms,
+    { acks, deadlineMs, transactionalId, registersPartitions, condition, budget }: WriteTerms,
     token: Receipt,
   ): void {
     const { metrics, tenants, schemas } = this.parts;
@@ -73,11 +73,14 @@ export class ReplicaWriter implements WritePort, Writer {
       acks: acksOf(acks),
       deadline: deadlineMs,
       token,
+      budget,
       condition: condition && { endOffset: condition.expectedEndOffset, keys: condition.keys },
     };
     if (schemas !== undefined && wantsSchemas(leader)) {
-      const produce = (): void => this.#produce(leader, input, transactionalId, registersPartitions);
-      schemas.pass(leader, batches, produce, (error) => token.answer({ kind: 'refused', error }));
+      // The gate decodes the batches first, so it charges the request's budget instead of the log.
+      const produce = (): void =>
+        this.#produce(leader, { ...input, budget: undefined }, transactionalId, registersPartitions);
+      schemas.pass(leader, batches, produce, (error) => token.answer({ kind: 'refused', error }), budget);
     } else this.#produce(leader, input, transactionalId, registersPartitions);
   }
 

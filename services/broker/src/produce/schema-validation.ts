@@ -5,7 +5,7 @@
  * Invariant: entries for one partition are appended in arrival order.
  */
 import { InvariantError } from '@barnabas/common';
-import { BarnabasError, iterateRecords, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
+import { BarnabasError, BatchBudget, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
 import { headerOf } from '@barnabas/schemas/registry';
 import type { SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ReplicaPartition } from '../runtime/replica-partition.js';
@@ -25,8 +25,14 @@ export class SchemaGate {
   constructor(private readonly parts: SchemaGateParts) {}
 
   /** Calls `append` if all schema ids are valid, and `reject` otherwise. */
-  pass(partition: ReplicaPartition, batches: Buffer, append: () => void, reject: (error: BarnabasError) => void): void {
-    const checked = this.#check(partition, batches);
+  pass(
+    partition: ReplicaPartition,
+    batches: Buffer,
+    append: () => void,
+    reject: (error: BarnabasError) => void,
+    budget: BatchBudget = new BatchBudget(),
+  ): void {
+    const checked = this.#check(partition, batches, budget);
     const turn: Promise<void> = Promise.allSettled([checked, this.#turns.get(partition)])
       .then(() => checked)
       .then(append)
@@ -40,23 +46,25 @@ export class SchemaGate {
     this.#turns.set(partition, turn);
   }
 
-  async #check({ topic, config }: ReplicaPartition, batches: Buffer): Promise<void> {
+  async #check({ topic, config }: ReplicaPartition, batches: Buffer, budget: BatchBudget): Promise<void> {
     const [keys, values] = [new Set<number>(), new Set<number>()];
     const rules = [
       { part: 'key', validation: config['key.schema.validation'] ?? 'none', ids: keys },
       { part: 'value', validation: config['value.schema.validation'] ?? 'none', ids: values },
     ] as const;
     for (let at = 0; at < batches.length; ) {
-      const { isControl, sizeInBytes } = readBatchHeader(batches, at);
-      if (!isControl) {
-        for (const record of iterateRecords(batches, at)) {
+      const header = readBatchHeader(batches, at);
+      const reader = budget.open(batches, at, header);
+      while (reader.remaining > 0) {
+        const record = reader.read();
+        if (!header.isControl) {
           for (const { part, validation, ids } of rules) {
             const bytes = record[part];
             if (validation !== 'none' && bytes !== null) ids.add(idOf(bytes, part, topic));
           }
         }
       }
-      at += sizeInBytes;
+      at += header.sizeInBytes;
     }
     for (const { part, validation, ids } of rules) {
       for (const id of ids) await this.#requireKnownSchema(id, validation, part, topic);

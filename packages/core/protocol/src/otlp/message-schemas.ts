@@ -4,6 +4,7 @@
  */
 import protobuf from 'protobufjs/minimal.js';
 import { OTLP_FIELDS } from '../gen/opentelemetry/fields.js';
+import { RequestBudget } from '../request-limits.js';
 
 /** `id`: bytes that OpenTelemetry writes as hexadecimal digits in JSON. */
 export type Scalar =
@@ -56,6 +57,9 @@ const ID = /^(trace|span|parentSpan)Id$/;
 /** The nesting limit, which matches other Protocol Buffers implementations. */
 export const MAX_DEPTH = 100;
 
+/** The depth of a scope. Splitting an export creates an object for each field down to here, whether it is known or not. */
+const SCOPE_DEPTH = 2;
+
 const shapes = new Map<string, { byNumber: Map<number, Field>; byName: Map<string, Field> }>();
 
 /** Looks up a message by name, such as `logs.v1.LogsData`. */
@@ -76,19 +80,21 @@ export function shapeOf(message: string): Shape {
   return shape;
 }
 
-/** Validates an encoded message. Throws a RangeError that describes the problem. */
+/** Validates an encoded message. Throws a RangeError that describes the problem, or INVALID_REQUEST at a limit. */
 export function checkMessage(bytes: Uint8Array, shape: Shape): void {
   const reader = protobuf.Reader.create(bytes);
-  check(reader, reader.len, shape, 0);
+  check(reader, reader.len, shape, 0, new RequestBudget());
 }
 
-function check(reader: protobuf.Reader, end: number, shape: Shape, depth: number): void {
+function check(reader: protobuf.Reader, end: number, shape: Shape, depth: number, budget: RequestBudget): void {
   if (depth > MAX_DEPTH) throw new RangeError(`messages are nested more than ${MAX_DEPTH} levels deep`);
   while (reader.pos < end) {
     const tag = reader.uint32();
     const [number, wireType] = [tag >>> 3, tag & 7];
     if (number === 0) throw new RangeError('field number 0 is not valid');
     const field = shape.byNumber.get(number);
+    if (depth <= SCOPE_DEPTH) budget.charge('entries', 1);
+    else if (field?.isRepeated !== false) budget.charge('values', 1);
     if (field === undefined) {
       reader.skipType(wireType);
       continue;
@@ -103,9 +109,14 @@ function check(reader: protobuf.Reader, end: number, shape: Shape, depth: number
     }
     const last = reader.uint32() + reader.pos;
     if (last > end) throw new RangeError(`field ${field.name} is longer than its message`);
-    if (typeof field.type !== 'string') check(reader, last, field.type, depth + 1);
+    if (typeof field.type !== 'string') check(reader, last, field.type, depth + 1, budget);
     else if (field.wireType === LENGTH_DELIMITED) reader.pos = last;
-    else while (reader.pos < last) reader.skipType(field.wireType);
+    else {
+      while (reader.pos < last) {
+        budget.charge('values', 1);
+        reader.skipType(field.wireType);
+      }
+    }
     if (reader.pos !== last) throw new RangeError(`field ${field.name} does not match its declared length`);
   }
   if (reader.pos !== end) throw new RangeError('a field is longer than its message');

@@ -5,6 +5,7 @@
 import protobuf from 'protobufjs/minimal.js';
 import { BarnabasError } from '../errors.js';
 import { parseJson } from '../json-text.js';
+import { checkJsonLimits } from '../request-limits.js';
 import { fromJsonValue, toJsonValue } from './json.js';
 import { checkMessage, shapeOf } from './message-schemas.js';
 import type { Shape } from './message-schemas.js';
@@ -110,13 +111,15 @@ export function requestFromBytes(signal: Signal, bytes: Uint8Array): ExportReque
 /** Parses a JSON export request. Throws INVALID_REQUEST, naming the invalid field. */
 export function requestFromJson(signal: Signal, text: string): ExportRequest {
   try {
-    return { resources: messagesIn(fromJsonValue(parseJson(text), SHAPES[signal][0]), 1) };
+    checkJsonLimits(text);
+    return SERVICES[signal].methods.export.requestType.decode(fromJsonValue(parseJson(text), SHAPES[signal][0]));
   } catch (error) {
     throw invalidRequest(signal, 'JSON', error);
   }
 }
 
 function invalidRequest(signal: Signal, encoding: string, error: unknown): BarnabasError {
+  if (error instanceof BarnabasError) return error;
   const reason = error instanceof Error ? error.message : String(error);
   return new BarnabasError('INVALID_REQUEST', `The request is not valid OTLP ${signal} in ${encoding}: ${reason}`);
 }

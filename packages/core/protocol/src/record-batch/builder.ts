@@ -6,6 +6,7 @@ import { assert } from '@barnabas/common';
 import { compress, compressionCode, compressionLevel } from '../compression/index.js';
 import type { CompressionType } from '../compression/index.js';
 import { BarnabasError } from '../errors.js';
+import { REQUEST_LIMITS, tooManyElements } from '../request-limits.js';
 import { sizeOfVarint, sizeOfVarlong, writeVarint, writeVarlong } from '../varint.js';
 import { computeCrc, patchBatch, writeProducerState } from './header.js';
 import * as layout from './layout.js';
@@ -46,6 +47,7 @@ export interface BatchFields extends ProducerState {
   readonly partitionLeaderEpoch?: number;
 }
 
+const MAX_ELEMENTS = REQUEST_LIMITS.elements;
 const INITIAL_BYTES = 4096;
 /** The difference between any two timestamps from -1 to this value is a safe integer. */
 const MAX_TIMESTAMP = Number.MAX_SAFE_INTEGER - 1;
@@ -74,6 +76,8 @@ export class BatchBuilder {
   #buffer: Buffer;
   #position = layout.RECORDS_AT;
   #recordCount = 0;
+  /** Records and headers. */
+  #elements = 0;
   #baseTimestamp = -1;
   #maxTimestamp = -1;
   /** The latest time until which a delayed record must be retained. */
@@ -122,6 +126,12 @@ export class BatchBuilder {
     const { key, value, headers, timestamp } = record;
     if (!Number.isSafeInteger(timestamp) || timestamp < -1 || timestamp > MAX_TIMESTAMP)
       throw invalidTimestamp(timestamp);
+    const elements = this.#elements + 1 + headers.length;
+    // A batch without a size limit is not for a leader: it passes stored records on to a consumer.
+    if (elements > MAX_ELEMENTS && this.#maxBatchBytes < Infinity) {
+      if (headers.length >= MAX_ELEMENTS) throw tooManyElements();
+      return false;
+    }
     const count = this.#recordCount;
     const timestampDelta = count === 0 ? 0 : timestamp - this.#baseTimestamp;
     const bodyBytes =
@@ -140,6 +150,7 @@ export class BatchBuilder {
     if (timestamp > this.#maxTimestamp) this.#maxTimestamp = timestamp;
     if (headers.length > 0) this.#keptUntilMs = Math.max(this.#keptUntilMs, keptUntilMs(record));
     this.#recordCount = count + 1;
+    this.#elements = elements;
     return true;
   }
 

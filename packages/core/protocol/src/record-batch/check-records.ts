@@ -21,15 +21,16 @@ const span: RecordSpan = { offset: 0, timestamp: 0, keyAt: 0, keyLength: 0, valu
 
 /**
  * Reads all records of the batch at position `at`, whose CRC must have been verified. Throws INVALID_RECORD if they are
- * malformed, and MESSAGE_TOO_LARGE if they exceed the decompression limit.
+ * malformed, and MESSAGE_TOO_LARGE if they exceed the decompression limit. `open` replaces the default reader, for
+ * example with that of a `BatchBudget`.
  */
-export function checkRecords(batch: Buffer, at = 0): RecordsSummary {
+export function checkRecords(batch: Buffer, at = 0, open?: () => RecordReader): RecordsSummary {
   let earliestMs = -1;
   let latestMs = -1;
   let keptUntil = -1;
   let hasNullKey = false;
   try {
-    const reader = new RecordReader(batch, at);
+    const reader = open?.() ?? new RecordReader(batch, at);
     while (reader.remaining > 0) {
       reader.readSpan(span);
       const { timestamp } = span;

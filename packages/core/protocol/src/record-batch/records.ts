@@ -19,6 +19,8 @@ import type { BatchHeader, RecordHeader, StoredRecord } from './types.js';
 export interface DecodeOptions {
   /** The maximum size of the records after decompression. */
   readonly maxDecompressedBytes?: number;
+  /** Called with the number of a record's headers before they are decoded. It may throw to reject them. */
+  readonly onHeaders?: (count: number) => void;
 }
 
 /** The positions of a record's fields in a reader's `content`. One object can be reused for many records. */
@@ -70,6 +72,7 @@ export class RecordReader {
   readonly #bytes: Buffer;
   readonly #varints: VarintReader;
   readonly #hasOwnTimestamps: boolean;
+  readonly #onHeaders: DecodeOptions['onHeaders'];
   #remaining: number;
   #lastDelta = -1;
 
@@ -79,6 +82,7 @@ export class RecordReader {
     const end = at + sizeInBytes;
     this.header = header;
     this.#hasOwnTimestamps = header.timestampType === 'CreateTime';
+    this.#onHeaders = options.onHeaders;
     this.#remaining = recordCount;
     if (compression === 'none' || recordCount === 0) {
       this.#bytes = batch;
@@ -205,6 +209,7 @@ export class RecordReader {
     if (count < 0 || count > (end - varints.position) / SMALLEST_HEADER_BYTES) {
       throw invalid('it declares more headers than its bytes can hold', varints.position);
     }
+    this.#onHeaders?.(count);
     const headers = new Array<RecordHeader>(count);
     for (let index = 0; index < count; index++) {
       headers[index] = { key: this.#headerName(end), value: this.#nullableBytes(end) };

@@ -2,6 +2,7 @@
 import { parseJson } from '@barnabas/protocol';
 import { arrayItems, cast, inZone } from '@barnabas/sql';
 import type { Parameter, SqlType } from '@barnabas/sql';
+import type { RequestBudget } from '@barnabas/protocol';
 import { PostgresError, SQLSTATE } from './errors.js';
 import { Fields } from './frames.js';
 import { SCALARS, typeOf } from './types.js';
@@ -80,6 +81,30 @@ const TYPES: ReadonlyMap<number, ParameterType> = new Map<number, ParameterType>
   // The binary format starts with a version byte.
   [3802, { type: 'JSON', binary: (bytes) => json(utf8(bytes.subarray(1))), text: json }],
 ]);
+
+/** The position of the length in a binary array. */
+const ARRAY_LENGTH_AT = 12;
+const [QUOTE, COMMA, OPEN_BRACKET, OPEN_BRACE] = Buffer.from('",[{');
+
+/** Charges the values of an array or JSON parameter to the budget of its message. Call it before `parameterOf`. */
+export function chargeParameter(budget: RequestBudget, oid: number, isBinary: boolean, bytes: Buffer | null): void {
+  if (bytes === null) return;
+  const type = SCALARS.some(({ arrayOid }) => arrayOid === oid) ? 'ARRAY' : TYPES.get(oid)?.type;
+  if (type === 'ARRAY' && isBinary) {
+    if (bytes.length >= ARRAY_LENGTH_AT + 4) budget.charge('values', bytes.readInt32BE(ARRAY_LENGTH_AT));
+    return;
+  }
+  // An untyped parameter becomes an array or JSON if its context requires that.
+  if (type !== 'ARRAY' && type !== 'JSON' && !(type === 'NULL' && /^\s*[[{]/.test(utf8(bytes)))) return;
+  let [separators, quotes] = [0, 0];
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at];
+    if (byte === QUOTE) quotes++;
+    else if (byte === COMMA || byte === OPEN_BRACKET || byte === OPEN_BRACE) separators++;
+  }
+  // Quoted items of an array are accepted without commas between them.
+  budget.charge('values', Math.max(separators, quotes >> 1));
+}
 
 /**
  * `number` is the 1-based parameter number for error messages. Readers return undefined for a value that is invalid for

@@ -8,6 +8,7 @@
 import type { Clock, Timers } from '@barnabas/common';
 import { constantQuery } from '@barnabas/sql';
 import type { ConnectionInfo, ConstantQuery } from '@barnabas/sql';
+import { RequestBudget } from '@barnabas/protocol';
 import type { SqlSession } from '../sql-service.js';
 import { commandOf, endsBlock, innerQuery } from './commands.js';
 import type { CommandContext } from './commands.js';
@@ -17,7 +18,7 @@ import type { Message } from './frames.js';
 import * as send from './messages.js';
 import type { TransactionState } from './messages.js';
 import type { Output } from './output.js';
-import { parameterOf } from './parameters.js';
+import { chargeParameter, parameterOf } from './parameters.js';
 import type { ParameterValue } from './parameters.js';
 import { hasRows, runByEngine, runConstant } from './running-statement.js';
 import type { Run, Step } from './running-statement.js';
@@ -258,6 +259,8 @@ export class Session {
     // The type of an untyped binary parameter can only be inferred from the statement.
     const hasUntypedBinary = values.some((_, index) => isBinary(index) && (prepared.oids[index] ?? 0) === 0);
     const { oids } = hasUntypedBinary ? await this.#describeOnce(prepared) : (prepared.described ?? prepared);
+    const budget = new RequestBudget();
+    values.forEach((bytes, index) => chargeParameter(budget, oids[index] ?? 0, isBinary(index), bytes));
     const parameters = values.map((bytes, index) =>
       parameterOf(oids[index] ?? 0, isBinary(index), bytes, index + 1, this.parts.settings.zone),
     );

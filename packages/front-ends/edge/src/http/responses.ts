@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { promisify } from 'node:util';
 import { gunzip, inflate } from 'node:zlib';
 import { decodeText } from '@barnabas/common/text';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, checkJsonLimits } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { CONSOLE_HEADER } from './guards.js';
 
@@ -65,6 +65,7 @@ export function textOf(body: Buffer): string {
 
 export function jsonOf(body: Buffer): unknown {
   const text = textOf(body);
+  checkJsonLimits(text);
   try {
     return JSON.parse(text);
   } catch {

@@ -1,5 +1,13 @@
 /** Handles the requests of Kafka's classic group protocol (group-members.ts, classic-members.ts). */
-import { BarnabasError, KafkaReader, KafkaWriter, readSubscription, v1, writeAssignment } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  KafkaReader,
+  KafkaWriter,
+  readSubscription,
+  RequestBudget,
+  v1,
+  writeAssignment,
+} from '@barnabas/protocol';
 import type { Subscription } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import type { RequestHandler } from '../listener/request-handler.js';
@@ -181,7 +189,7 @@ export const joinGroup: RequestHandler<typeof KEYS.joinGroup, GroupPorts> = asyn
 /** Throws an error that is not retriable: the client would send the same bytes forever. */
 function subscriptionOf(protocol: string, metadata: Buffer): Subscription {
   try {
-    return readSubscription(new KafkaReader(metadata));
+    return readSubscription(new KafkaReader(metadata, new RequestBudget()));
   } catch (cause) {
     throw new BarnabasError(
       'INCONSISTENT_GROUP_PROTOCOL',

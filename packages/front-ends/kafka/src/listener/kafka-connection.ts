@@ -1,6 +1,6 @@
 /** One Kafka client connection: dispatches each request to its handler. For authentication, see authentication.ts. */
 import type { Clock } from '@barnabas/common';
-import { BarnabasError, KafkaReader, KafkaWriter, piecesOf, v1 } from '@barnabas/protocol';
+import { BarnabasError, KafkaReader, KafkaWriter, piecesOf, RequestBudget, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { ADMIN_HANDLERS } from '../admin/administration.js';
 import { API, readHeader, writeApiVersions } from './apis.js';
@@ -88,7 +88,7 @@ export class KafkaConnection {
       const token = await this.authentication.handleToken(frame);
       return token && [token];
     }
-    const reader = new KafkaReader(frame);
+    const reader = new KafkaReader(frame, new RequestBudget());
     const header = readHeader(reader);
     const writer = new KafkaWriter().int32(header.correlationId);
     const written = await this.#handle(header, reader, writer);

@@ -1,5 +1,5 @@
 /** Builds the decoder for one version of a message from its field definitions (codec.ts). */
-import { BarnabasError, readText, readUint16 } from '@barnabas/protocol';
+import { BarnabasError, budgetOf, readText, readUint16 } from '@barnabas/protocol';
 import type { KafkaReader } from '@barnabas/protocol';
 import { defaultOf, isInVersion } from './fields.js';
 import type { Encoding } from './fields.js';
@@ -41,6 +41,7 @@ export function readerOf(fields: readonly FieldSchema[], encoding: Encoding): Re
     for (const { name, initial, read } of all) value[name] = read === undefined ? initial : read(reader);
     if (!encoding.isFlexible) return value;
     for (let remaining = reader.unsigned(); remaining > 0; remaining--) {
+      budgetOf(reader)?.charge('elements', 1);
       const existing = byTag.get(reader.unsigned());
       const size = reader.unsigned();
       if (existing?.tagged === undefined) reader.raw(size);
@@ -63,9 +64,11 @@ function fieldReader([name, type, { nullable = Infinity } = {}, fields = []]: Fi
   };
   if (item !== type) {
     const read = item === 'struct' ? readerOf(fields, encoding) : fieldReader([name, item], encoding);
+    const kind = item.startsWith('int') ? 'elements' : 'entries';
     return (reader) => {
       const length = lengthOf(reader);
       if (length < 0) return absent();
+      budgetOf(reader)?.charge(kind, length);
       // Grow the array while reading, so that a bogus length allocates no memory.
       const items: unknown[] = [];
       for (let index = 0; index < length; index++) items.push(read(reader));

@@ -9,11 +9,12 @@
 import { assert } from '@barnabas/common';
 import {
   BarnabasError,
+  BatchBudget,
   checkRecords,
   isCoordinatorsMarker,
   iterateRecords,
-  markWaiting,
   keptUntilMs,
+  markWaiting,
   patchBatch,
   setLogAppendTime,
   setMaxTimestamp,
@@ -150,10 +151,11 @@ function checkProduced(
   config: LogConfig,
   options: LeaderAppendOptions,
 ): Buffer {
+  const budget = options.budget ?? new BatchBudget();
   let corrected = batches;
   let at = 0;
   for (const header of headers) {
-    const maxTimestamp = checkProducedBatch(header, batches, at, config, options);
+    const maxTimestamp = checkProducedBatch(header, batches, at, config, options, budget);
     if (maxTimestamp !== header.maxTimestamp) {
       if (corrected === batches) corrected = Buffer.from(batches);
       setMaxTimestamp(corrected, at, maxTimestamp);
@@ -170,10 +172,13 @@ function checkProducedBatch(
   at: number,
   config: LogConfig,
   { inTransaction, now }: LeaderAppendOptions,
+  budget: BatchBudget,
 ): number {
   const mayCommit = inTransaction?.mayCommit === true && belongsTo(inTransaction, header);
   validateProducerBatch(header, { mayCommit });
-  const { earliestMs, latestMs, maxTimestamp, hasNullKey } = checkRecords(batches, at);
+  const { earliestMs, latestMs, maxTimestamp, hasNullKey } = checkRecords(batches, at, () =>
+    budget.open(batches, at, header),
+  );
   if (header.isControl) {
     if (header.recordCount === 1 && outcomeOf(header, batches.subarray(at)) === 'commit') return maxTimestamp;
     throw new BarnabasError(

@@ -4,7 +4,7 @@
  * format.
  */
 import type { MetadataImage } from '@barnabas/metadata';
-import { BarnabasError, KafkaReader, readAssignment, readSubscription } from '@barnabas/protocol';
+import { BarnabasError, KafkaReader, readAssignment, readSubscription, RequestBudget } from '@barnabas/protocol';
 import type { OfTopic } from '@barnabas/protocol';
 import type { TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import type { ClassicGroup } from './classic-group.js';
@@ -33,7 +33,9 @@ export function subscribedTopics(group: ClassicGroup): ReadonlySet<string> | und
 
 /** Parses the topics from a consumer's join metadata. Returns none if it is malformed. */
 export function topicsOf(metadata: Buffer): readonly string[] {
-  return metadata.length === 0 ? [] : readable(() => readSubscription(new KafkaReader(metadata)).topics);
+  return metadata.length === 0
+    ? []
+    : readable(() => readSubscription(new KafkaReader(metadata, new RequestBudget())).topics);
 }
 
 function partitionsOf(assignment: Buffer, image: MetadataImage | undefined): TopicPartitionId[] {
@@ -46,7 +48,9 @@ function partitionsOf(assignment: Buffer, image: MetadataImage | undefined): Top
 
 /** Parses the topics and partitions from a consumer's assignment. */
 export function assignedTopics(assignment: Buffer): readonly OfTopic<number>[] {
-  return assignment.length === 0 ? [] : readable(() => readAssignment(new KafkaReader(assignment)));
+  return assignment.length === 0
+    ? []
+    : readable(() => readAssignment(new KafkaReader(assignment, new RequestBudget())));
 }
 
 /** Members may send arbitrary bytes, so a parse error yields an empty list. */

@@ -5,7 +5,7 @@
  * The whole request is validated before any of it is written. It is rejected with INVALID_REQUIRED_ACKS,
  * INVALID_REQUEST (no entries, too many entries or records, a negative timeout) or RECORD_LIST_TOO_LARGE.
  */
-import { BarnabasError, toStoredHeader, v1 } from '@barnabas/protocol';
+import { BarnabasError, REQUEST_LIMITS, toStoredHeader, v1 } from '@barnabas/protocol';
 import type { Record, RecordHeader } from '@barnabas/protocol';
 import type { WriteCondition } from './write-port.js';
 
@@ -16,8 +16,7 @@ export interface RequestLimits {
   readonly maxRecords?: number;
 }
 
-/** A request names few partitions; a larger count is a mistake or an attack. */
-const MAX_ENTRIES = 10_000;
+const MAX_ENTRIES = REQUEST_LIMITS.produceEntries;
 /** The approximate memory overhead of a decoded record, so that empty records also count. */
 const RECORD_OVERHEAD_BYTES = 64;
 

@@ -12,7 +12,7 @@
 import { deferred, InvariantError, TRACEPARENT } from '@barnabas/common';
 import type { Clock, Deferred, Timer, Timers, Tracer } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
-import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, BatchBudget, toBarnabasError, v1 } from '@barnabas/protocol';
 import { LOCAL_PEER } from '@barnabas/rpc';
 import type { CallContext, MessageStream } from '@barnabas/rpc';
 import { timeToTry } from '../deadline.js';
@@ -170,6 +170,7 @@ export class ProduceHandler {
       registersPartitions: request.registersPartitions,
       deadlineMs: startedMs + timeoutMs,
       isHandedOver: ownsBuffers && fillsItsBuffer(request),
+      budget: new BatchBudget(),
     };
     request.entries.forEach((entry, index) => {
       const span = tracer && beginEntry(tracer, entry, traceparent);

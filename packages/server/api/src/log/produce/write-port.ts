@@ -2,7 +2,7 @@
  * The interface through which the produce handler writes. A broker implements it with its replicas, and a gateway by
  * routing to the leaders. This package's gRPC handlers use it, and other protocols can too.
  */
-import type { BarnabasError, v1 } from '@barnabas/protocol';
+import type { BarnabasError, BatchBudget, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 
 export interface WritePort {
@@ -33,6 +33,8 @@ export interface WriteTerms {
   readonly deadlineMs: number;
   /** The log may retain and modify the batches' buffer: no other code holds it, and it consists mostly of batches. */
   readonly isHandedOver: boolean;
+  /** Shared by the entries of one request. By default, an entry has its own. */
+  readonly budget?: BatchBudget | undefined;
   /** The entry is appended only if this holds. Its records are written contiguously to one partition. */
   readonly condition?: WriteCondition;
   /** The trace context of the write, if it is traced. */

@@ -1,0 +1,79 @@
+/**
+ * The limits on what one request may contain, on every port. A limit in bytes is not enough: two bytes on the wire can
+ * become an object of a hundred bytes, and compression multiplies that by a thousand. A decoder therefore charges each
+ * count to the request's budget before it allocates.
+ *
+ * The limits apply to requests only. Stored and replicated batches are read without them.
+ * Protocol: docs/protocols/wire.md, section 6.
+ */
+import { BarnabasError } from './errors.js';
+
+/** The limits on the contents of one request. */
+export const REQUEST_LIMITS = {
+  /** The entries of a produce request. */
+  produceEntries: 10_000,
+  /** List items that each cause work, such as topics, partitions and spans. */
+  entries: 250_000,
+  /** Records, headers, numbers in lists, and JSON objects and arrays. Also limits each record batch. */
+  elements: 1_000_000,
+  /** JSON values, OTLP attributes and buckets, and the items of PostgreSQL arrays. */
+  values: 2_000_000,
+  /** The records and headers of all compressed batches. */
+  compressedElements: 5_000_000,
+  /** The decompressed size of all batches, or the size of the records that an OTLP export becomes. */
+  expandedBytes: 256 * 1024 * 1024,
+} as const;
+
+const DESCRIPTIONS = {
+  entries: 'entries, such as topics or partitions',
+  elements: 'records, headers or other elements',
+  values: 'values',
+  expandedBytes: 'bytes when it is decoded',
+} as const;
+
+const [QUOTE, COMMA, OPEN_ARRAY, BACKSLASH, OPEN_OBJECT] = [0x22, 0x2c, 0x5b, 0x5c, 0x7b];
+
+/** Counts the contents of one request against `REQUEST_LIMITS`. */
+export class RequestBudget {
+  readonly #used = { entries: 0, elements: 0, values: 0, expandedBytes: 0 };
+
+  /** Throws INVALID_REQUEST if the request exceeds the limit. */
+  charge(kind: 'entries' | 'elements' | 'values' | 'expandedBytes', count: number): void {
+    const limit = REQUEST_LIMITS[kind];
+    this.#used[kind] += Math.max(0, count);
+    if (this.#used[kind] <= limit) return;
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `The request has more than ${limit} ${DESCRIPTIONS[kind]}. Split the request.`,
+      { limit },
+    );
+  }
+}
+
+/** Checks a JSON or JSON Lines body against `REQUEST_LIMITS` without parsing it. Throws INVALID_REQUEST. */
+export function checkJsonLimits(text: string): void {
+  if (text.length <= REQUEST_LIMITS.elements) return;
+  let containers = 0;
+  let commas = 0;
+  let isInString = false;
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code === QUOTE) isInString = !isInString;
+    else if (isInString) at += code === BACKSLASH ? 1 : 0;
+    else if (code === COMMA) commas++;
+    else if (code === OPEN_ARRAY || code === OPEN_OBJECT) containers++;
+  }
+  const budget = new RequestBudget();
+  budget.charge('elements', containers);
+  budget.charge('values', containers + commas);
+}
+
+/** The error for a batch that exceeds the limit on elements. */
+export function tooManyElements(): BarnabasError {
+  const limit = REQUEST_LIMITS.elements;
+  return new BarnabasError(
+    'MESSAGE_TOO_LARGE',
+    `A batch can have at most ${limit} records and headers. Send smaller batches, or fewer headers.`,
+    { limit },
+  );
+}
