@@ -4,6 +4,7 @@
  * nothing.
  */
 import { createHash } from 'node:crypto';
+import { ConcurrencyLimit } from '@barnabas/common';
 import type { Authenticator, Identity } from '../admission.js';
 import { noCredentials, notAuthenticated } from './errors.js';
 
@@ -23,6 +24,8 @@ const MAX_CHECKS = 64;
 
 export class CredentialsAuthenticator implements Authenticator {
   readonly #verified = new Map<string, Identity>();
+  readonly #limit = new ConcurrencyLimit(MAX_CHECKS);
+  /** Running and waiting checks. */
   readonly #checking = new Map<string, Promise<Identity>>();
 
   /**
@@ -45,8 +48,8 @@ export class CredentialsAuthenticator implements Authenticator {
     this.#verified.delete(key);
     const running = this.#checking.get(key);
     if (running !== undefined) return running;
-    if (this.#checking.size >= MAX_CHECKS) return this.#whenFree(authorization, address);
-    const check = this.#check(authorization, key)
+    const check = this.#limit
+      .run(() => this.#check(authorization, key))
       .then(
         (identity) => {
           this.onChecked(true);
@@ -60,11 +63,6 @@ export class CredentialsAuthenticator implements Authenticator {
       .finally(() => this.#checking.delete(key));
     this.#checking.set(key, check);
     return check;
-  }
-
-  async #whenFree(authorization: string, address: string | undefined): Promise<Identity> {
-    await Promise.race([...this.#checking.values()].map((check) => check.catch(() => {})));
-    return await this.authenticate(authorization, address);
   }
 
   async #check(authorization: string, key: string): Promise<Identity> {
