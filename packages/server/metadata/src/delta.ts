@@ -13,6 +13,7 @@
 import { InvariantError, assert, present, unreachable } from '@barnabas/common';
 import { internal } from '@barnabas/protocol';
 import type { ImageChanges, TopicChange } from './changes.js';
+import { withEntry } from './config-entries.js';
 import { METADATA_VERSION, SUPPORTED_METADATA_VERSION, featuresFrom } from './features.js';
 import { NO_LEADER, TopicsImage } from './image.js';
 import type {
@@ -319,11 +320,9 @@ export class MetadataDelta implements ImageChanges {
 
   #replayConfig(record: internal.ConfigRecord): void {
     const resource = configResourceOf(record);
-    const now = new Map(this.#configs.of(resource));
-    if (record.value === undefined) now.delete(record.key);
-    else now.set(record.key, record.value);
+    const now = withEntry(this.#configs.of(resource), record.key, record.value);
     const all = this.#configs.all(resource.type);
-    const changed = now.size === 0 ? all.delete(resource.name) : all.set(resource.name, now);
+    const changed = now === undefined ? all.delete(resource.name) : all.set(resource.name, now);
     if (resource.type === 'topic') {
       assert(this.#topics.idsByName.has(resource.name), 'a configured topic must exist', { topic: resource.name });
       this.#touchedTopicConfigs.add(resource.name);

@@ -105,7 +105,9 @@ export class AclAuthorizer {
     for (const rule of [...this.all, ...(tenants?.rules() ?? [])]) {
       const index = rule.patternType === 'LITERAL' ? this.#literal : this.#prefixed;
       const id = `${rule.resourceType}:${rule.resourceName}`;
-      index.set(id, [...(index.get(id) ?? []), rule]);
+      const others = index.get(id);
+      if (others === undefined) index.set(id, [rule]);
+      else others.push(rule);
       if (rule.patternType === 'PREFIXED') this.#lengths.add(rule.resourceName.length);
       const normalized = normalizePrincipal(rule.principal);
       if (normalized === rule.principal) continue;
