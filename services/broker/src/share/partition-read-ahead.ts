@@ -1,17 +1,20 @@
 /**
  * Reads ahead in one partition for a share group. Each partition has its own fetch window, so one whose records are not
  * being consumed does not block the others. Records are offered to the shard while it has capacity, and cached until
- * they are sent.
+ * they are sent. Long runs of finished records are not read again.
  */
 import { FetchSession } from '@barnabas/client/internals';
-import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
+import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
-import type { BarnabasError } from '@barnabas/protocol';
+import type { BarnabasError, ConsumedChunk } from '@barnabas/protocol';
 import type { SharePartition } from './core/index.js';
+import { RecordCache } from './record-cache.js';
+import type { ReadAheadMemory } from './record-cache.js';
 import { decodeBatches, isAddressedTo, toReadRecord } from './record-conversion.js';
 
 export interface ReadingPorts {
   readonly router: ClusterRouter;
+  readonly memory: ReadAheadMemory;
   /** Also read records of open and aborted transactions. */
   readonly readsUncommitted: boolean;
   readonly onData: () => void;
@@ -21,8 +24,8 @@ export interface ReadingPorts {
 
 const WINDOW_BYTES = 1024 * 1024;
 const MESSAGE_BYTES = 256 * 1024;
-/** Cache size. Records beyond it are reread when they are sent. */
-const MAX_CACHED_RECORDS = 10_000;
+/** A full cache is searched for finished records at most this often. */
+const EVICTION_INTERVAL_MS = 1_000;
 
 export const SHARE_FETCH_LIMITS = {
   maxBytes: MESSAGE_BYTES,
@@ -34,74 +37,113 @@ export class PartitionReadAhead {
   readonly readsUncommitted: boolean;
   readonly #session: FetchSession;
   readonly #fetched: FetchedData[] = [];
-  readonly #kept = new Map<number, v1.ConsumedRecord>();
+  readonly #cache: RecordCache;
+  #subscription: FetchSubscription;
+  /** The rest of the first fetched message, if it has been decoded in part. */
+  #chunks: Iterator<ConsumedChunk, void> | undefined;
+  /** The offset at which the first fetched message begins. */
+  #messageOffset = 0;
+  #evictedAtMs = 0;
 
   constructor(
     readonly topic: string,
     readonly partition: SharePartition,
-    { router, readsUncommitted, onData, onError }: ReadingPorts,
+    private readonly ports: ReadingPorts,
   ) {
+    const { router, readsUncommitted, memory } = ports;
     this.readsUncommitted = readsUncommitted;
     const { READ_COMMITTED, READ_UNCOMMITTED } = v1.IsolationLevel;
     const isolationLevel = readsUncommitted ? READ_UNCOMMITTED : READ_COMMITTED;
-    const { topicId, partition: number } = partition.sharePartition;
+    this.#cache = new RecordCache(memory);
     this.#session = new FetchSession(router, { ...SHARE_FETCH_LIMITS, isolationLevel, windowBytes: WINDOW_BYTES });
     partition.begin();
-    this.#session.subscribe(
-      { topic, topicId, partition: number },
-      { offset: partition.readOffset },
-      {
-        onData: (data) => {
-          this.#fetched.push(data);
-          onData();
-        },
-        onError,
-      },
+    this.#subscription = this.#subscribe();
+  }
+
+  /**
+   * Whether `feed` would make progress. A full cache does not stop a partition that has no record ready, because the
+   * cached records may belong to other groups, or wait for an earlier record with their key.
+   */
+  get canFeed(): boolean {
+    return (
+      this.#fetched.length > 0 && this.partition.canBufferMore && (this.partition.ready === 0 || !this.#cache.isFull)
     );
   }
 
   /** Offers fetched records to the partition while it has capacity. */
   feed(nowMs: number, ordersByKey: boolean): void {
-    if (this.#kept.size >= MAX_CACHED_RECORDS) {
-      // Evict records that were accepted late and therefore never resent.
-      for (const offset of this.#kept.keys()) {
-        if (this.partition.progress.isFinished(offset)) this.#kept.delete(offset);
-      }
+    if (this.#cache.isFull && Math.abs(nowMs - this.#evictedAtMs) >= EVICTION_INTERVAL_MS) {
+      this.#evictedAtMs = nowMs;
+      // Evict records that expired or were accepted late, and therefore were never sent.
+      this.#cache.evict((offset) => this.partition.progress.isFinished(offset));
     }
-    while (this.#fetched.length > 0 && this.partition.canBufferMore) {
-      const data = this.#fetched.shift() as FetchedData;
+    while (this.canFeed) {
+      const data = this.#fetched[0] as FetchedData;
       const { topic } = this;
       const { sharePartition, readOffset } = this.partition;
-      const all = decodeBatches({ topic, partition: sharePartition.partition, from: readOffset }, data.batches);
-      const records = all.filter((record) => isAddressedTo(sharePartition.groupId, record));
-      this.partition.offer(
-        records.map((record) => toReadRecord(record, ordersByKey)),
-        data.nextOffset,
-        nowMs,
-      );
-      for (const record of records) {
-        if (this.#kept.size < MAX_CACHED_RECORDS && this.partition.find(record.offset) !== undefined) {
-          this.#kept.set(record.offset, record);
-        }
-      }
-      data.release();
+      this.#chunks ??= decodeBatches({ topic, partition: sharePartition.partition, from: readOffset }, data.batches);
+      const chunk = this.#chunks.next();
+      if (chunk.done === true) this.#finishMessage(data, nowMs);
+      else this.#offer(chunk.value, nowMs, ordersByKey);
     }
   }
 
   /** Removes and returns a cached record. A redelivery reads it from the log again. */
   take(offset: number): v1.ConsumedRecord | undefined {
-    const record = this.#kept.get(offset);
-    if (record !== undefined) this.#kept.delete(offset);
-    return record;
+    return this.#cache.take(offset);
   }
 
-  /** Caches a record until it is sent or becomes due. */
+  /** Caches a record until it is sent or becomes due, if it fits. */
   keep(record: v1.ConsumedRecord): void {
-    this.#kept.set(record.offset, record);
+    this.#cache.addCopy(record);
   }
 
   /** Leaves the partition's state intact, so that another reader can resume. */
   close(): void {
     this.#session.close();
+    this.#cache.close();
+  }
+
+  #subscribe(): FetchSubscription {
+    const { topicId, partition } = this.partition.sharePartition;
+    this.#messageOffset = this.partition.readOffset;
+    return this.#session.subscribe(
+      { topic: this.topic, topicId, partition },
+      { offset: this.#messageOffset },
+      {
+        onData: (data) => {
+          this.#fetched.push(data);
+          this.ports.onData();
+        },
+        onError: this.ports.onError,
+      },
+    );
+  }
+
+  #offer(chunk: ConsumedChunk, nowMs: number, ordersByKey: boolean): void {
+    const { partition } = this;
+    const records = chunk.records.filter((record) => isAddressedTo(partition.sharePartition.groupId, record));
+    partition.offer(
+      records.map((record) => toReadRecord(record, ordersByKey)),
+      partition.readOffset,
+      nowMs,
+    );
+    for (const record of records) if (partition.find(record.offset) !== undefined) this.#cache.add(record);
+  }
+
+  #finishMessage(data: FetchedData, nowMs: number): void {
+    const { partition } = this;
+    const bytesPerOffset = data.batches.length / Math.max(1, data.nextOffset - this.#messageOffset);
+    this.#messageOffset = data.nextOffset;
+    this.#chunks = undefined;
+    this.#fetched.shift();
+    partition.offer([], data.nextOffset, nowMs);
+    data.release();
+    partition.skipFinished(this.readsUncommitted ? data.highWatermark : data.lastStableOffset);
+    // A new subscription discards up to a window of data that is in flight, so a shorter run is cheaper to read.
+    if ((partition.readOffset - this.#subscription.nextOffset) * bytesPerOffset <= WINDOW_BYTES) return;
+    this.#subscription.close();
+    for (const skipped of this.#fetched.splice(0)) skipped.release();
+    this.#subscription = this.#subscribe();
   }
 }

@@ -1,7 +1,7 @@
 /** Converts log records into the forms that share groups use: records for consumers, and metadata for the shard. */
 import { murmur2, toPositive } from '@barnabas/client';
 import { DELIVER_AT_HEADER, consumedRecords } from '@barnabas/protocol';
-import type { v1 } from '@barnabas/protocol';
+import type { ConsumedChunk, v1 } from '@barnabas/protocol';
 import type { ReadRecord } from './core/index.js';
 
 /** The time from which a record must not be delivered: Unix milliseconds as text, as in DELIVER_AT_HEADER. */
@@ -23,15 +23,13 @@ export interface ReadRecordOptions {
   readonly until?: number;
 }
 
-/** Decodes the records in the requested offset range, in order. */
+/** Decodes the records in the requested offset range, in order and lazily, because batches may be compressed. */
 export function decodeBatches(
   { topic, partition, from, until = Infinity }: ReadRecordOptions,
   batches: Buffer,
-): v1.ConsumedRecord[] {
+): Generator<ConsumedChunk, void, undefined> {
   const wanted = { topic, partition, from, until };
-  return [...consumedRecords(wanted, batches, { checkCrcs: true, maxRecordBytes: MAX_RECORD_BYTES })].flatMap(
-    ({ records }) => records,
-  );
+  return consumedRecords(wanted, batches, { checkCrcs: true, maxRecordBytes: MAX_RECORD_BYTES });
 }
 
 export function isAddressedTo(groupId: string, { headers }: v1.ConsumedRecord): boolean {

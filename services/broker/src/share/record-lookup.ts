@@ -15,6 +15,8 @@ export interface LookupTarget {
   readonly partition: number;
 }
 
+type OnRecord = (record: v1.ConsumedRecord) => void;
+
 /** Offsets at least this far apart are read separately. */
 const MAX_OFFSET_GAP = 200;
 /** Runs of more offsets than this use full-size fetches. Shorter runs fetch one batch at a time. */
@@ -35,6 +37,13 @@ export class RecordLookup {
 
   /** Returns the records by offset. Missing ones have been deleted from the log. Rejects on a read error or `close`. */
   async find(target: LookupTarget, offsets: readonly number[]): Promise<Map<number, v1.ConsumedRecord>> {
+    const found = new Map<number, v1.ConsumedRecord>();
+    await this.visit(target, offsets, (record) => found.set(record.offset, record));
+    return found;
+  }
+
+  /** Like `find`, but passes on each record as it arrives, so that they need not all be in memory. */
+  async visit(target: LookupTarget, offsets: readonly number[], onRecord: OnRecord): Promise<void> {
     const sorted = [...offsets].sort((one, other) => one - other);
     const runs: number[][] = [];
     for (const offset of sorted) {
@@ -42,14 +51,12 @@ export class RecordLookup {
       if (run !== undefined && offset - (run.at(-1) as number) < MAX_OFFSET_GAP) run.push(offset);
       else runs.push([offset]);
     }
-    const found = new Map<number, v1.ConsumedRecord>();
     const readMore = async (): Promise<void> => {
       for (let run = runs.pop(); run !== undefined; run = runs.pop()) {
-        for (const record of await this.#run(target, run)) found.set(record.offset, record);
+        await this.#run(target, run, onRecord);
       }
     };
     await Promise.all(Array.from({ length: MAX_CONCURRENT_READS }, readMore));
-    return found;
   }
 
   close(error: Error): void {
@@ -57,11 +64,10 @@ export class RecordLookup {
     for (const reject of this.#waiting) reject(error);
   }
 
-  async #run(target: LookupTarget, offsets: readonly number[]): Promise<v1.ConsumedRecord[]> {
+  async #run(target: LookupTarget, offsets: readonly number[], onRecord: OnRecord): Promise<void> {
     const from = offsets[0] as number;
     const last = offsets.at(-1) as number;
     const wanted = new Set(offsets);
-    const results: v1.ConsumedRecord[] = [];
     const done = deferred<void>();
     this.#waiting.add(done.reject);
     let isRemoved = false;
@@ -73,8 +79,8 @@ export class RecordLookup {
         {
           onData: ({ batches, nextOffset, release }) => {
             const { topic, partition } = target;
-            for (const record of decodeBatches({ topic, partition, from, until: last + 1 }, batches)) {
-              if (wanted.delete(record.offset)) results.push(record);
+            for (const { records } of decodeBatches({ topic, partition, from, until: last + 1 }, batches)) {
+              for (const record of records) if (wanted.delete(record.offset)) onRecord(record);
             }
             release();
             if (nextOffset > last) done.resolve();
@@ -90,9 +96,8 @@ export class RecordLookup {
       await done.promise;
       // The log start may fall within the run, so try each offset separately.
       if (isRemoved && offsets.length > 1) {
-        return (await Promise.all(offsets.map((offset) => this.#run(target, [offset])))).flat();
+        await Promise.all([...wanted].map((offset) => this.#run(target, [offset], onRecord)));
       }
-      return results;
     } finally {
       this.#waiting.delete(done.reject);
       subscription?.close();

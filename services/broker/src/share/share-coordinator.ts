@@ -14,6 +14,7 @@ import type { ShareDefaults, TopicRetention } from './core/index.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { SHARE_RECORDS, ShareRunner } from './share-runner.js';
+import type { ReadAheadMemory } from './record-cache.js';
 
 export interface ShareCoordinatorOptions extends CoordinatorOptions {
   readonly defaults: ShareDefaults;
@@ -27,6 +28,8 @@ export interface ShareCoordinatorOptions extends CoordinatorOptions {
 }
 
 export class ShareCoordinator extends Coordinator<ShareRunner> {
+  readonly #readAheadMemory: ReadAheadMemory = { bytes: 0 };
+
   constructor(private readonly options: ShareCoordinatorOptions) {
     super(options, 'shareGroups');
     options.metrics.sample({
@@ -45,7 +48,7 @@ export class ShareCoordinator extends Coordinator<ShareRunner> {
     );
     if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isCancelled: location.isCancelled })))
       return undefined;
-    return new ShareRunner({ ...this.options, shard, log });
+    return new ShareRunner({ ...this.options, shard, log, readAheadMemory: this.#readAheadMemory });
   }
 
   protected recordLoadTime(): void {}

@@ -369,3 +369,34 @@ test('a share group appends a released record again if retention could delete it
   await consumer.acknowledge(1, ACCEPT);
   expect((await describeShareGroup()).partitions[1]).toMatchObject({ startOffset: 2, depth: 0 });
 });
+
+describe('large records', () => {
+  const COUNT = 40;
+  const VALUE = 'x'.repeat(500_000);
+  const readBytes = (): number => broker.metrics.total('barnabas_log_read_bytes_total');
+
+  test('a returning consumer gets a new record without a reread of those finished after a delayed one', async () => {
+    await send('tomorrow', { headers: { 'barnabas.delay.ms': '86400000' } });
+    for (let index = 0; index < COUNT; index++) await send(VALUE);
+    const first = new WireConsumer({}, { maxRecords: COUNT });
+    await first.got(COUNT);
+    for (let index = 0; index < COUNT; index++) await first.acknowledge(index, ACCEPT);
+    await first.close();
+    const before = readBytes();
+    await send('new');
+    expect(await new WireConsumer().got(1)).toEqual(['new/1']);
+    expect(readBytes() - before).toBeLessThan(before / 4);
+  });
+
+  test('records that wait for their key fill the cache without blocking other keys, and are all delivered', async () => {
+    for (let index = 0; index < COUNT; index++) await send(VALUE, { key: 'busy' });
+    await send('other', { key: 'other' });
+    const consumer = new WireConsumer();
+    expect((await consumer.got(2))[1]).toBe('other/1');
+    for (let index = 0; index <= COUNT; index++) {
+      await consumer.recorded.until(() => consumer.records.length > index);
+      await consumer.acknowledge(index, ACCEPT);
+    }
+    expect((await describeShareGroup()).partitions[0]).toMatchObject({ startOffset: COUNT + 1 });
+  });
+});

@@ -27,6 +27,7 @@ import type {
   Acknowledgement,
   Delivery,
   JoinRequest,
+  ReadRecord,
   ShareDecision,
   ShareGroup,
   ShareMember,
@@ -38,6 +39,7 @@ import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import { reportAbandoned } from './abandoned-records.js';
 import { PartitionReadAhead } from './partition-read-ahead.js';
+import type { ReadAheadMemory } from './record-cache.js';
 import { RecordLookup } from './record-lookup.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { toReadRecord } from './record-conversion.js';
@@ -54,6 +56,7 @@ export interface ShareRunnerOptions {
   readonly log: CoordinatorLog;
   readonly commitTimeoutMs: number;
   readonly router: ClusterRouter;
+  readonly readAheadMemory: ReadAheadMemory;
   readonly sendDeadLetter: SendDeadLetter;
   readonly image: () => MetadataImage;
   readonly clock: Clock;
@@ -290,6 +293,7 @@ export class ShareRunner implements Runner {
     if (topic === undefined) return;
     const readAhead = new PartitionReadAhead(topic, partition, {
       router: this.options.router,
+      memory: this.options.readAheadMemory,
       readsUncommitted: this.shard.group(partition.sharePartition.groupId)?.settings.readsUncommitted ?? false,
       onData: () => this.#scheduleDispatch(),
       onError: (error) => this.#readingFailed(readAhead, error),
@@ -438,6 +442,8 @@ export class ShareRunner implements Runner {
     }
     this.#isBusy = acquired > this.#consumers.size * BUSY_RECORDS_PER_CONSUMER;
     for (const groupId of groupIds) this.#dispatch(groupId);
+    // Consumers may have taken all that was read ahead, and have capacity for more.
+    if ([...this.#readings.values()].some(({ canFeed }) => canFeed)) this.#scheduleDispatch();
     this.#arm();
   }
 
@@ -541,12 +547,7 @@ export class ShareRunner implements Runner {
     if (partition.firstUnpreparedMs - PREPARE_MS > now.wallMs) return;
     const offsets = partition.prepare(now.wallMs + PREPARE_FOR_MS);
     if (offsets.length === 0) return;
-    this.#lookup.find(this.#lookupTarget(partition), offsets).then(
-      (found) => {
-        for (const record of found.values()) reading.keep(record);
-      },
-      () => undefined,
-    );
+    this.#lookup.visit(this.#lookupTarget(partition), offsets, (record) => reading.keep(record)).catch(() => undefined);
   }
 
   /** Makes due records ready. */
@@ -554,20 +555,23 @@ export class ShareRunner implements Runner {
     const { partition } = reading;
     const offsets = partition.takeDue(now.wallMs, MAX_DUE_PER_READ);
     const kept = offsets.flatMap((offset) => reading.take(offset) ?? []);
-    if (kept.length > 0)
-      this.#offerDue(
-        reading,
-        kept,
+    if (kept.length > 0) {
+      partition.offerDue(
+        kept.map((record) => this.#keepDue(reading, record)),
         kept.map(({ offset }) => offset),
+        now.wallMs,
       );
+    }
     if (kept.length === offsets.length) return;
     const isKept = new Set(kept.map(({ offset }) => offset));
     const missing = offsets.filter((offset) => !isKept.has(offset));
     const { readOffset } = partition;
-    this.#lookup.find(this.#lookupTarget(partition), missing).then(
-      (found) => {
+    const found: ReadRecord[] = [];
+    const onRecord = (record: v1.ConsumedRecord): void => void found.push(this.#keepDue(reading, record));
+    this.#lookup.visit(this.#lookupTarget(partition), missing, onRecord).then(
+      () => {
         // The partition may have been closed and restarted from its start offset in the meantime.
-        if (partition.readOffset >= readOffset) this.#offerDue(reading, [...found.values()], missing);
+        if (partition.readOffset >= readOffset) partition.offerDue(found, missing, this.options.clock.now());
         this.#scheduleDispatch();
       },
       () => {
@@ -577,12 +581,9 @@ export class ShareRunner implements Runner {
     );
   }
 
-  #offerDue(reading: PartitionReadAhead, records: readonly v1.ConsumedRecord[], requested: readonly number[]): void {
-    const { partition } = reading;
-    const ordersByKey = this.#ordersByKey(partition.sharePartition.groupId);
-    const due = records.map((record) => toReadRecord(record, ordersByKey));
-    partition.offerDue(due, requested, nowOf(this.options.clock).wallMs);
-    for (const record of records) reading.keep(record);
+  #keepDue(reading: PartitionReadAhead, record: v1.ConsumedRecord): ReadRecord {
+    reading.keep(record);
+    return toReadRecord(record, this.#ordersByKey(reading.partition.sharePartition.groupId));
   }
 
   #ordersByKey(groupId: string): boolean {

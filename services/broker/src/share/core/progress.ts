@@ -7,6 +7,7 @@
  * The state changes by replaying records, which ProgressEdit produces.
  */
 import type { internal, v1 } from '@barnabas/protocol';
+import { OffsetRanges } from './offset-ranges.js';
 import type { SharePartitionId, ShareRecord } from './record.js';
 
 export const PAGE_RECORDS = 256;
@@ -39,13 +40,20 @@ export class Progress {
   /** -1 until known. */
   #startOffset = -1;
   readonly #pages = new Map<number, Page>();
+  /** Whole pages without records. A log can skip billions of offsets. */
+  readonly #gaps = new OffsetRanges();
 
   get startOffset(): number {
     return this.#startOffset;
   }
 
   isFinished(offset: number): boolean {
-    return offset < this.#startOffset || isSet(this.#pages.get(pageOf(offset)), offset);
+    return offset < this.#startOffset || isSet(this.#pages.get(pageOf(offset)), offset) || this.#gaps.has(offset);
+  }
+
+  /** The first offset from this one on that is not finished. */
+  nextUnfinished(offset: number): number {
+    return nextUnfinished(Math.max(offset, this.#startOffset), this.#gaps, (number) => this.#pages.get(number));
   }
 
   tried(offset: number): DeliveryState | undefined {
@@ -54,9 +62,9 @@ export class Progress {
 
   /** Number of finished records after the start offset. */
   get finishedAhead(): number {
-    let count = 0;
+    let count = this.#gaps.countFrom(this.#startOffset);
     for (const [number, { finished }] of this.#pages) {
-      if ((number + 1) * PAGE_RECORDS <= this.#startOffset) continue;
+      if ((number + 1) * PAGE_RECORDS <= this.#startOffset || this.#gaps.has(number * PAGE_RECORDS)) continue;
       const from = Math.max(0, this.#startOffset - number * PAGE_RECORDS);
       for (let index = from; index < PAGE_RECORDS; index++) if (hasBit(finished, index)) count += 1;
     }
@@ -65,7 +73,7 @@ export class Progress {
 
   /** The offset after the last record that is finished. */
   get finishedTo(): number {
-    let end = this.#startOffset;
+    let end = Math.max(this.#startOffset, this.#gaps.endOffset);
     for (const [number, { finished }] of this.#pages) {
       let index = PAGE_RECORDS;
       while (index > 0 && !hasBit(finished, index - 1)) index -= 1;
@@ -87,6 +95,12 @@ export class Progress {
   /** Marks offsets that hold no record for consumers as finished. Not persisted, because rereading finds them again. */
   skip(from: number, until: number): void {
     for (let offset = Math.max(from, this.#startOffset); offset < until; offset++) {
+      if (offset % PAGE_RECORDS === 0 && until - offset >= PAGE_RECORDS) {
+        const gapEnd = pageOf(until) * PAGE_RECORDS;
+        this.#gaps.add(offset, gapEnd);
+        offset = gapEnd - 1;
+        continue;
+      }
       const page = this.#pages.get(pageOf(offset)) ?? newPage();
       this.#pages.set(pageOf(offset), page);
       setBit(page.finished, offset % PAGE_RECORDS);
@@ -96,6 +110,7 @@ export class Progress {
   replayStart(value: internal.SharePartitionValue | undefined): void {
     const before = this.#startOffset;
     this.#startOffset = value?.startOffset ?? -1;
+    this.#gaps.dropBelow(value?.startOffset ?? Infinity);
     // Drop unpersisted pages, which may describe records that the log has lost.
     if (value === undefined)
       for (const [number, { isStored }] of this.#pages) if (!isStored) this.#pages.delete(number);
@@ -141,7 +156,7 @@ export class Progress {
   }
 
   edit(sharePartition: SharePartitionId): ProgressEdit {
-    return new ProgressEdit(sharePartition, this.#startOffset, this.#pages);
+    return new ProgressEdit(sharePartition, this.#startOffset, this.#pages, this.#gaps);
   }
 }
 
@@ -153,6 +168,7 @@ export class ProgressEdit {
     private readonly sharePartition: SharePartitionId,
     private readonly startOffset: number,
     private readonly pages: ReadonlyMap<number, Page>,
+    private readonly gaps: OffsetRanges,
   ) {}
 
   finish(offset: number): void {
@@ -185,9 +201,7 @@ export class ProgressEdit {
   }
 
   #newStart(): number {
-    let offset = this.startOffset;
-    while (isSet(this.#edited.get(pageOf(offset)) ?? this.pages.get(pageOf(offset)), offset)) offset += 1;
-    return offset;
+    return nextUnfinished(this.startOffset, this.gaps, (number) => this.#edited.get(number) ?? this.pages.get(number));
   }
 
   #page(offset: number): Page {
@@ -200,6 +214,15 @@ export class ProgressEdit {
       this.#edited.set(number, page);
     }
     return page;
+  }
+}
+
+function nextUnfinished(from: number, gaps: OffsetRanges, pageAt: (number: number) => Page | undefined): number {
+  for (let offset = gaps.nextOutside(from); ; offset = gaps.nextOutside(offset)) {
+    const page = pageAt(pageOf(offset));
+    do {
+      if (!isSet(page, offset)) return offset;
+    } while (++offset % PAGE_RECORDS !== 0);
   }
 }
 

@@ -189,6 +189,12 @@ export class SharePartition {
     this.#readOffset = Math.max(this.#readOffset, nextOffset);
   }
 
+  /** Advances the read offset past finished records, but not beyond `maxOffset`. */
+  skipFinished(maxOffset: number): void {
+    if (this.#readOffset < 0 || this.#readOffset >= maxOffset) return;
+    this.#readOffset = Math.min(maxOffset, this.progress.nextUnfinished(this.#readOffset));
+  }
+
   /** Adds due records that were reread. Offsets in `requested` without a record have been deleted from the log. */
   offerDue(records: Iterable<ReadRecord>, requested: readonly number[], nowMs: number): void {
     const missing = new Set(requested);
