@@ -7,7 +7,7 @@ import { deletedName, directoryName, parseDirectoryName } from './directories/lo
 import { LeaderEpochs } from './log-state.js';
 import { decodeSegmentEnd, encodeSegmentEnd } from './segments/segment-end.js';
 import type { SegmentEnd } from './segments/segment-end.js';
-import { TailCache } from './read/tail-cache.js';
+import { BATCH_OVERHEAD_BYTES, TailCache } from './read/tail-cache.js';
 import { batchOf, ORDERS, TOPIC_ID, valuesOf } from './test-support.js';
 import { searchFrom, TimeIndex } from './segments/segments.js';
 
@@ -181,7 +181,7 @@ describe('the tail cache', () => {
   it('the tail cache never evicts unwritten batches, evicts the oldest first, and tracks its size', () => {
     const random = new SeededRandom(5);
     for (let run = 0; run < 50; run++) {
-      const cache = new TailCache(1000);
+      const cache = new TailCache(3000);
       const tails = [cache.newTail(), cache.newTail(), cache.newTail()].map((tail) => ({ tail, end: 0, written: 0 }));
       for (let step = 0; step < 100; step++) {
         const one = tails[random.below(3)];
@@ -204,11 +204,12 @@ describe('the tail cache', () => {
           const all = { offset: start, maxBytes: 1e9, maxOffset: end, minOneBatch: true };
           const found = tail.read(all)?.batches ?? [];
           expect(found).toHaveLength(end - start);
-          held += found.reduce((sum, bytes) => sum + bytes.length, 0);
+          held += found.reduce((sum, bytes) => sum + bytes.length + BATCH_OVERHEAD_BYTES, 0);
         }
         expect(cache.bytes).toBe(held);
-        const unwritten = tails.reduce((sum, { end, written }) => sum + (end - written) * 170, 0);
-        expect(cache.bytes).toBeLessThanOrEqual(1000 + unwritten + 170);
+        const largest = 170 + BATCH_OVERHEAD_BYTES;
+        const unwritten = tails.reduce((sum, { end, written }) => sum + (end - written) * largest, 0);
+        expect(cache.bytes).toBeLessThanOrEqual(3000 + unwritten + largest);
       }
     }
   });
@@ -227,6 +228,31 @@ describe('the tail cache', () => {
     expect(fast.startOffset).toBe(0);
     fast.written(20, true);
     expect([slow.startOffset, fast.startOffset]).toEqual([0, 16]);
+  });
+
+  it('the tail cache counts the whole buffer of large batches once, until the last of them is dropped', () => {
+    const cache = new TailCache(2 ** 26);
+    const batch = batchOf(['v'.repeat(10_000)]);
+    const request = Buffer.alloc(1_000_000, batch);
+    const tails = [cache.newTail(), cache.newTail()];
+    for (const tail of tails) tail.append({ header: readBatchHeader(batch), bytes: request.subarray(0, batch.length) });
+    for (const [index, tail] of tails.entries()) {
+      expect(cache.bytes).toBe(request.length + (2 - index) * BATCH_OVERHEAD_BYTES);
+      tail.forget();
+    }
+    expect(cache.bytes).toBe(0);
+  });
+
+  it('the tail cache evicts a small batch once a cache full of later ones has passed through the slabs', () => {
+    const cache = new TailCache(10_000);
+    const [quiet, busy] = [cache.newTail(), cache.newTail()];
+    const bytes = batchOf(['v'.repeat(4_000)]);
+    for (const tail of [quiet, busy, busy]) {
+      tail.append({ header: readBatchHeader(bytes), bytes });
+      tail.written(1, true);
+      busy.forget();
+    }
+    expect(quiet.startOffset).toBeUndefined();
   });
 
   it('the tail cache returns a cached batch unchanged', () => {

@@ -124,7 +124,7 @@ class ModelRun {
   }
 
   static async begin(config: Partial<LogConfig>, options: WorldOptions = {}): Promise<ModelRun> {
-    const limits = { tailCacheBytes: 400, maxWriteBytes: 300, ...options.limits };
+    const limits = { tailCacheBytes: 1200, maxWriteBytes: 300, ...options.limits };
     const world = new World({ ...options, limits });
     return new ModelRun(world, await world.open(config), config);
   }

@@ -39,14 +39,28 @@ describe('appending as leader', () => {
     const log = await world.open();
     const follower = await world.open({}, { topic: 'copy', topicId: 'B'.repeat(22), partition: 0 });
     const read = { offset: 0, maxBytes: 1e6, maxOffset: 1, minOneBatch: true };
-    const batch = batchOf(['precious']);
+    const value = 'precious'.repeat(2_000);
+    const batch = batchOf([value]);
     await log.appendAsLeader(batch, { leaderEpoch: 3, now: world.time.now(), ownsBuffer: true }).stable;
     const { batches } = await log.read(read);
     expect(batches[0]?.buffer).toBe(batch.buffer);
     expect(readBatchHeader(batch)).toMatchObject({ partitionLeaderEpoch: 3 });
     await follower.appendAsFollower(batch, { ownsBuffer: true }).stable;
-    expect(await readAll(follower)).toEqual(['precious']);
+    expect(await readAll(follower)).toEqual([value]);
   });
+
+  it.each([[['small']], [['x'.repeat(10_000), 'small']]])(
+    'a small cached batch does not keep its request alive (%#)',
+    async (values) => {
+      const log = await world.open();
+      const batches = Buffer.concat(values.map((value) => batchOf([value])));
+      const request = Buffer.alloc(100_000, batches).subarray(0, batches.length);
+      await log.appendAsLeader(request, { leaderEpoch: 0, now: world.time.now(), ownsBuffer: true }).stable;
+      const read = await log.read({ offset: 0, maxBytes: 1e6, maxOffset: values.length, minOneBatch: true });
+      expect(valuesOf(read.batches)).toEqual(values);
+      expect(read.batches.at(-1)?.buffer === request.buffer).toBe(false);
+    },
+  );
 
   it('a leader append leaves the buffer unmodified when it rejects an append with ownsBuffer', async () => {
     const log = await world.open({ maxMessageBytes: 1000 });

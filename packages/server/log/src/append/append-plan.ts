@@ -4,7 +4,7 @@
  *
  * This is the only place that checks CRC and structure, max.message.bytes, the batch types that a producer may send,
  * the records in them, timestamps, sequence numbers and producer epochs, append conditions, and the contiguity of a leader's batches.
- * Batches are copied at most once, into the buffer that is patched, stored and cached.
+ * Large batches are copied at most once, into the buffer that is patched, stored and cached.
  */
 import { assert } from '@barnabas/common';
 import {
@@ -23,7 +23,7 @@ import {
   validateProducerBatch,
 } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
-import { BatchMemory } from '../read/batch-memory.js';
+import { BatchMemory, MAX_SHARED_BYTES } from '../read/batch-memory.js';
 import { conformBatches, isStampedDelayed, stampDelayed } from './reencode-batches.js';
 import { checkCondition } from '../key-index/append-condition.js';
 import type { ConditionView } from '../key-index/append-condition.js';
@@ -82,7 +82,7 @@ export function planLeaderAppend(
   if (options.condition !== undefined) checkCondition(options.condition, view());
   const logAppendTime = isAppendTime ? options.now : -1;
   // Re-encoded batches are in a new buffer that only this log references, so they need no copy either.
-  const stored = options.ownsBuffer === true || conforming !== batches ? conforming : leaderMemory.copyOf(conforming);
+  const stored = leaderBuffer(conforming, options.ownsBuffer === true || conforming !== batches);
   const assigned = assignOffsets(headers, stored, state.logEndOffset, options.leaderEpoch, logAppendTime);
   return { kind: 'append', batches: assigned, logAppendTime };
 }
@@ -100,8 +100,13 @@ function planMirrorAppend(
     if (baseOffset !== expected) throw unexpectedOffset('mirrored', baseOffset, expected);
     expected = lastOffset + 1;
   }
-  const stored = ownsBuffer || batches !== given ? batches : leaderMemory.copyOf(batches);
+  const stored = leaderBuffer(batches, ownsBuffer || batches !== given);
   return { kind: 'append', batches: assignOffsets(headers, stored, logEndOffset, leaderEpoch, -1), logAppendTime: -1 };
+}
+
+/** Small batches are always copied: they stay in the cache for long, and would keep a much larger buffer alive. */
+function leaderBuffer(batches: Buffer, isOwned: boolean): Buffer {
+  return isOwned && batches.length > MAX_SHARED_BYTES ? batches : leaderMemory.copyOf(batches);
 }
 
 function unexpectedOffset(kind: string, baseOffset: number, logEndOffset: number): BarnabasError {
@@ -340,7 +345,9 @@ function assignOffsets(
     baseOffset = patched.lastOffset + 1;
     return patched;
   });
-  return slicesOf(stored, final);
+  const slices = slicesOf(stored, final);
+  if (slices.length === 1 || stored.length <= MAX_SHARED_BYTES) return slices;
+  return slices.map(({ header, bytes }) => ({ header, bytes: leaderBuffer(bytes, true) }));
 }
 
 function patchedHeader(

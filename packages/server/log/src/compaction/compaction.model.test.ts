@@ -94,7 +94,7 @@ class ModelRun {
     },
   ) {
     const { journalBytes, minValueFileBytes } = config;
-    this.world = new World({ limits: { tailCacheBytes: 300, maxWriteBytes: 300, journalBytes, minValueFileBytes } });
+    this.world = new World({ limits: { tailCacheBytes: 900, maxWriteBytes: 300, journalBytes, minValueFileBytes } });
     this.keys = new KeyMap(24 * config.mapKeys);
   }
 

@@ -6,8 +6,8 @@
  * order in which they were copied. Followers drop theirs sooner than leaders, so each has its own BatchMemory.
  */
 const SLAB_BYTES = 64 * 1024;
-/** The tail cache keeps larger batches for a shorter time. */
-const MAX_SHARED_BYTES = 8 * 1024;
+/** The tail cache keeps larger batches for a shorter time, and counts the whole buffer that they are in. */
+export const MAX_SHARED_BYTES = 8 * 1024;
 
 export class BatchMemory {
   #slab = Buffer.alloc(0);

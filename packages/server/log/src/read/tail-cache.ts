@@ -9,22 +9,33 @@
  * arrive so fast that buffers retained any longer outlive V8's young generation. V8 then runs a full collection after
  * every 64 MiB, which costs a fifth of a broker's CPU time.
  *
- * Invariants: a log's cached batches, if any, are contiguous and end at its log end offset, and `bytes` is the sum of
- * their sizes.
+ * Invariants: a log's cached batches, if any, are contiguous and end at its log end offset, and `bytes` is the memory
+ * that they keep alive: their objects, the bytes of small batches (batch-memory.ts), and the whole buffers of large ones.
  */
 import { assert, firstNotBefore } from '@barnabas/common';
 import type { PlannedBatch } from '../append/append-plan.js';
 import type { ReadRequest, ReadResult } from '../types.js';
+import { MAX_SHARED_BYTES } from './batch-memory.js';
 
-const LARGE_BATCH_BYTES = 8 * 1024;
+const LARGE_BATCH_BYTES = MAX_SHARED_BYTES;
+/** The heap memory of a CachedBatch and its Buffer. */
+export const BATCH_OVERHEAD_BYTES = 200;
 const MAX_LARGE_BYTES = 4 * 1024 * 1024;
 const RECENT_BATCHES = 4;
+
+/** The buffer of large batches that were appended one after another, usually those of one request. */
+interface Backing {
+  readonly buffer: ArrayBufferLike;
+  batches: number;
+}
 
 interface CachedBatch {
   readonly baseOffset: number;
   readonly endOffset: number;
   readonly bytes: Buffer;
   readonly size: number;
+  /** Undefined for a small batch. */
+  readonly backing: Backing | undefined;
   readonly tail: LogTail;
   /** The batch's position in write order, or -1 if it is not yet on disk. */
   number: number;
@@ -81,18 +92,43 @@ export class TailCache {
 class CacheSpace {
   readonly #small = new WrittenBatches();
   readonly #large = new WrittenBatches();
+  /** Advances by the size of a small batch, and by 1 for a large one. */
   #written = 0;
+  #newestBacking: Backing | undefined;
   bytes = 0;
 
   constructor(private readonly maxBytes: number) {}
 
+  /** Counts the memory of a new batch. */
+  added(bytes: Buffer): Backing | undefined {
+    this.bytes += BATCH_OVERHEAD_BYTES;
+    if (bytes.length <= LARGE_BATCH_BYTES) {
+      this.bytes += bytes.length;
+      return undefined;
+    }
+    const { buffer } = bytes;
+    if (this.#newestBacking?.buffer !== buffer) {
+      this.#newestBacking = { buffer, batches: 0 };
+      this.bytes += buffer.byteLength;
+    }
+    this.#newestBacking.batches += 1;
+    return this.#newestBacking;
+  }
+
   written(batch: CachedBatch): void {
-    batch.number = this.#written++;
+    batch.number = this.#written;
+    this.#written += batch.backing === undefined ? batch.size : 1;
     this.#listOf(batch).add(batch);
   }
 
   removed(batch: CachedBatch): void {
-    this.bytes -= batch.size;
+    const { backing } = batch;
+    this.bytes -= BATCH_OVERHEAD_BYTES;
+    if (backing === undefined) this.bytes -= batch.size;
+    else if (--backing.batches === 0) {
+      this.bytes -= backing.buffer.byteLength;
+      if (this.#newestBacking === backing) this.#newestBacking = undefined;
+    }
     if (batch.number >= 0) this.#listOf(batch).delete(batch);
   }
 
@@ -109,6 +145,8 @@ class CacheSpace {
     const small = this.#small.oldest;
     const large = this.#large.oldest;
     if (this.#large.bytes > MAX_LARGE_BYTES) return large;
+    // A small batch keeps its slab alive, even if the others in it were dropped early together with a large batch.
+    if (small !== undefined && this.#written - small.number > this.maxBytes) return small;
     if (this.bytes <= this.maxBytes) return undefined;
     return large === undefined || (small !== undefined && small.number < large.number) ? small : large;
   }
@@ -145,13 +183,13 @@ export class LogTail {
       endOffset,
       bytes,
       size,
+      backing: this.space.added(bytes),
       tail: this,
       number: -1,
       older: undefined,
       newer: undefined,
     });
     this.#endOffset = endOffset;
-    this.space.bytes += size;
   }
 
   /**
@@ -162,7 +200,7 @@ export class LogTail {
     for (; this.#firstUnwritten < this.#batches.length; this.#firstUnwritten++) {
       const batch = this.#batches[this.#firstUnwritten];
       if (batch === undefined || batch.endOffset > endOffset) break;
-      this.space.written(batch);
+      if (keep) this.space.written(batch);
     }
     if (!keep) this.dropBelow(endOffset);
     this.space.trim();

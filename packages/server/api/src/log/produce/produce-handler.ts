@@ -250,7 +250,7 @@ function writePayload(
 
 /**
  * Whether the batches make up most of the buffer that they keep alive. The entries of a request arrive in one buffer,
- * and leave the log's cache at about the same time.
+ * all of which counts toward the log's cache while it holds one of their large batches.
  */
 function fillsItsBuffer({ entries }: v1.ProduceRequest): boolean {
   const payload = entries[0]?.payload;
