@@ -57,6 +57,7 @@ import type {
   AppendResult,
   CopySource,
   EpochEndOffset,
+  FollowerAppendOptions,
   LeaderAppendOptions,
   LeaderAppendResult,
   LogLimits,
@@ -442,10 +443,21 @@ export class StoredPartitionLog implements PartitionLog {
     this.#compaction.truncating(this.logEndOffset).catch((error: unknown) => this.#health.handleFailure(error));
   }
 
-  appendAsFollower(batches: Buffer, { ownsBuffer = false }: { readonly ownsBuffer?: boolean } = {}): AppendResult {
+  appendAsFollower(
+    batches: Buffer,
+    { ownsBuffer = false, expiredRequestsEndOffset }: FollowerAppendOptions = {},
+  ): AppendResult {
     this.#health.checkUsable();
     const planned = planFollowerAppend(this.#state, batches, ownsBuffer);
-    return this.#append(planned, this.environment.clock.now(), false);
+    const result = this.#append(planned, this.environment.clock.now(), false);
+    if (expiredRequestsEndOffset !== undefined) {
+      for (const { header } of planned) this.#state.producers.expireRequest(header, expiredRequestsEndOffset);
+    }
+    return result;
+  }
+
+  expiredRequestsEndOffset(): number {
+    return this.#state.producers.expiredRequestsEndOffset(this.logEndOffset);
   }
 
   whenDrained(): Promise<void> {

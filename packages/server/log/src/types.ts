@@ -73,6 +73,11 @@ export interface LeaderAppendOptions {
   readonly budget?: BatchBudget | undefined;
 }
 
+export interface FollowerAppendOptions extends Pick<LeaderAppendOptions, 'ownsBuffer'> {
+  /** The leader's `expiredRequestsEndOffset`. Request ids below it are not tracked. */
+  readonly expiredRequestsEndOffset?: number | undefined;
+}
+
 export interface AppendResult {
   readonly baseOffset: number;
   readonly lastOffset: number;
@@ -164,6 +169,8 @@ export interface PartitionLog extends TopicPartition {
   openTransactions(): readonly OpenTransaction[];
   /** The idempotent and transactional producers in the log's producer state. */
   producers(): readonly ProducerDescription[];
+  /** An offset below which all request ids have expired. */
+  expiredRequestsEndOffset(): number;
 
   /** Sets new flush, size, time and retention settings, which apply from the next append. */
   configure(config: LogConfig): void;
@@ -176,7 +183,7 @@ export interface PartitionLog extends TopicPartition {
   /**
    * Appends a leader's batches unchanged. They must start at the log end. Copies the buffer unless `ownsBuffer` is set.
    */
-  appendAsFollower(batches: Buffer, options?: Pick<LeaderAppendOptions, 'ownsBuffer'>): AppendResult;
+  appendAsFollower(batches: Buffer, options?: FollowerAppendOptions): AppendResult;
 
   /** Bytes appended and not yet stable. */
   readonly unstableBytes: number;

@@ -243,12 +243,15 @@ export class BatchSender implements Throttled {
     const { metrics, throttle } = this.options;
     throttle.sent(served.partition, this.followerId, bytes);
     metrics.replicatedOut(bytes);
+    const expiredTo = served.log?.expiredRequestsEndOffset() ?? 0;
+    const expiredRequestsEndOffset = served.position < expiredTo ? expiredTo : undefined;
     served.position = result.nextOffset;
     served.state = 'waiting';
     served.isMarked = false;
     const { handle } = served;
     const batches = concatBatches(result.batches);
-    this.sendGate.send(response({ $case: 'batches', batches: { handle, batches, mark: markToProto(0, served.mark) } }));
+    const mark = markToProto(0, served.mark);
+    this.sendGate.send(response({ $case: 'batches', batches: { handle, batches, mark, expiredRequestsEndOffset } }));
     // Requeue at the back for fairness.
     if (served.position < served.partition.logEndOffset) this.#queue(served);
   }

@@ -181,7 +181,7 @@ export class FollowerLink implements ConnectionUser {
     }
   }
 
-  #batches({ handle, batches, mark }: internal.ReplicatedBatches): void {
+  #batches({ handle, batches, mark, expiredRequestsEndOffset }: internal.ReplicatedBatches): void {
     const requested = this.#requested.get(handle);
     const bytes = batches.length;
     const throttled = requested?.throttled === true;
@@ -189,9 +189,9 @@ export class FollowerLink implements ConnectionUser {
     const release = (): void => {
       if (this.#connection.session === session) this.#release(bytes, throttled);
     };
+    const data = { bytes: batches, expiredRequestsEndOffset, taken: false, release };
     if (requested === undefined) release();
-    else
-      this.options.driver.batches(requested.partition, handle, { bytes: batches, taken: false, release }, markOf(mark));
+    else this.options.driver.batches(requested.partition, handle, data, markOf(mark));
   }
 
   // --- credit and acknowledgements ---

@@ -73,7 +73,7 @@ export class ReplicaAppends {
     }
     let result;
     try {
-      result = log.appendAsFollower(data.bytes as Buffer);
+      result = log.appendAsFollower(data.bytes as Buffer, { expiredRequestsEndOffset: data.expiredRequestsEndOffset });
     } catch (caught) {
       if (caught instanceof InvariantError) throw caught;
       const error = toBarnabasError(caught);

@@ -21,6 +21,8 @@ export interface ReplicationPort {
 /** Batches received from a leader. Call `release` once they are no longer held in memory. */
 export interface InboundBatches {
   readonly bytes: Uint8Array;
+  /** See ReplicatedBatches. */
+  readonly expiredRequestsEndOffset?: number | undefined;
   /** The log has accepted the batches, and `release` will be called later. */
   taken: boolean;
   release(): void;

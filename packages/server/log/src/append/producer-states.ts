@@ -60,6 +60,8 @@ export class ProducerStates {
   readonly #entries = new Map<number, ProducerEntry>();
   /** Each producer's entry as of its last transaction with batches in this log. Segment ends do not store it. */
   readonly #ended = new Map<number, ProducerEntry>();
+  /** Caches `expiredRequestsEndOffset`. Appends cannot lower it. */
+  #expiredRequestsEndOffset: number | undefined;
 
   constructor(entries: Iterable<ProducerEntry> = [], ended: Iterable<ProducerEntry> = []) {
     for (const entry of ended) this.#ended.set(entry.producerId, entry);
@@ -107,7 +109,30 @@ export class ProducerStates {
       if (now - entry.lastSeenMs < retentionMs || transactions?.isOpen(producerId) === true) continue;
       this.#entries.delete(producerId);
       this.#ended.delete(producerId);
+      this.#expiredRequestsEndOffset = undefined;
     }
+  }
+
+  /** An offset below which no batch of a request id is remembered. */
+  expiredRequestsEndOffset(logEndOffset: number): number {
+    if (this.#expiredRequestsEndOffset !== undefined) return this.#expiredRequestsEndOffset;
+    let offset = logEndOffset;
+    for (const { producerId, batches } of this.#entries.values()) {
+      if (isRequestProducer(producerId)) offset = Math.min(offset, batches[0]?.baseOffset ?? offset);
+    }
+    return (this.#expiredRequestsEndOffset = offset);
+  }
+
+  /**
+   * Expires a request id whose batches all lie below the leader's `expiredRequestsEndOffset`. A replica that catches up
+   * cannot tell their age itself, because clients choose the timestamps.
+   */
+  expireRequest({ producerId, isTransactional }: BatchHeader, endOffset: number): void {
+    if (!isRequestProducer(producerId) || isTransactional) return;
+    const last = this.#entries.get(producerId)?.batches.at(-1);
+    if (last === undefined || last.lastOffset >= endOffset) return;
+    this.#entries.delete(producerId);
+    this.#expiredRequestsEndOffset = undefined;
   }
 
   /** Returns a checker that validates the batches of one append in order, without changing this state. */

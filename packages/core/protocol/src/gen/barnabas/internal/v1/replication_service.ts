@@ -228,7 +228,14 @@ export interface ReplicatedBatches {
   /** Whole record batches as the leader stores them; the first begins where the last message ended. */
   batches: Buffer;
   /** The leader's offsets. */
-  mark: LeaderMark | undefined;
+  mark:
+    | LeaderMark
+    | undefined;
+  /**
+   * The request ids of batches below this offset have expired at the leader, so the follower need not track them.
+   * Absent if that concerns none of these batches, and in earlier releases.
+   */
+  expiredRequestsEndOffset?: number | undefined;
 }
 
 /** The leader's offsets, sent when there are no batches to carry them. */
@@ -1656,7 +1663,7 @@ export const RestartPosition = {
 };
 
 function createBaseReplicatedBatches(): ReplicatedBatches {
-  return { handle: 0, batches: Buffer.alloc(0), mark: undefined };
+  return { handle: 0, batches: Buffer.alloc(0), mark: undefined, expiredRequestsEndOffset: undefined };
 }
 
 export const ReplicatedBatches = {
@@ -1669,6 +1676,9 @@ export const ReplicatedBatches = {
     }
     if (message.mark !== undefined) {
       LeaderMark.encode(message.mark, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.expiredRequestsEndOffset !== undefined) {
+      writer.uint32(32).int64(message.expiredRequestsEndOffset);
     }
     return writer;
   },
@@ -1701,6 +1711,13 @@ export const ReplicatedBatches = {
 
           message.mark = LeaderMark.decode(reader, reader.uint32());
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.expiredRequestsEndOffset = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1720,6 +1737,7 @@ export const ReplicatedBatches = {
     message.mark = (object.mark !== undefined && object.mark !== null)
       ? LeaderMark.fromPartial(object.mark)
       : undefined;
+    message.expiredRequestsEndOffset = object.expiredRequestsEndOffset ?? undefined;
     return message;
   },
 };
