@@ -6,7 +6,7 @@ import { nameOf } from '../planning/memory-groups.js';
 export const tooLarge = (bytes: number): BarnabasError =>
   new BarnabasError(
     'POLICY_VIOLATION',
-    `The query exceeds the memory limit of ${Math.round(bytes / 1024 / 1024)} MiB (barnabas.sql.query.max.bytes). Use CREATE TABLE … AS, which stores its state on disk.`,
+    `The query exceeds the memory limit of ${Math.round(bytes / 1024 / 1024)} MiB (sql.query.max.bytes). Use CREATE TABLE … AS, which stores its state on disk.`,
   );
 
 export class Memory {

@@ -191,7 +191,7 @@ test('the sql command streams a result that is larger than the memory buffer of 
   await Promise.all(sent);
   const sql = 'SELECT n, line FROM secret WHERE n IS NOT NULL';
   expect((await rowsOf(admin, sql)).length).toBe(30);
-  await expect(rowsOf(admin, `${sql} ORDER BY n`)).rejects.toThrow('barnabas.sql.query.max.bytes');
+  await expect(rowsOf(admin, `${sql} ORDER BY n`)).rejects.toThrow('sql.query.max.bytes');
 });
 
 test('SQL writes records with registered schemas that are derived from the column types', async () => {
