@@ -340,7 +340,7 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   summary(): LogSummary {
-    const { logStartOffset, logEndOffset, highWatermark, losses } = this;
+    const { logStartOffset, logEndOffset, highWatermark } = this;
     const epochs = [...this.#state.epochs.starts];
     const undecidedFromOffset = this.#state.transactions.open[0]?.firstOffset ?? -1;
     return {
@@ -349,7 +349,6 @@ export class StoredPartitionLog implements PartitionLog {
       highWatermark,
       gaps: [],
       epochs,
-      losses,
       isEndKnown: true,
       undecidedFromOffset,
     };

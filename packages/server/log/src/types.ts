@@ -374,7 +374,6 @@ export interface LogSummary {
   /** The offsets whose records are lost, in order. */
   readonly gaps: readonly OffsetRange[];
   readonly epochs: readonly EpochStart[];
-  readonly losses: readonly AcceptedLoss[];
   /** False if the log may once have had records after `logEndOffset`. */
   readonly isEndKnown: boolean;
   /** The start of the first transaction whose outcome the log does not show, or -1. */

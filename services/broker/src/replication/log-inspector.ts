@@ -72,11 +72,11 @@ export class LogInspector {
   async #read(partition: ReplicaPartition): Promise<internal.InspectedLog> {
     const { driver, logger, onFault } = this.options;
     try {
-      const { gaps, epochs, losses, ...offsets } = await driver.inspectLog(partition);
+      const { gaps, epochs, ...offsets } = await driver.inspectLog(partition);
       const { log, lost } = partition;
       const isDamaged = gaps.length > 0 || lost !== undefined || (log.kind === 'offline' && log.lost !== undefined);
       const usable = partition.isLogFailed ? LogCondition.FAILED : LogCondition.ONLINE;
-      const summary = { ...offsets, gaps: [...gaps], epochs: [...epochs], losses: [...losses] };
+      const summary = { ...offsets, gaps: [...gaps], epochs: [...epochs] };
       return { condition: isDamaged ? LogCondition.DAMAGED : usable, summary };
     } catch (error) {
       if (error instanceof InvariantError) onFault(error);

@@ -14,7 +14,7 @@ export function summaryOf(
   scan: LogScan,
   journalKeys: readonly Uint8Array[],
 ): LogSummary {
-  const { logStartOffset, highWatermark, localStartOffset, losses = [] } = checkpoint;
+  const { logStartOffset, highWatermark, localStartOffset } = checkpoint;
   const [first, last] = journalKeys.map((key) => decodeKey(Buffer.from(key)));
   const storedEnd = Math.max(scan.endOffset, logStartOffset, localStartOffset);
   const journalEnd = last === undefined ? 0 : last.offset + (last.kind === 'segmentEnd' ? 0 : 1);
@@ -32,7 +32,6 @@ export function summaryOf(
     highWatermark,
     gaps: gaps.filter(({ fromOffset, toOffset }) => fromOffset < toOffset),
     epochs: scan.epochs,
-    losses,
     isEndKnown: doubt === undefined && scan.endOffset > 0 && storedEnd === logEndOffset && !isEndDamaged,
     undecidedFromOffset: scan.undecidedFromOffset,
   };

@@ -56,7 +56,7 @@ export class Director {
   #written = 0;
 
   constructor(
-    private readonly cluster: Cluster,
+    readonly cluster: Cluster,
     private readonly events: Events,
   ) {
     this.#client = new ClientProcess(cluster, 'admin');
@@ -69,7 +69,7 @@ export class Director {
     await this.until('all nodes are serving', () => this.cluster.nodes.every(({ isServing }) => isServing));
     const replicas = [1, 2, 3];
     const topic = { name: TOPIC, assignments: [replicas, replicas], configs: { 'min.insync.replicas': '1' } };
-    await this.#complete('the topic is created', this.#client.client.admin().createTopics([topic]));
+    await this.complete('the topic is created', this.#client.client.admin().createTopics([topic]));
     await this.until('every broker follows', () =>
       [2, 3].every((id) => this.#find(id)?.following?.phase === 'fetching'),
     );
@@ -88,7 +88,7 @@ export class Director {
       () => cluster.unmetConditions().length === 0,
       () => cluster.unmetConditions().join('; '),
     );
-    await this.#complete('every log can be read', audit(cluster));
+    await this.complete('every log can be read', audit(cluster));
   }
 
   replica(brokerId: number): ReplicaPartition {
@@ -147,12 +147,18 @@ export class Director {
   async elect(brokerId: number): Promise<void> {
     const admin = this.#client.client.admin();
     const replicas = [brokerId, ...[1, 2, 3].filter((id) => id !== brokerId)];
-    await this.#complete(
+    await this.complete(
       'the replicas are reordered',
       admin.alterPartitionReassignments([{ topic: TOPIC, partition: 0, replicas }]),
     );
-    await this.#complete('the election ends', admin.electLeaders('preferred'));
+    await this.complete('the election ends', admin.electLeaders('preferred'));
     await this.until(`broker ${brokerId} leads`, () => this.replica(brokerId).isLeader);
+  }
+
+  /** Runs an unclean election, after which the checks permit a loss. */
+  async electUncleanly(): Promise<void> {
+    this.cluster.truth.partition(TOPIC, this.replica(1).topicId, 0).mayHaveLost = true;
+    await this.complete('the election ends', this.#client.client.admin().electLeaders('unclean'));
   }
 
   until(condition: string, holds: () => boolean): Promise<void> {
@@ -165,14 +171,14 @@ export class Director {
   }
 
   wait(ms: number): Promise<void> {
-    return this.#complete(`${ms} ms have passed`, this.#client.scope.delay(ms, 'waits'));
+    return this.complete(`${ms} ms have passed`, this.#client.scope.delay(ms, 'waits'));
   }
 
   #find(brokerId: number): ReplicaPartition | undefined {
     return this.cluster.brokers[brokerId - 1]?.node?.driver.find(TOPIC, 0);
   }
 
-  async #complete(condition: string, work: Promise<unknown>): Promise<void> {
+  async complete(condition: string, work: Promise<unknown>): Promise<void> {
     const failure = await this.events.of(
       condition,
       work.then(() => undefined),

@@ -2,6 +2,7 @@
  * The replication races that random runs almost never produce, each under the name of the injected bug that it exposes.
  * The rules and races that they refer to are in docs/protocols/replication.md.
  */
+import { damagedLastReplica } from './damaged-last-replica.js';
 import { CHECKPOINT_INTERVAL_MS, REQUEST_TIMEOUT_MS } from './director.js';
 import type { DirectedScenario, Director } from './director.js';
 
@@ -125,9 +126,13 @@ export const DIRECTED_CLUSTER_SCENARIOS: ReadonlyMap<string, DirectedScenario> =
   ['admit-by-the-watermark-alone', staleHighWatermark],
   ['append-of-any-epoch', batchOfEarlierLeader],
   ['count-earlier-epochs', truncatedAcknowledgement],
+  ['drop-lost-records', damagedLastReplica],
   ['forget-unknown-outcomes', lateAdmission],
+  ['ignore-accepted-losses', damagedLastReplica],
   ['ignore-leader-epochs', admissionOfEarlierEpoch],
   ['ignore-partition-epochs', lateAdmission],
   ['keep-state-checkpoints', crashAfterTruncation],
+  ['omit-lost-markers', damagedLastReplica],
+  ['overlook-damaged-logs', damagedLastReplica],
   ['replay-truncated-batches', crashAfterTruncation],
 ]);

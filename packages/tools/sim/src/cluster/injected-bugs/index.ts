@@ -1,6 +1,7 @@
 /** All injected bugs of the cluster scenario. */
 import * as diskBugs from './disk-bugs.js';
 import * as faultBugs from './fault-bugs.js';
+import * as electionBugs from './election-bugs.js';
 import * as epochBugs from './epoch-bugs.js';
 import {
   acknowledgeBeforeFsync,
@@ -19,4 +20,5 @@ export const CLUSTER_BUGS: readonly ClusterBug[] = [
   ...Object.values(epochBugs),
   ...Object.values(faultBugs),
   ...Object.values(diskBugs),
+  ...Object.values(electionBugs),
 ];

@@ -329,8 +329,6 @@ export interface LogSummary {
   gaps: LogGap[];
   /** The leader epochs of the records, in order. */
   epochs: LogEpoch[];
-  /** The unclean elections that the log reflects. */
-  losses: AcceptedLoss[];
   /** False if the log may once have had records after `log_end_offset`. */
   isEndKnown: boolean;
   /** The start of the first transaction whose outcome the log does not show, or -1. */
@@ -2277,7 +2275,6 @@ function createBaseLogSummary(): LogSummary {
     highWatermark: 0,
     gaps: [],
     epochs: [],
-    losses: [],
     isEndKnown: false,
     undecidedFromOffset: 0,
   };
@@ -2300,14 +2297,11 @@ export const LogSummary = {
     for (const v of message.epochs) {
       LogEpoch.encode(v!, writer.uint32(42).fork()).ldelim();
     }
-    for (const v of message.losses) {
-      AcceptedLoss.encode(v!, writer.uint32(50).fork()).ldelim();
-    }
     if (message.isEndKnown !== false) {
-      writer.uint32(56).bool(message.isEndKnown);
+      writer.uint32(48).bool(message.isEndKnown);
     }
     if (message.undecidedFromOffset !== 0) {
-      writer.uint32(64).int64(message.undecidedFromOffset);
+      writer.uint32(56).int64(message.undecidedFromOffset);
     }
     return writer;
   },
@@ -2355,21 +2349,14 @@ export const LogSummary = {
           message.epochs.push(LogEpoch.decode(reader, reader.uint32()));
           continue;
         case 6:
-          if (tag !== 50) {
-            break;
-          }
-
-          message.losses.push(AcceptedLoss.decode(reader, reader.uint32()));
-          continue;
-        case 7:
-          if (tag !== 56) {
+          if (tag !== 48) {
             break;
           }
 
           message.isEndKnown = reader.bool();
           continue;
-        case 8:
-          if (tag !== 64) {
+        case 7:
+          if (tag !== 56) {
             break;
           }
 
@@ -2394,7 +2381,6 @@ export const LogSummary = {
     message.highWatermark = object.highWatermark ?? 0;
     message.gaps = object.gaps?.map((e) => LogGap.fromPartial(e)) || [];
     message.epochs = object.epochs?.map((e) => LogEpoch.fromPartial(e)) || [];
-    message.losses = object.losses?.map((e) => AcceptedLoss.fromPartial(e)) || [];
     message.isEndKnown = object.isEndKnown ?? false;
     message.undecidedFromOffset = object.undecidedFromOffset ?? 0;
     return message;
