@@ -37,12 +37,15 @@ import { CustomPolicies } from './policies.js';
 import { ControllerRuntime } from './runtime/controller-runtime.js';
 import { RecoveryFence, superseded } from './runtime/recovery-fence.js';
 import { setAsideLog } from './set-aside-log.js';
+import type { BrokerRoute } from './runtime/unclean-elections.js';
 
 export interface ControllerOptions {
   readonly config: ControllerConfig;
   readonly environment: Environment;
   /** Connects to the other controllers. */
   readonly connector: Connector;
+  /** Connects to brokers, whose logs an unclean election compares. By default, `connector` does. */
+  readonly brokers?: BrokerRoute;
   /** Opens the metadata log in metadata.log.dir. */
   readonly store: StoreFactory;
   /** The initial users of a new cluster, created if this controller is its first leader. */
@@ -93,7 +96,7 @@ class ControllerRole implements Role {
     this.#runtime = new ControllerRuntime({
       settings: { ...settingsOf(config), policies: this.#policies },
       firstUsers: options.firstUsers,
-      connector: options.connector,
+      brokers: options.brokers ?? { connector: options.connector },
       environment,
       onFault: (fault) => this.#fault.reject(fault),
     });

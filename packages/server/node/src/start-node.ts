@@ -499,6 +499,7 @@ function controllerSetup(parts: NodeParts): RoleSetup {
         config: roleConfig,
         environment,
         connector: controllers,
+        brokers: { connector: parts.connector, listener: parts.config.node['inter.broker.listener.name'] ?? undefined },
         store: encryption.stores,
         firstUsers: readFirstUsers(parts.dataDir),
         watchesRecoveries: true,

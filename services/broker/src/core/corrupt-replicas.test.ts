@@ -37,6 +37,21 @@ describe('a replica whose log is corrupt', () => {
     expect(typesOf(harness)).not.toContain('reviveLog');
   });
 
+  it('a corrupt replica is kept for an election while its leader has lost records too', () => {
+    const harness = new Harness();
+    harness.send({ type: 'started' });
+    const assignment = { replicas: [1, 2], isr: [2], leader: 2 };
+    const partition = harness.online(assignment);
+    harness.send({ type: 'logFailed', partition, reason: 'rot', corrupt: true });
+    harness.send({ type: 'offlineReported', partition, metadataOffset: 3 });
+    harness.assign({ ...assignment, leaderEpoch: 1, partitionEpoch: 1, isLeaderOffline: true });
+    harness.send({ type: 'caughtUp', metadataOffset: 3 });
+    expect(typesOf(harness)).not.toContain('reviveLog');
+    harness.assign({ ...assignment, leaderEpoch: 2, partitionEpoch: 2 });
+    harness.send({ type: 'caughtUp', metadataOffset: 4 });
+    expect(typesOf(harness)).toContain('reviveLog');
+  });
+
   it('a corrupt sole replica is reported offline, and reopens once the data loss is accepted', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });

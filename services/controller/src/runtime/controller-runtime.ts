@@ -13,7 +13,7 @@ import { SnapshotLoader, randomUuid } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal, toBarnabasError } from '@barnabas/protocol';
 import type { AppliedEntry, RaftNode, StateMachine, StoredSnapshot } from '@barnabas/raft';
-import type { Connector, Environment } from '@barnabas/rpc';
+import type { Environment } from '@barnabas/rpc';
 import {
   BrokerSessions,
   ClusterControl,
@@ -44,6 +44,7 @@ import type { QuorumView } from './metadata-feeds.js';
 import { quorumView } from './quorum-view.js';
 import { SessionWatch } from './broker-session-timer.js';
 import { UncleanElections } from './unclean-elections.js';
+import type { BrokerRoute } from './unclean-elections.js';
 import { WriteQueue } from './write-queue.js';
 
 export interface ControllerRuntimeOptions {
@@ -52,7 +53,7 @@ export interface ControllerRuntimeOptions {
   readonly firstUsers?: readonly FirstUser[] | undefined;
   readonly environment: Environment;
   /** Connects to brokers, whose logs an unclean election compares. */
-  readonly connector?: Connector;
+  readonly brokers?: BrokerRoute;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -128,7 +129,7 @@ export class ControllerRuntime implements StateMachine {
       defaults: settings.defaults,
       full: this.full,
       environment,
-      connector: options.connector,
+      brokers: options.brokers,
       image: () => this.timeline.latest,
       checkActive: () => this.checkActive(),
       submit: (decide, timeoutMs, key) => this.submit(decide, timeoutMs, key),

@@ -13,12 +13,18 @@ import type { Connector, Environment } from '@barnabas/rpc';
 import { dueForUncleanElection, electLeaders, hasUsableLeader, namedPartitions, serves } from '../core/index.js';
 import type { Decision, FullReplicas, InspectedLogs, PartitionAt } from '../core/index.js';
 
+export interface BrokerRoute {
+  readonly connector: Connector;
+  /** inter.broker.listener.name, if it is set. */
+  readonly listener?: string | undefined;
+}
+
 export interface UncleanElectionsOptions {
   readonly defaults: ConfiguredBroker;
   readonly full: FullReplicas;
   readonly environment: Environment;
-  /** Without a connector, no broker can be asked. */
-  readonly connector: Connector | undefined;
+  /** Without a route, no broker can be asked. */
+  readonly brokers: BrokerRoute | undefined;
   readonly image: () => MetadataImage;
   readonly checkActive: () => void;
   readonly submit: <R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number, key?: string) => Promise<R>;
@@ -84,24 +90,33 @@ export class UncleanElections {
     key?: string,
   ): Promise<v1.ElectLeadersResult[]> {
     const { defaults, full, environment, submit } = this.options;
-    const { clock, logger } = environment;
+    const { clock } = environment;
     const deadline = clock.monotonic() + timeoutMs;
     const inspected = await this.#inspect(request, deadline - timeoutMs / 2);
-    const decide = (image: MetadataImage): Decision<v1.ElectLeadersResult[]> =>
-      electLeaders(image, request, defaults, full, { logsOf: (at) => inspected.get(stateOf(image, at)), isAutomatic });
-    const results = await submit(decide, deadline - clock.monotonic(), key);
+    const decide = (image: MetadataImage): Decision<v1.ElectLeadersResult[]> => {
+      const decision = electLeaders(image, request, defaults, full, {
+        logsOf: (at) => inspected.get(stateOf(image, at)),
+        isAutomatic,
+      });
+      if (request.type === v1.ElectionType.UNCLEAN) this.#logLosses(image, decision.response);
+      return decision;
+    };
+    return submit(decide, deadline - clock.monotonic(), key);
+  }
+
+  /** Runs before the decision is written, because another controller may be the one that commits it. */
+  #logLosses({ topics }: MetadataImage, results: readonly v1.ElectLeadersResult[]): void {
     for (const { topic, partition, leader, loss } of results) {
-      if (loss === undefined || request.type !== v1.ElectionType.UNCLEAN) continue;
-      logger.warn('Elected a leader that may be missing committed records', {
-        action: "tell the topic's owners; replicas that still have the lost records set them aside",
+      if (loss === undefined) continue;
+      this.options.environment.logger.warn('Elected a leader that may be missing committed records', {
+        action: "check that the election took effect, and tell the topic's owners; replicas set the lost records aside",
         topic,
-        topicId: this.options.image().topics.named(topic)?.id,
+        topicId: topics.named(topic)?.id,
         partition,
         leader,
         loss,
       });
     }
-    return results;
   }
 
   /** Returns the complete responses by `stateOf`. Asks again until all partitions have them, or until the deadline. */
@@ -143,16 +158,16 @@ export class UncleanElections {
     broker: BrokerImage,
     own: readonly PartitionAt[],
   ): Promise<readonly internal.InspectedLog[] | undefined> {
-    const { connector, environment } = this.options;
-    const endpoint = nodeEndpointOf(broker);
-    if (endpoint === undefined || connector === undefined) return undefined;
+    const { brokers, environment } = this.options;
+    const endpoint = nodeEndpointOf(broker, brokers?.listener);
+    if (endpoint === undefined || brokers === undefined) return undefined;
     const partitions = own.map(({ topic, number, partition }) => ({
       topicId: topic.id,
       partition: number,
       leaderEpoch: partition.leaderEpoch,
     }));
     try {
-      const client = connector.channel(formatAddress(endpoint)).client(internal.ReplicationServiceDefinition);
+      const client = brokers.connector.channel(formatAddress(endpoint)).client(internal.ReplicationServiceDefinition);
       const options = { timeoutMs: CALL_TIMEOUT_MS, signal: this.#stopped.signal };
       return (await client.inspectLogs({ clusterId, brokerId: broker.id, partitions }, options)).logs;
     } catch (error) {

@@ -84,6 +84,11 @@ export class RandomizedClusterRun {
       for (let step = 0; step < (this.options.steps ?? 150); step++) {
         this.#step();
         this.#checkAll();
+        const due = this.core.dueElections();
+        if (due.units.length === 0) continue;
+        this.core.run(due);
+        this.#history.push('automatic unclean elections');
+        this.#checkAll();
       }
       this.#heal();
     } catch (error) {
@@ -319,11 +324,6 @@ export class RandomizedClusterRun {
     if (this.#random.below(2) === 0) {
       this.core.run(rebalanceLeaders(this.core.image, this.core.settings, this.core.full));
       return 'leaderships go back';
-    }
-    const due = this.core.dueElections();
-    if (due.units.length > 0) {
-      this.core.run(due);
-      return 'automatic unclean elections';
     }
     const target = this.#pick();
     const type = target.topic === 'unclean' ? v1.ElectionType.UNCLEAN : v1.ElectionType.PREFERRED;

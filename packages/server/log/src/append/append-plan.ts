@@ -248,7 +248,7 @@ function checkLostMarkers(state: LogState, batches: readonly PlannedBatch[], las
     const { producerId } = header;
     if (!state.isOpenSinceBefore(producerId, lastLossEpoch)) continue;
     const openEpoch = state.producers.entry(producerId)?.producerEpoch ?? -1;
-    if (!followsLostMarker(openEpoch, header, outcomeOf(header, bytes))) continue;
+    if (!followsLostMarker(openEpoch, header) || outcomeOf(header, bytes) === 'abort') continue;
     throw new BarnabasError(
       'NOT_ENOUGH_REPLICAS',
       `The marker of an earlier transaction of producer ${producerId} was lost in an unclean election, and is being replaced. Retry.`,

@@ -179,13 +179,9 @@ export function outcomeOf(header: BatchHeader, bytes: Buffer): TransactionOutcom
 }
 
 /**
- * Whether a producer's batch shows that its open transaction has ended without a marker in this log, and could commit
- * that transaction's records. A coordinator's marker has the epoch after the transaction's, and later batches follow it.
+ * Whether a producer's batch shows that its open transaction has ended without a marker in this log. A coordinator's
+ * marker has the epoch after the transaction's, and later batches follow it.
  */
-export function followsLostMarker(
-  openEpoch: number,
-  header: BatchHeader,
-  outcome: TransactionOutcome | undefined,
-): boolean {
-  return outcome !== 'abort' && header.producerEpoch > openEpoch + (isCoordinatorsMarker(header) ? 1 : 0);
+export function followsLostMarker(openEpoch: number, header: BatchHeader): boolean {
+  return header.producerEpoch > openEpoch + (isCoordinatorsMarker(header) ? 1 : 0);
 }

@@ -36,6 +36,7 @@ import { LogLosses } from '../recovery/log-losses.js';
 import { logMetrics, sampleLogs } from '../log-metrics.js';
 import type { LogMetrics } from '../log-metrics.js';
 import type { OpenStores } from './open-stores.js';
+import { destructionTarget } from '../log-destruction.js';
 import { LogOpener } from './log-opener.js';
 import { SetAsideLogs } from './set-aside-logs.js';
 import { StateCheckpointer } from './state-checkpointer.js';
@@ -287,6 +288,7 @@ export class StoredLogManager implements LogManager {
       const location = this.#location(directoryName(target));
       await this.#stores.close(location);
       await this.#keyIndexOf(target).destroy();
+      if (isDamaged && stored !== undefined) await this.#keepJournaled(location);
       if (keepMs === undefined) await this.#discardJournaled(target, location);
       if (keepMs === undefined) await this.checkpoints.forget(topicId, partition);
       if (stored === undefined) return;
@@ -314,11 +316,11 @@ export class StoredLogManager implements LogManager {
     });
     this.#deleted.addDamaged(log, location);
     this.setAside.note(this.#nameAt(location));
-    this.options.logger.warn('Moved an unusable copy of a partition log aside', {
-      partition: nameOf(log),
-      location,
-      action: 'keep it until the partition is in sync and has the records that you expect; then it only takes space',
-    });
+    const detail = 'the log is damaged, so it cannot be compared with the copy that replaces it';
+    const decision = this.rule.decide(destructionTarget('replica', log), { kind: 'unknown', detail });
+    const action =
+      'keep it until the partition is in sync and has the records that you expect; then it only takes space';
+    if (decision.verdict === 'set-aside') this.rule.reportSetAside(decision, location, action);
   }
 
   copyAside(partition: TopicPartition, fromOffset = 0): Promise<string> {
@@ -351,6 +353,24 @@ export class StoredLogManager implements LogManager {
   async knownLogIds(): Promise<readonly string[]> {
     const journaled = (this.journaled?.stores.pendingStores() ?? []).flatMap((name) => parseDirectoryName(name) ?? []);
     return [...(await this.checkpoints.readLogIds()), ...journaled.map(idOf)];
+  }
+
+  /**
+   * Moves the journal's records into a damaged log that is about to be set aside. If the database cannot take them even
+   * after a salvage, they are left to the in-sync leader from which the replica is copied.
+   */
+  async #keepJournaled(location: string): Promise<void> {
+    if ((this.journaled?.stores.pendingKeyBounds(location).length ?? 0) === 0) return;
+    try {
+      await this.factory.salvage?.(location);
+      await this.#stores.use(location, (store) => store.sync()).finally(() => this.#stores.close(location));
+    } catch (error) {
+      this.options.logger.warn("Failed to add the journal's records to a damaged log before moving it aside", {
+        location,
+        error,
+        action: "check the disk; the partition's leader has these records",
+      });
+    }
   }
 
   /** Discards a deleted log's journal records. Replaying them is unnecessary, and impossible if the log is corrupt. */

@@ -49,6 +49,16 @@ describe('after the journal is lost', () => {
   });
 });
 
+test('a damaged log is moved aside with the records that only the journal had', async () => {
+  const world = new World({ limits: { journalBytes: 1_000_000 } });
+  await world.append(await world.open(), ['journaled']).stable;
+  world.crash();
+  await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
+  const copy = await world.memory.open(world.memory.locations().find((name) => name.includes('.damaged-')) ?? '');
+  const { entries } = await copy.readChunk({ chunkBytes: 1_000 });
+  expect(entries.some(({ value }) => value.includes('journaled'))).toBe(true);
+});
+
 describe('a log that ends below its high watermark', () => {
   async function shortened(stop: (world: World) => Promise<void> | void): Promise<World> {
     const world = new World();

@@ -16,6 +16,8 @@ export interface ReplacedMarker {
   readonly producerId: number;
   readonly producerEpoch: number;
   readonly outcome: TransactionOutcome;
+  /** The transaction's first offset, if it is aborted only because its outcome is unknown. No segment end lists it. */
+  readonly unlistedFrom?: number;
 }
 
 interface Transaction extends OpenTransaction {
@@ -82,9 +84,10 @@ export class LostMarkers {
       const offset = freeOffset(gaps, range, markers);
       if (offset === undefined) continue;
       const { producerId, producerEpoch } = transaction;
+      const unlisted = outcome === 'unknown' && { unlistedFrom: transaction.firstOffset };
       // An abort always bumps the epoch. After a commit, the producer may have continued in the same one.
       if (outcome === 'commit') markers.set(offset, { offset, producerId, producerEpoch, outcome });
-      else markers.set(offset, { offset, producerId, producerEpoch: producerEpoch + 1, outcome: 'abort' });
+      else markers.set(offset, { offset, producerId, producerEpoch: producerEpoch + 1, outcome: 'abort', ...unlisted });
     }
     return {
       markers: [...markers.values()].sort((a, b) => a.offset - b.offset),
@@ -108,7 +111,7 @@ export class LostMarkers {
     const hasEnded =
       next === undefined ||
       !next.header.isTransactional ||
-      followsLostMarker(producerEpoch, next.header, next.outcome) ||
+      followsLostMarker(producerEpoch, next.header) ||
       [...open, ...aborted].some(({ firstOffset }) => firstOffset > lastOffset && firstOffset <= toOffset);
     // If a segment end in between is damaged, its list of aborted transactions is missing.
     const isCommitted = segment !== undefined && segment.fromOffset <= fromOffset;

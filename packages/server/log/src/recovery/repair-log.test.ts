@@ -89,6 +89,9 @@ test('whichever batches are lost, both replicas hide aborted records, and lose o
     const { gaps, undecidedFromOffset } = await (await world.manager()).inspectLog(ORDERS, DEFAULT_LOG_CONFIG, 9);
     const leader = await accept(world);
     expect(leader.losses).toEqual([{ leaderEpoch: 9, offset: gaps[0]?.fromOffset ?? leader.logEndOffset }]);
+    // As the broker does if the coordinator no longer knows the outcome.
+    for (const open of leader.openTransactions()) end(leader, { ...open, baseSequence: 0 }, 'abort', 9);
+    await leader.flush();
     const follower = await new World().open();
     await follower.appendAsFollower(Buffer.concat(await batchesOf(leader, false))).stable;
 

@@ -6,7 +6,8 @@
 import { present } from '@barnabas/common';
 import { MAX_OFFSET_DELTA, buildTransactionMarker, fillerBatch } from '@barnabas/protocol';
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';
-import { encodeKey } from '../segments/keys.js';
+import { encodeKey, keyAt } from '../segments/keys.js';
+import { decodeSegmentEnd, encodeSegmentEnd } from '../segments/segment-end.js';
 import type { OffsetRange } from '../types.js';
 import { scanLog } from './scan-log.js';
 import type { LogScan, ScanOptions } from './scan-log.js';
@@ -44,10 +45,36 @@ export async function repairLog(
   const operations: StoreOperation[] = [
     ...scan.unusableKeys.map((key) => ({ type: 'del', key }) as const),
     ...gaps.flatMap((gap) => fill(gap, scan)),
+    ...(await listAborts(store, scan)),
   ];
   if (operations.length > 0) await store.write(operations, { sync: false });
   await store.sync();
   return gaps;
+}
+
+/** Readers find aborted transactions through segment ends. Lists each new one in the next, to which all later ones refer. */
+async function listAborts(store: KeyValueStore, { markers, segmentEnds }: LogScan): Promise<StoreOperation[]> {
+  const unlisted = markers.flatMap(({ producerId, offset: lastOffset, unlistedFrom: firstOffset }) => {
+    const endOffset = segmentEnds.find((offset) => offset > lastOffset);
+    return firstOffset === undefined || endOffset === undefined
+      ? []
+      : [{ producerId, firstOffset, lastOffset, endOffset }];
+  });
+  const operations: StoreOperation[] = [];
+  for (const offset of segmentEnds) {
+    const earlier = unlisted.filter(({ endOffset }) => endOffset <= offset);
+    if (earlier.length === 0) continue;
+    const stored = await store.get(keyAt(offset));
+    const end = present(stored && decodeSegmentEnd(stored), 'a segment end that was just read');
+    const { open = [], aborted = [], segments = [] } = end.transactions ?? {};
+    const transactions = {
+      open,
+      aborted: [...earlier.filter(({ endOffset }) => endOffset === offset), ...aborted],
+      segments: [...segments, ...earlier].sort((a, b) => a.endOffset - b.endOffset),
+    };
+    operations.push({ type: 'put', key: keyAt(offset), value: encodeSegmentEnd({ ...end, transactions }) });
+  }
+  return operations;
 }
 
 function fill({ fromOffset, toOffset }: OffsetRange, { epochs, markers }: LogScan): StoreOperation[] {

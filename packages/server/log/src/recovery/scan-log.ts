@@ -29,6 +29,8 @@ export interface LogScan {
   /** The lost offsets before and between entries, in order. */
   readonly gaps: readonly OffsetRange[];
   readonly epochs: readonly EpochStart[];
+  /** The offsets of the intact segment ends. */
+  readonly segmentEnds: readonly number[];
   readonly unusableKeys: readonly Buffer[];
   /** Batches that are kept with another leader epoch, or with corrected bytes. */
   readonly corrections: readonly Correction[];
@@ -63,6 +65,7 @@ export async function scanLog(store: KeyValueStore | undefined, options: ScanOpt
 
 class Scanner {
   readonly #gaps: OffsetRange[] = [];
+  readonly #segmentEnds: number[] = [];
   readonly #unusableKeys: Buffer[] = [];
   readonly #corrections: Correction[] = [];
   readonly #markers = new LostMarkers();
@@ -104,6 +107,7 @@ class Scanner {
       endOffset: this.#endOffset,
       gaps: toOffset > 0 ? [{ fromOffset: 0, toOffset }, ...this.#gaps] : this.#gaps,
       epochs: this.#epochs,
+      segmentEnds: this.#segmentEnds,
       unusableKeys: this.#unusableKeys,
       corrections: this.#corrections,
       ...this.#markers.plan(this.#gaps),
@@ -115,6 +119,7 @@ class Scanner {
     this.#hasSegmentEnd = true;
     const end = decodeSegmentEnd(value);
     if (end === undefined) return;
+    this.#segmentEnds.push(offset);
     this.#markers.segmentEnd(offset, end);
     // It also knows the epochs that started in a gap.
     const [first] = end.epochs;
