@@ -13,6 +13,7 @@ import { endWith } from '../../support/suite-helpers.js';
 import { reservePorts } from '../../support/ports.js';
 import { clientDrills } from './client-drills.js';
 import { clusterDrills } from './cluster-drills.js';
+import { destructionDrills } from './destruction-drills.js';
 import { diskDrills } from './disk-drills.js';
 import { edgeDrills } from './edge-drills.js';
 import { play } from './drill.js';
@@ -44,7 +45,7 @@ async function main(): Promise<number> {
     console.log('skipped: Prometheus is not installed (Debian: apt install prometheus, or name one in $PROMETHEUS)');
     return 0;
   }
-  const all = [...clusterDrills, ...diskDrills, ...clientDrills, ...edgeDrills, ...processDrills];
+  const all = [...destructionDrills, ...clusterDrills, ...diskDrills, ...clientDrills, ...edgeDrills, ...processDrills];
   const selectedNames = values.only?.split(',');
   const unknown = selectedNames?.filter((name) => !alertNames.includes(name)) ?? [];
   if (unknown.length > 0) throw new Error(`there is no alert ${unknown.join(', ')}`);

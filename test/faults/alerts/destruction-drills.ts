@@ -1,0 +1,44 @@
+/** Alert drills for data that a broker keeps instead of destroying it. */
+import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { expectText } from './cluster-drills.js';
+import type { Drill } from './drill.js';
+
+const UNKNOWN_LOG = 'forgotten-0.AAAAAAAAQAAAgAAAAAAAAA';
+
+function findLog(dataDir: string, prefix: string): string {
+  const name = readdirSync(path.join(dataDir, 'broker')).find((each) => each.startsWith(prefix));
+  if (name === undefined) throw new Error(`${dataDir} has no log ${prefix}`);
+  return path.join(dataDir, 'broker', name);
+}
+
+export const destructionDrills: readonly Drill[] = [
+  {
+    alerts: ['BarnabasDataSetAside'],
+    fault: 'a broker has a log that the controllers do not know',
+    inject: async (drillCluster) => {
+      const { client } = drillCluster;
+      await client.admin().createTopics([{ name: 'kept', assignments: [[1, 2, 3]] }]);
+      await client.producer().send({ topic: 'kept', partition: 0, value: 'the last copy' });
+      await drillCluster.stop('b1');
+      const log = findLog(drillCluster.dataDir('b1'), 'kept-0.');
+      cpSync(log, path.join(path.dirname(log), UNKNOWN_LOG), { recursive: true });
+      await drillCluster.start('b1');
+    },
+    remedy: async (drillCluster, runbook) => {
+      const DIRECTORY = findLog(drillCluster.dataDir('b1'), UNKNOWN_LOG);
+      expectText(await runbook.run('barnabas log dump DIRECTORY --records', { DIRECTORY }), 'the last copy');
+      rmSync(DIRECTORY, { recursive: true });
+    },
+  },
+  {
+    alerts: ['BarnabasClockWrong'],
+    fault: "a broker's clock is 30 days ahead",
+    inject: async (drillCluster) => {
+      const preload = path.join(drillCluster.directory, 'wrong-clock.cjs');
+      writeFileSync(preload, 'const { now } = Date; Date.now = () => now() + 30 * 86_400_000;');
+      await drillCluster.restart('b1', { launcher: ['env', `NODE_OPTIONS=--require ${preload}`] });
+    },
+    remedy: (drillCluster) => drillCluster.restart('b1'),
+  },
+];
