@@ -3,13 +3,13 @@
  * replaced since, so the record of a move does not prove that the other copy exists: the copies are compared.
  */
 import { partitionDataId } from '@barnabas/common';
-import type { DestructionRule } from '@barnabas/common';
+import type { DestructionDecision, DestructionRule } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
 import { destructionTarget } from '../log-destruction.js';
 import { keyOf } from '../read/stored-batches.js';
 import type { LogId, StoredLog } from '../types.js';
-import type { StoredLogManager } from './stored-log-manager.js';
+import type { Checkpoints } from './checkpoints.js';
 
 export interface StoredEnd {
   readonly endOffset: number;
@@ -17,12 +17,20 @@ export interface StoredEnd {
   readonly leaderEpoch: number | undefined;
 }
 
+/** A log directory. */
+export interface MoveDisk {
+  readonly checkpoints: Checkpoints;
+  storedLogs(): Promise<readonly StoredLog[]>;
+  endOf(log: StoredLog): Promise<StoredEnd | undefined>;
+  removeCopy(log: StoredLog, decision: DestructionDecision): Promise<void>;
+}
+
 interface Copy {
-  readonly disk: StoredLogManager;
+  readonly disk: MoveDisk;
   readonly log: StoredLog;
 }
 
-export async function endInterruptedMoves(disks: readonly StoredLogManager[], rule: DestructionRule): Promise<void> {
+export async function endInterruptedMoves(disks: readonly MoveDisk[], rule: DestructionRule): Promise<void> {
   // Incomplete copies go first, so that none is taken for the source of another move.
   for (const isWhole of [false, true]) {
     for (const disk of disks) {
@@ -42,7 +50,7 @@ export async function endInterruptedMoves(disks: readonly StoredLogManager[], ru
   }
 }
 
-async function copiesOf(id: LogId, disks: readonly StoredLogManager[]): Promise<Copy[]> {
+async function copiesOf(id: LogId, disks: readonly MoveDisk[]): Promise<Copy[]> {
   const copies: Copy[] = [];
   for (const disk of disks) {
     const log = (await disk.storedLogs()).find((each) => partitionDataId(each) === partitionDataId(id));

@@ -8,9 +8,8 @@
  * A segment with a delayed record holds the log start. Expired records after it are removed from their segments
  * (pruning), so a delayed record retains nothing but itself.
  */
-import type { DestructionReason } from '@barnabas/common';
+import type { DestructionPermit, DestructionReason } from '@barnabas/common';
 import type { LogConfig } from '../log-config.js';
-import type { LogDestruction } from '../log-destruction.js';
 import { firstWriteMs, lastWriteMs } from '../segments/segments.js';
 import type { ActiveSegment, SegmentSummary } from '../segments/segments.js';
 
@@ -56,7 +55,7 @@ export function retainedFrom(
   config: LogConfig,
   input: RetentionInput,
   contentOf: (segment: SegmentSummary) => SegmentContent | undefined = () => undefined,
-  destruction?: LogDestruction,
+  destruction?: { permit(segment: SegmentSummary, reason: DestructionReason): DestructionPermit | undefined },
 ): Retained {
   const { logStartOffset } = view;
   if (!config.cleanupPolicy.includes('delete')) {
