@@ -1,36 +1,26 @@
 /**
  * The part of a backup other than records: configuration, offsets of groups and share groups, users, ACLs, quotas and
- * tenants. It is a single file that is written last, so a directory without it is not a valid backup. The file contains
- * password hashes and is readable only by its owner. If encryption keys are configured, it is encrypted in the same way
- * as an object in tiered storage.
+ * tenants. Reads it from a cluster, and writes it back.
  */
-import { renameSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
-import { syncPath } from '@barnabas/common/file-sync';
 import { parseRule, ruleKey } from '@barnabas/broker';
 import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
 import type {
   Admin,
   AlterConfigs,
   BarnabasClient,
+  ConfigEntry,
   ConfigResource,
   ConfigSource,
   ShareGroupConfig,
 } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { EncryptedObjects, FolderObjects } from '@barnabas/store';
 import { z } from 'zod';
-import { readMasterKeys } from '@barnabas/node/encryption';
-import { CliError } from '../errors.js';
-import { parseJson } from '../text/json-file.js';
 
-const FILE = 'backup.json';
 const settings = z.record(z.string(), z.string());
 /** Null selects the default for all users, client ids or addresses. */
 const entityName = z.string().nullable().optional();
 
-const schema = z.object({
-  version: z.literal(1),
+export const clusterStateSchema = z.object({
   clusterId: z.string(),
   /** ISO 8601. */
   takenAt: z.string(),
@@ -74,26 +64,18 @@ const schema = z.object({
   clientMetrics: z.record(z.string(), settings).default({}),
 });
 
-export type ClusterState = z.infer<typeof schema>;
+export type ClusterState = z.infer<typeof clusterStateSchema>;
 
-export async function readState(directory: string, keysFile: string | null): Promise<ClusterState> {
-  const file = path.join(directory, FILE);
-  const bytes = await encryptedObjects(directory, keysFile).read(FILE, 0, Number.MAX_SAFE_INTEGER);
-  if (bytes === undefined) throw new CliError(`${directory} does not contain a complete backup: ${FILE} is missing`);
-  return parseJson(String(bytes), schema, (problem) => new CliError(`Cannot use ${file}: ${problem}`));
-}
-
-export async function writeState(directory: string, keysFile: string | null, state: ClusterState): Promise<void> {
-  const text = `${JSON.stringify(state, null, 2)}\n`;
-  if (keysFile !== null) return encryptedObjects(directory, keysFile).put(FILE, Buffer.from(text));
-  const file = path.join(directory, FILE);
-  writeFileSync(`${file}.new`, text, { mode: 0o600, flush: true });
-  renameSync(`${file}.new`, file);
-  await syncPath(directory);
-}
-
-function encryptedObjects(directory: string, keysFile: string | null): EncryptedObjects {
-  return new EncryptedObjects(new FolderObjects(directory), readMasterKeys(keysFile));
+export async function offsetsOf(
+  admin: Admin,
+  topic: string,
+  partitions: number,
+  spec: 'earliest' | 'latest',
+): Promise<number[]> {
+  const found = await admin.listOffsets(
+    Array.from({ length: partitions }, (_, partition) => ({ topic, partition, spec })),
+  );
+  return found.map(({ offset }) => offset);
 }
 
 export async function settingsOf(
@@ -102,7 +84,11 @@ export async function settingsOf(
   source: ConfigSource,
 ): Promise<Record<string, string>> {
   const [described] = await admin.describeConfigs([resource]);
-  const set = (described?.entries ?? []).filter((entry) => entry.source === source && !entry.sensitive);
+  return settingsIn(described?.entries ?? [], source);
+}
+
+export function settingsIn(entries: readonly ConfigEntry[], source: ConfigSource): Record<string, string> {
+  const set = entries.filter((entry) => entry.source === source && !entry.sensitive);
   return Object.fromEntries(set.map(({ key, value }) => [key, value]));
 }
 
@@ -141,16 +127,22 @@ export async function shareGroupsOf(admin: Admin, topics: ReadonlySet<string>): 
  * Runs while all topics are still mirrors. The groups are restored as copies, so they write no dead letters before the
  * topics are writable.
  */
-export async function restoreShareGroups(admin: Admin, { shareGroups }: ClusterState): Promise<void> {
+export async function restoreShareGroups(
+  admin: Admin,
+  { shareGroups }: ClusterState,
+  topics: ReadonlySet<string>,
+): Promise<void> {
   const groups = admin.shareGroups();
   for (const { groupId, config, starts, state } of shareGroups) {
     if (state !== undefined) {
       const read = v1.ShareGroupState.decode(Buffer.from(state, 'base64'));
-      await writeShareGroupState(admin, { ...read, mirrored: true });
+      const partitions = read.partitions.filter(({ topic }) => topics.has(topic));
+      await writeShareGroupState(admin, { ...read, partitions, mirrored: true });
       continue;
     }
     if (Object.keys(config).length > 0) await groups.alterConfig(groupId, config as ShareGroupConfig);
-    if (starts.length > 0) await groups.alterOffsets(groupId, starts);
+    const own = starts.filter(({ topic }) => topics.has(topic));
+    if (own.length > 0) await groups.alterOffsets(groupId, own);
   }
 }
 
@@ -201,6 +193,10 @@ export async function userNames(client: BarnabasClient): Promise<readonly string
     node.client(v1.AuthenticationServiceDefinition).describeUsers({ names: [] }, options),
   );
   return users.map(({ name }) => name);
+}
+
+export function brokerChangesOf(state: ClusterState): readonly AlterConfigs[] {
+  return changesOf(state).filter(({ resource }) => resource.type === 'broker');
 }
 
 /** All state that is stored as configuration. ACLs come last, because they may deny the restoring user access. */

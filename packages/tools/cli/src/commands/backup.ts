@@ -1,6 +1,6 @@
 /** Command and option definitions for `barnabas backup …`. */
 import type { Command } from 'commander';
-import { encryptionKeys } from '../option-parsers.js';
+import { encryptionKeys, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/backup.js');
@@ -8,10 +8,15 @@ const actions = () => import('../actions/backup.js');
 export function addBackupCommands(program: Command, run: Run): void {
   const backup = program
     .command('backup')
-    .description('back up a running cluster to a directory, or restore it to a new cluster');
+    .description('back up a running cluster to a directory, or restore a cluster or a topic');
   backup
     .command('create <directory>')
-    .description('back up topics, configuration, group offsets, users and ACLs; updates an existing backup')
+    .description('back up topics, configuration, group offsets, users and ACLs; adds a generation to a backup')
+    .option(
+      '--keep <duration>',
+      'keep a generation this long after the next one, such as 30d (default: as before, or 7d)',
+    )
+    .option('--adopt', 'continue the backup of a cluster that this one replaces, after a restore or a recovery')
     .option('--no-users', 'exclude users')
     .option(
       '--node-config <file>',
@@ -24,8 +29,17 @@ export function addBackupCommands(program: Command, run: Run): void {
     .addOption(encryptionKeys())
     .action(run(async () => (await actions()).create));
   backup
+    .command('list <directory>')
+    .description('list the generations of a backup')
+    .option('--topic <name>', 'show only this topic')
+    .addOption(encryptionKeys())
+    .action(run(async () => (await actions()).list));
+  backup
     .command('restore <directory>')
-    .description('restore a backup to an empty cluster, preserving offsets')
+    .description('restore a backup to an empty cluster, or one topic to any cluster, preserving offsets')
+    .option('--topic <name>', 'restore only this topic')
+    .option('--as <name>', 'give the topic another name')
+    .option('--generation <number>', 'generation to restore (default: the newest that has the topic)', wholeNumber(0))
     .option(
       '--listen <host:port>',
       'address at which the brokers can reach this machine (default: 127.0.0.1, any port)',

@@ -1,0 +1,141 @@
+/**
+ * Copies one partition into segments. It builds on the previous generation's segments if the cluster's log still
+ * continues them, and otherwise copies the whole partition again.
+ */
+import { FetchSession } from '@barnabas/client/internals';
+import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
+import { BarnabasError, splitBatches, v1, validateBatch } from '@barnabas/protocol';
+import type { BatchHeader } from '@barnabas/protocol';
+import { CliError, EXIT_INTERRUPTED } from '../errors.js';
+import type { BackupDirectory } from './backup-directory.js';
+import type { PartitionBackup } from './generation.js';
+
+const MiB = 1024 * 1024;
+const SEGMENT_BYTES = 8 * MiB;
+export const STALL_TIMEOUT_MS = 60_000;
+const FETCH = {
+  windowBytes: 4 * MiB,
+  maxBytes: MiB,
+  minBytes: 1,
+  maxWaitMs: 0,
+  isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED,
+};
+
+export interface PartitionCopy {
+  readonly router: ClusterRouter;
+  readonly directory: BackupDirectory;
+  readonly signal: AbortSignal;
+  readonly place: { readonly topic: string; readonly topicId: string; readonly partition: number };
+  readonly startOffset: number;
+  readonly endOffset: number;
+  /** The partition in the previous generation, if its segments are intact. */
+  readonly previous: PartitionBackup | undefined;
+  readonly isCompacted: boolean;
+  /** The previous generation is older than delete.retention.ms. */
+  readonly mayHaveMissedTombstones: boolean;
+}
+
+export async function copyPartition(copy: PartitionCopy): Promise<PartitionBackup> {
+  const { previous, startOffset, endOffset } = copy;
+  if (
+    previous !== undefined &&
+    previous.startOffset <= startOffset &&
+    startOffset < previous.endOffset &&
+    previous.endOffset <= endOffset
+  ) {
+    try {
+      if (await hasLastBatch(copy, previous)) {
+        const { backup, hasGaps } = await extend(copy, previous);
+        // A gap may have been a tombstone for a record in the earlier segments.
+        if (!(hasGaps && copy.isCompacted && copy.mayHaveMissedTombstones)) return backup;
+      }
+    } catch (error) {
+      if (!(error instanceof BarnabasError) || error.facts?.['divergingOffset'] === undefined) throw error;
+    }
+  }
+  return (await extend(copy, { startOffset, endOffset: startOffset, segments: [] })).backup;
+}
+
+/** Leader epochs alone do not detect a cluster whose disks were rolled back. */
+async function hasLastBatch(copy: PartitionCopy, { endOffset, lastBatch }: PartitionBackup): Promise<boolean> {
+  if (lastBatch === undefined) return false;
+  for await (const { header } of readBatches(copy, endOffset - 1, -1)) {
+    if (copy.isCompacted && header.recordCount < Math.max(1, lastBatch.recordCount)) return true;
+    return header.lastOffset === endOffset - 1 && header.crc === lastBatch.crc;
+  }
+  return false;
+}
+
+async function extend(
+  copy: PartitionCopy,
+  base: PartitionBackup,
+): Promise<{ backup: PartitionBackup; hasGaps: boolean }> {
+  const { directory, startOffset } = copy;
+  const segments = base.segments.filter((segment) => segment.endOffset > startOffset);
+  let { endOffset, lastBatch } = base;
+  let hasGaps = false;
+  const pending: Buffer[] = [];
+  let pendingBytes = 0;
+  const flush = async (): Promise<void> => {
+    segments.push(await directory.writeSegment(Buffer.concat(pending.splice(0)), endOffset));
+    pendingBytes = 0;
+  };
+  for await (const { header, bytes } of readBatches(copy, endOffset, lastBatch?.leaderEpoch ?? -1)) {
+    const { crc, partitionLeaderEpoch: leaderEpoch, recordCount, lastOffset } = header;
+    validateBatch(bytes);
+    hasGaps ||= recordCount < lastOffset + 1 - endOffset;
+    endOffset = lastOffset + 1;
+    lastBatch = { crc, leaderEpoch, recordCount };
+    pending.push(bytes);
+    pendingBytes += bytes.length;
+    if (pendingBytes >= SEGMENT_BYTES) await flush();
+  }
+  if (pendingBytes > 0) await flush();
+  return { backup: { startOffset, endOffset: Math.max(endOffset, copy.endOffset), segments, lastBatch }, hasGaps };
+}
+
+/** Yields the batches from `offset` up to the copy's end offset. */
+async function* readBatches(
+  { router, place, endOffset, signal }: PartitionCopy,
+  offset: number,
+  lastEpoch: number,
+): AsyncGenerator<{ readonly header: BatchHeader; readonly bytes: Buffer }> {
+  if (offset >= endOffset) return;
+  const events: (FetchedData | Error)[] = [];
+  let wake = (): void => {};
+  const push = (event: FetchedData | Error): void => {
+    events.push(event);
+    wake();
+  };
+  const interrupt = (): void => push(new CliError('Interrupted before the copy was complete', EXIT_INTERRUPTED));
+  const stall = (): void =>
+    push(
+      new CliError(
+        `The copy of ${place.topic}-${place.partition} has stalled. Check it with "barnabas topics describe --unavailable".`,
+      ),
+    );
+  signal.addEventListener('abort', interrupt);
+  if (signal.aborted) interrupt();
+  const session = new FetchSession(router, FETCH);
+  session.subscribe(place, { offset, lastEpoch }, { onData: push, onError: push });
+  try {
+    for (;;) {
+      const event = events.shift();
+      if (event instanceof Error) throw event;
+      if (event === undefined) {
+        const timer = setTimeout(stall, STALL_TIMEOUT_MS);
+        await new Promise<void>((resolve) => (wake = resolve));
+        clearTimeout(timer);
+        continue;
+      }
+      for (const batch of splitBatches(Buffer.from(event.batches))) {
+        if (batch.header.lastOffset >= offset && batch.header.baseOffset < endOffset) yield batch;
+      }
+      event.release();
+      if (event.nextOffset >= endOffset) return;
+    }
+  } finally {
+    signal.removeEventListener('abort', interrupt);
+    session.close();
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * Adds a generation to a backup directory. Group offsets are read first, then the end offsets of all partitions. The
+ * generation contains everything below those, so each group resumes with the record after the last one it consumed.
+ *
+ * Invariant:
+ *   BAK4  a generation continues the cluster and the metadata history of the one before it, unless --adopt is given
+ */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Admin, BarnabasClient, ClusterDescription } from '@barnabas/client';
+import { compareHistories } from '@barnabas/metadata';
+import type { CommandContext } from '../command-context.js';
+import { CliError } from '../errors.js';
+import type { BackupDirectory } from './backup-directory.js';
+import { limitsOf, positionsOf, rulesOf, settingsOf, shareGroupsOf } from './cluster-state.js';
+import { copyTopics } from './copy-topics.js';
+import { expireGenerations } from './expiry.js';
+import { DEFAULT_KEEP_MS, segmentsOf } from './generation.js';
+import type { Generation } from './generation.js';
+import { upgradeLegacy } from './legacy-backup.js';
+import { isRestoreLink, LINK } from './restore-link.js';
+
+export interface BackupOptions {
+  readonly adopt: boolean;
+  readonly keepMs: number | undefined;
+  readonly users: () => Promise<Generation['users']>;
+}
+
+/** Call it with the directory locked. */
+export async function createBackup(
+  context: CommandContext,
+  client: BarnabasClient,
+  directory: BackupDirectory,
+  options: BackupOptions,
+): Promise<Generation> {
+  const admin = client.admin();
+  const { generations, damaged } = await directory.catalog();
+  const { clusterId, metadata } = await admin.describeCluster();
+  const previous = (await renewAll(context, directory, generations)).at(-1);
+  const difference = previous && (await differenceFrom(previous, admin));
+  if (difference !== undefined && !options.adopt) {
+    throw new CliError(
+      `Cannot add to the backup in ${directory.root}: ${difference}. If this cluster has lost its data, restore it with "barnabas backup restore". If it replaces the backed-up cluster, run this command once with --adopt, which keeps the earlier generations. Otherwise use another directory.`,
+    );
+  }
+  const { topics: mirrors } = await admin.describeMirrors();
+  const restored = mirrors.filter(({ link }) => isRestoreLink(link));
+  const unfinished = new Set(restored.filter(({ state }) => state !== 'promoted').map(({ topic }) => topic));
+  for (const name of unfinished) context.note(`Skipped topic ${name}, whose restore has not finished`);
+  const users = await options.users();
+  const listed = (await admin.listTopics()).filter(({ name }) => !unfinished.has(name));
+  const names = new Set(listed.map(({ name }) => name));
+  const [groups, shareGroups] = [await positionsOf(admin, names), await shareGroupsOf(admin, names)];
+  const takenAt = new Date().toISOString();
+  const topics = await copyTopics({ context, client, directory, previous }, listed);
+  const isRestored = (name: string): boolean =>
+    names.has(name) &&
+    restored.some(({ topic, link, clusters }) => topic === name && link === LINK && clusters.at(-1) === previous?.id);
+  const isLastCopy =
+    previous !== undefined && difference !== undefined && !previous.topics.every(({ name }) => isRestored(name));
+  const generation: Generation = {
+    version: 2,
+    number: Math.max(previous?.number ?? 0, ...damaged.keys()) + 1,
+    id: randomUUID(),
+    clusterId,
+    metadata,
+    takenAt,
+    keepMs: options.keepMs ?? previous?.keepMs ?? DEFAULT_KEEP_MS,
+    pinned: [...(previous?.pinned ?? []), ...(isLastCopy ? [previous.number] : [])],
+    keyName: directory.keyName,
+    users,
+    groups,
+    shareGroups,
+    ...(await limitsOf(admin, groups)),
+    clusterSettings: await settingsOf(admin, { type: 'broker', name: '' }, 'DYNAMIC_DEFAULT_BROKER_CONFIG'),
+    rules: await rulesOf(client),
+    topics,
+  };
+  const change = await differenceFrom(generation, admin);
+  if (change !== undefined) throw new CliError(`The cluster was replaced during the backup: ${change}`);
+  await directory.commit(generation);
+  for (const { name, topicId } of previous?.topics ?? []) {
+    if (isRestored(name) || topics.some((topic) => topic.topicId === topicId)) continue;
+    context.note(
+      `Topic ${name} was deleted or recreated. Generation ${previous?.number} is the last with its records.`,
+    );
+  }
+  for (const note of await expireGenerations(directory)) context.note(note);
+  return generation;
+}
+
+/** Brings earlier generations up to date with the manifest format and the current encryption key. */
+async function renewAll(
+  context: CommandContext,
+  directory: BackupDirectory,
+  generations: readonly Generation[],
+): Promise<Generation[]> {
+  const { keyName } = directory;
+  const encrypted = new Set<string>();
+  const renew = async (generation: Generation): Promise<Generation> => {
+    if (generation.version === 1) return upgradeLegacy(context, directory, generation);
+    for (const segment of segmentsOf(generation).filter(({ hash }) => !encrypted.has(hash))) {
+      const batches = await directory.readSegment(segment);
+      if (batches === undefined) context.note(`Cannot encrypt segment ${segment.hash}, which is missing or damaged`);
+      else await directory.writeSegment(batches, segment.endOffset);
+      encrypted.add(segment.hash);
+    }
+    return { ...generation, keyName };
+  };
+  const all: Generation[] = [];
+  for (const generation of generations) {
+    const renewed = generation.id !== '' && generation.keyName === keyName ? generation : await renew(generation);
+    // The newest manifest may have survived only in backup.json, which is about to be replaced.
+    if (renewed !== generation || generation === generations.at(-1)) await directory.writeManifest(renewed);
+    all.push(renewed);
+  }
+  return all;
+}
+
+const OLDER_METADATA = "this cluster's metadata is older than the backup's, as after a rollback of the controllers";
+/** The node that responds may merely lag. */
+const LAG_WAITS_MS = [200, 1_000, 2_000];
+
+async function differenceFrom(generation: Generation, admin: Admin): Promise<string | undefined> {
+  for (let attempt = 0; ; attempt++) {
+    const topicIds = (await admin.listTopics()).map(({ topicId }) => topicId);
+    const difference = differenceBetween(generation, await admin.describeCluster(), new Set(topicIds));
+    if (difference !== OLDER_METADATA || attempt === LAG_WAITS_MS.length) return difference;
+    await sleep(LAG_WAITS_MS[attempt]);
+  }
+}
+
+/** Why the cluster does not continue the generation. Undefined if it does. */
+export function differenceBetween(
+  known: Generation,
+  { clusterId, metadata }: Pick<ClusterDescription, 'clusterId' | 'metadata'>,
+  topicIds: ReadonlySet<string>,
+): string | undefined {
+  if (clusterId !== known.clusterId) return `it belongs to cluster ${known.clusterId}, not to ${clusterId}`;
+  switch (known.metadata && metadata ? compareHistories(known.metadata, metadata) : 'unknown') {
+    case 'includes':
+      return undefined;
+    case 'behind':
+      return OLDER_METADATA;
+    case 'diverged':
+      return "this cluster was recovered from metadata that is older than the backup's";
+    case 'unrelated':
+      return 'this is a new cluster with the same cluster id';
+    case 'unknown':
+      return known.topics.length === 0 || known.topics.some(({ topicId }) => topicIds.has(topicId))
+        ? undefined
+        : "this cluster has none of the backup's topics, so it may be a new one with the same cluster id";
+  }
+}

@@ -1,0 +1,107 @@
+/**
+ * Carries out a restore (restore-plan.ts): creates mirrors, waits for their records, restores the groups and settings,
+ * and promotes the mirrors. Every step can be repeated, and none changes a topic that is already promoted.
+ */
+import type { Admin, BarnabasClient } from '@barnabas/client';
+import { BarnabasError } from '@barnabas/protocol';
+import type { CommandContext } from '../command-context.js';
+import { CliError } from '../errors.js';
+import { count } from '../text/quantities.js';
+import { brokerChangesOf, changesOf, restoreShareGroups } from './cluster-state.js';
+import type { Generation } from './generation.js';
+import { createMirror, LINK, removeLink, setLink, waitForRecords } from './restore-link.js';
+import type { RecordSource } from './restore-link.js';
+import type { RestorePlan } from './restore-plan.js';
+
+export async function restoreBackup(
+  context: CommandContext,
+  client: BarnabasClient,
+  plan: RestorePlan,
+  source: RecordSource,
+): Promise<void> {
+  const { generation, link, started } = plan;
+  const admin = client.admin();
+  const pending = plan.topics.filter(({ target }) => started.get(target) !== true);
+  // Once a topic is promoted, the cluster is in use, and its settings may be newer than the backup's.
+  const restoresCluster = link === LINK && pending.length === plan.topics.length;
+  await setLink(admin, link, source);
+  // These come first, because the default retention would otherwise apply to the records.
+  if (restoresCluster) await admin.incrementalAlterConfigs(brokerChangesOf(generation));
+  for (const topic of pending.filter(
+    ({ name, target }) => !started.has(target) && source.damageOf(name) === undefined,
+  )) {
+    await createMirror(client, topic, {
+      link,
+      topic: topic.name,
+      topicId: source.topicIdOf(topic.name),
+      clusters: [generation.id],
+    });
+  }
+  await waitForRecords(context, admin, link, source, pending);
+  const complete = pending.filter(({ name }) => source.damageOf(name) === undefined);
+  const names = new Set(complete.filter(({ name, target }) => name === target).map(({ name }) => name));
+  if (restoresCluster) {
+    await admin.incrementalAlterConfigs(changesOf({ ...generation, topics: complete }));
+    await admin.alterClientQuotas(generation.quotas);
+    await restoreShareGroups(admin, generation, names);
+  }
+  await restorePositions(context, admin, generation, names, restoresCluster);
+  if (complete.length > 0) await admin.alterMirrors(link, 'promote', { topics: complete.map(({ target }) => target) });
+  await reportReplication(context, admin, plan);
+  const damaged = pending.filter((topic) => !complete.includes(topic));
+  if (damaged.length > 0) {
+    const problems = damaged.map(({ name, target }) => `${target} (${source.damageOf(name)})`).join(', ');
+    throw new CliError(
+      `These topics are incomplete and remain read-only: ${problems}. Everything else is restored. Repair the backup and run the command again, or restore them with --topic, --as and another --generation.`,
+    );
+  }
+  await removeLink(admin, link);
+}
+
+/** In a cluster that is in use, a group with members keeps its position. */
+async function restorePositions(
+  context: CommandContext,
+  admin: Admin,
+  { groups, shareGroups }: Generation,
+  topics: ReadonlySet<string>,
+  restoresCluster: boolean,
+): Promise<void> {
+  const unlessActive = (groupId: string) => (error: unknown) => {
+    if (!(error instanceof BarnabasError) || !['UNKNOWN_MEMBER_ID', 'NON_EMPTY_GROUP'].includes(error.errorName))
+      throw error;
+    if (restoresCluster) throw new CliError(`Group ${groupId} has members. Stop them, and run the command again.`);
+    context.note(
+      `The offsets of group ${groupId} are not restored, because it has members. It may read records again.`,
+    );
+  };
+  for (const { groupId, offsets } of groups) {
+    // The retention period of a mirrored offset starts at the promotion.
+    const copies = offsets.filter(({ topic }) => topics.has(topic)).map((offset) => ({ ...offset, mirrored: true }));
+    if (copies.length > 0) await admin.alterGroupOffsets(groupId, copies).catch(unlessActive(groupId));
+  }
+  for (const { groupId, starts } of restoresCluster ? [] : shareGroups) {
+    const own = starts.filter(({ topic }) => topics.has(topic));
+    if (own.length > 0) await admin.shareGroups().alterOffsets(groupId, own).catch(unlessActive(groupId));
+  }
+}
+
+async function reportReplication(
+  context: CommandContext,
+  admin: Admin,
+  { generation, topics }: RestorePlan,
+): Promise<void> {
+  const remedy = 'Add replicas with "barnabas reassign generate" once enough brokers run.';
+  if (generation.version === 1) {
+    context.note(
+      `This backup does not record replication factors, so its topics have the cluster's default. ${remedy}`,
+    );
+  }
+  const factors = new Map(
+    (await admin.listTopics()).map(({ name, partitions }) => [name, partitions[0]?.replicas.length]),
+  );
+  for (const { target, replicationFactor = 0 } of topics) {
+    const actual = factors.get(target) ?? replicationFactor;
+    if (actual < replicationFactor)
+      context.note(`Topic ${target} has ${count(actual, 'replica')} instead of ${replicationFactor}. ${remedy}`);
+  }
+}
