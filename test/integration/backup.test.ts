@@ -2,13 +2,13 @@
  * Backs up a running cluster and restores it into an empty one with the command line: records at their offsets,
  * committed group offsets, configuration, users and ACLs.
  */
-import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';
 import { command } from '../support/command';
-import { Nodes, readAll } from '../support/nodes';
+import { addressOf, Nodes, readAll, until } from '../support/nodes';
 
 const CONFIG = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 };
 
@@ -73,6 +73,7 @@ test('restores a cluster from its backup', async () => {
   await client.admin().alterGroupOffsets('billing', [{ topic: 'orders', partition: 0, offset: 60 }]);
   expect(await run(from, 'backup', 'create', directory, '--encryption-keys', keys)).toMatch(/1 topic, 2 groups/);
   expect(readFileSync(path.join(directory, 'backup.json')).includes('orders')).toBe(false);
+  for (const file of segmentFiles(directory)) expect(readFileSync(file).toString('latin1', 1, 4)).toBe('ENC');
   const before = await readAll(client, 'orders', 2);
   await client.close(1_000);
   await nodes.stop('old');
@@ -117,4 +118,127 @@ test('restores a cluster from its backup', async () => {
   writeFileSync(path.join(other, 'letter.txt'), 'dear K.');
   const kept = await command(['backup', 'create', other], { bootstrap: to });
   expect(kept).toMatchObject({ code: 1, err: expect.stringContaining('contains other files') });
+}, 240_000);
+
+function segmentFiles(directory: string): string[] {
+  const names = readdirSync(path.join(directory, 'segments'), { recursive: true, encoding: 'utf8' });
+  return names.filter((name) => name.length > 64).map((name) => path.join(directory, 'segments', name));
+}
+
+test('restores a deleted topic with its replicas, transactions and offsets into the running cluster', async () => {
+  const first = await nodes.start({ name: 'first', config: CONFIG });
+  const voters = { 'controller.quorum.bootstrap.servers': addressOf(first, 'controller') };
+  await nodes.start({ name: 'second', roles: ['broker'], config: { ...CONFIG, ...voters, 'node.id': 2 } });
+  const [at, client, directory] = [first.bootstrap ?? '', nodes.client(first), nodes.directory('backup')];
+  const admin = client.admin();
+  await admin.createTopics([{ name: 'orders', partitions: 4, replicationFactor: 2 }]);
+  await send(client, 0, 10);
+  // Partition 0 needs two segments, 2 has lost all of its records, and 3 never had any.
+  const producer = client.producer();
+  for (let n = 0; n < 12; n++) await producer.send({ topic: 'orders', partition: 0, value: 'x'.repeat(900_000) });
+  await producer.send({ topic: 'orders', partition: 2, value: 'deleted' });
+  await admin.deleteRecords([{ topic: 'orders', partition: 2, beforeOffset: 1 }]);
+  await admin.alterGroupOffsets('billing', [{ topic: 'orders', partition: 1, offset: 3 }]);
+  await admin.shareGroups().alterOffsets('packers', [{ topic: 'orders', partition: 1, startOffset: 2 }]);
+  await run(at, 'backup', 'create', directory);
+  const shared = segmentFiles(directory);
+  const transactional = client.producer({ transactionalId: 'shop' });
+  const aborted = transactional.transaction(async (transaction) => {
+    await transaction.send({ topic: 'orders', partition: 1, value: 'aborted' });
+    throw new Error('abort');
+  });
+  await expect(aborted).rejects.toThrow('abort');
+  await transactional.transaction((transaction) =>
+    transaction.send({ topic: 'orders', partition: 1, value: 'committed' }),
+  );
+  const committed = (to: string) =>
+    run(
+      to,
+      'consume',
+      'orders',
+      '--partition',
+      '1',
+      '--from-beginning',
+      '--exit-at-end',
+      '--isolation-level',
+      'read_committed',
+    );
+  await until(async () => (await committed(at)).includes('committed'));
+  await send(client, 10, 12);
+  await run(at, 'backup', 'create', directory);
+  const added = segmentFiles(directory).filter((file) => !shared.includes(file));
+  expect(added.reduce((sum, file) => sum + statSync(file).size, 0)).toBeLessThan(1_000);
+  const before = await readAll(client, 'orders', 2);
+
+  await admin.deleteTopics(['orders']);
+  await run(at, 'backup', 'create', directory);
+  const listed: unknown = JSON.parse(await run(at, '--json', 'backup', 'list', directory, '--topic', 'orders'));
+  expect(listed).toMatchObject([{ generation: 1 }, { generation: 2 }]);
+  expect(await run(at, 'backup', 'restore', directory, '--topic', 'orders')).toContain('generation 2');
+  expect(await readAll(nodes.client(first), 'orders', 2)).toEqual(before);
+  expect(await committed(at)).toBe('1\n3\n5\n7\n9\ncommitted\n11\n');
+  expect((await admin.describeTopics(['orders']))[0]?.partitions[0]?.replicas).toHaveLength(2);
+  expect(await admin.listGroupOffsets('billing')).toMatchObject([{ partition: 1, offset: 3 }]);
+  expect(await admin.shareGroups().describe(['packers'])).toMatchObject([{ partitions: [{ startOffset: 2 }] }]);
+  const invalid = await command(['backup', 'restore', directory, '--topic', 'orders', '--as', 'a b'], {
+    bootstrap: at,
+  });
+  expect([invalid.code, (await admin.describeMirrors()).links]).toEqual([1, []]);
+
+  const small = await nodes.start({ name: 'small', config: CONFIG });
+  const lowered = await command(['backup', 'restore', directory, '--generation', '1'], {
+    bootstrap: small.bootstrap ?? '',
+  });
+  expect(lowered).toMatchObject({ code: 0, err: expect.stringContaining('orders has 1 replica instead of 2') });
+}, 240_000);
+
+test('a damaged segment affects only its topic, and the next backup replaces it', async () => {
+  const old = await nodes.start({ name: 'old', config: CONFIG });
+  const [from, directory] = [old.bootstrap ?? '', nodes.directory('backup')];
+  for (const name of ['orders', 'other']) await run(from, 'topics', 'create', name, '--partitions', '2');
+  await send(nodes.client(old), 0, 10);
+  await run(from, 'backup', 'create', directory);
+  for (const file of segmentFiles(directory)) writeFileSync(file, readFileSync(file).fill(7, 62, 64));
+  const fresh = await nodes.start({ name: 'fresh', config: CONFIG });
+  const to = fresh.bootstrap ?? '';
+  const partial = await command(['backup', 'restore', directory], { bootstrap: to });
+  expect(partial).toMatchObject({ code: 1, err: expect.stringContaining('read-only: orders') });
+  await run(to, 'produce', 'other');
+  expect((await command(['backup', 'create', directory], { bootstrap: from })).err).toContain('copied again');
+  const mixed = await command(['backup', 'restore', directory, '--generation', '2'], { bootstrap: to });
+  expect(mixed).toMatchObject({ code: 1, err: expect.stringContaining('unfinished restore') });
+  await run(to, 'backup', 'restore', directory);
+  expect(await readAll(nodes.client(fresh), 'orders', 2)).toHaveLength(10);
+  expect(await readAll(nodes.client(fresh), 'other', 2)).toHaveLength(1);
+}, 240_000);
+
+test('a version 1 backup is protected, and becomes generation 0', async () => {
+  const old = await nodes.start({ name: 'old', config: CONFIG });
+  const [from, client, directory] = [old.bootstrap ?? '', nodes.client(old), nodes.directory('backup')];
+  await run(from, 'topics', 'create', 'orders', '--partitions', '2');
+  await send(client, 0, 10);
+  const mirror = nodes.client(await nodes.start({ name: 'backup', roles: ['controller', 'broker'], config: CONFIG }));
+  const ops = [{ key: 'bootstrap.servers', value: from }];
+  await mirror.admin().incrementalAlterConfigs([{ resource: { type: 'mirror', name: 'barnabas-backup' }, ops }]);
+  await until(async () => (await mirror.admin().listTopics()).length === 1);
+  await until(async () => (await readAll(mirror, 'orders', 2)).length === 10);
+  await mirror.close(1_000);
+  await nodes.stop('backup');
+  const state = {
+    topics: [{ name: 'orders', ends: [5, 5], settings: {} }],
+    clusterSettings: {},
+    groups: [],
+    users: {},
+    rules: {},
+  };
+  const manifest = { version: 1, clusterId: old.clusterId, takenAt: '2026-01-01T00:00:00.000Z', ...state };
+  writeFileSync(path.join(directory, 'backup.json'), JSON.stringify(manifest));
+
+  await client.admin().deleteRecords([{ topic: 'orders', partition: 0, beforeOffset: 4 }]);
+  const fresh = await nodes.start({ name: 'fresh', config: { ...CONFIG, 'cluster.id': old.clusterId } });
+  const rejected = await command(['backup', 'create', directory], { bootstrap: fresh.bootstrap ?? '' });
+  expect(rejected).toMatchObject({ code: 1, err: expect.stringContaining('--adopt') });
+  await run(from, 'backup', 'create', directory);
+  await run(from, 'backup', 'restore', directory, '--topic', 'orders', '--generation', '0', '--as', 'earlier');
+  expect(await readAll(client, 'earlier', 2)).toHaveLength(10);
 }, 240_000);

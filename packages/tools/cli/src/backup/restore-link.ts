@@ -70,6 +70,8 @@ export async function createMirror(
   if (error.code === v1.ErrorCode.INVALID_REPLICATION_FACTOR && fewer > 0) {
     return createMirror(client, { ...topic, replicationFactor: fewer }, mirror);
   }
+  const { topics: created } = await client.admin().describeMirrors({ links: [mirror.link] });
+  if (created.length === 0) await removeLink(client.admin(), mirror.link);
   const { message, errorName } = errorFromProto(error);
   throw new CliError(`Cannot restore topic ${name}: ${message}`, undefined, errorName);
 }
