@@ -40,3 +40,8 @@ test('a request at the limit is decoded, and the contents of a value are not cou
     'decoded',
   );
 });
+
+test('entries are counted after records that the scan skips', () => {
+  const bytes = Buffer.concat([entry(repeat(100, field(1, header))), repeat(entries, field(3))]);
+  expect(() => decodeRequest(v1.ProduceRequest, bytes, 'barnabas.v1.LogService/Produce')).toThrow(`${entries} entries`);
+});
