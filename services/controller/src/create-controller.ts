@@ -13,7 +13,6 @@ import {
   createGrpcTransport,
   damagedMetadataLog,
   formatStore,
-  isSuperseded,
   markSuperseded,
   readIdentity,
   readUnusedStore,
@@ -112,6 +111,7 @@ class ControllerRole implements Role {
       connector: options.connector,
       ...environment,
       recoveryEpoch: () => this.#fence.epoch,
+      historyId: () => this.#fence.historyId,
     });
     const admin = orderWrites(
       adminService(this.#runtime, options.connector),
@@ -145,7 +145,7 @@ class ControllerRole implements Role {
     this.#store = await openMetadataLog(store, config['metadata.log.dir']);
     if (this.#stopping !== undefined) return this.#closeStore();
     const identity = await readIdentity(this.#store);
-    if (await isSuperseded(this.#store)) throw superseded(config['metadata.log.dir']);
+    await this.#fence.admit(this.#store, store, config['metadata.log.dir']);
     const membership = membershipOf(config, { identity, bound, random: environment.random });
     const log = this.#store;
     const nodeId = config['node.id'];
@@ -235,6 +235,7 @@ class ControllerRole implements Role {
   #announceQuorum(): void {
     this.#announcement = this.options.environment.timers.after(ANNOUNCEMENT_MS, () => {
       this.#runtime.feeds.announceQuorum();
+      this.#fence.rememberHistory();
       this.#announceQuorum();
     });
   }

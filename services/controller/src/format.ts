@@ -4,8 +4,8 @@
  */
 import type { Random } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { acceptLoss, formatStore, readIdentity } from '@barnabas/raft';
-import type { AcceptedLoss, Identity, Voter } from '@barnabas/raft';
+import { formatStore, readIdentity } from '@barnabas/raft';
+import type { Identity, Voter } from '@barnabas/raft';
 import type { StoreFactory } from '@barnabas/store';
 
 export interface FormatControllerOptions {
@@ -54,35 +54,6 @@ export async function formatController(options: FormatControllerOptions): Promis
     return { ...identity, isOld: true };
   } finally {
     await store.close();
-  }
-}
-
-/**
- * Makes the damaged metadata log of a sole controller usable again by accepting the data loss. Rejects with
- * INVALID_REQUEST if there are other voters, since they still have the data.
- */
-export async function acceptControllerLoss(
-  store: StoreFactory,
-  directory: string,
-  copyDirectory?: string,
-): Promise<AcceptedLoss> {
-  // Check on a read-only copy first, so that a rejected request leaves the log untouched.
-  const readOnlyCopy = await store.openReadOnly(directory);
-  try {
-    await acceptLoss(readOnlyCopy);
-  } catch (error) {
-    // The repair below also corrects flipped bits, so it may succeed where this check has failed.
-    if (!(error instanceof BarnabasError) || error.errorName !== 'KAFKA_STORAGE_ERROR') throw error;
-  } finally {
-    await readOnlyCopy.close();
-  }
-  if (copyDirectory !== undefined) await store.copy(directory, copyDirectory);
-  await store.salvage?.(directory, { correctsWrites: true });
-  const opened = await store.open(directory, { createIfMissing: false });
-  try {
-    return await acceptLoss(opened);
-  } finally {
-    await opened.close();
   }
 }
 

@@ -16,3 +16,4 @@ export { startNode } from './start-node.js';
 export type { NodeOptions, RunningNode } from './start-node.js';
 export { readMetadataCopies } from './metadata-copies.js';
 export type { AuditRecord } from './access/index.js';
+export { withNodeConnectors } from './node-connectors.js';

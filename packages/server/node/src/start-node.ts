@@ -6,7 +6,7 @@
  * between co-located roles. Nothing is left running after a failed start or after stop().
  */
 import { hostname } from 'node:os';
-import { brokerConfig, createBroker, logDirectories } from '@barnabas/broker';
+import { createBroker, logDirectories } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';
 import { present } from '@barnabas/common';
 import type { Logger, Metrics } from '@barnabas/common';
@@ -28,7 +28,7 @@ import { createGateway } from '@barnabas/gateway';
 import type { Gateway, GatewayOptions } from '@barnabas/gateway';
 import type * as KafkaSource from '@barnabas/kafka-source';
 import { ControllerClient, ControllerDirectory } from '@barnabas/metadata/follower';
-import { LocalNetwork, NODE_HEADERS, createConnector } from '@barnabas/rpc';
+import { LocalNetwork, createConnector } from '@barnabas/rpc';
 import type { Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
 import { openLogDisks } from '@barnabas/log';
 import type { ObjectStore } from '@barnabas/store';
@@ -49,6 +49,7 @@ import { KafkaPort } from './kafka-listener.js';
 import { openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
+import { controllerListener, interBrokerListener, nodeCallOptions } from './node-connectors.js';
 import { NodeSecurity } from './node-security.js';
 import { protectedMetrics } from './metrics-authorization.js';
 import { releaseReservedSpace, reserveSpace } from './reserved-space.js';
@@ -187,8 +188,7 @@ async function startRoles(
   const { audit } = security;
   const connectors: Connector[] = [];
   const connectorTo = (listener: string) => {
-    const tls = security.callsTo(listener);
-    const interceptors = [...security.credentialsFor(listener), { headers: () => NODE_HEADERS }];
+    const { tls, interceptors } = nodeCallOptions(security, listener);
     const connector = createConnector({ local, clientId: `node-${config.nodeId}`, logger, tls, interceptors });
     connectors.push(connector);
     return connector;
@@ -394,19 +394,6 @@ async function serveHttp(
     logger.warn('Metrics are unavailable because the default HTTP port is in use', { action: `set ${key}`, port });
     return undefined;
   }
-}
-
-/** The name of the listener for traffic between brokers. */
-function interBrokerListener({ node, given }: NodeConfig): string {
-  const listeners = given.get('listeners');
-  const all = listeners === undefined ? [] : brokerConfig.parseValue('listeners', listeners.value);
-  const names = all.map(({ name }) => name);
-  return node['inter.broker.listener.name'] ?? (names.includes('INTERNAL') ? 'INTERNAL' : (names[0] ?? 'CLIENT'));
-}
-
-/** The name of the listener on which controllers are contacted. */
-function controllerListener({ node, controller }: NodeConfig): string {
-  return node['controller.listener.names'][0] ?? controller?.['controller.listeners'][0]?.name ?? 'CONTROLLER';
 }
 
 const INTERNAL_SERVICES = 'barnabas.internal.';

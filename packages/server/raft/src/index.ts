@@ -14,4 +14,12 @@ export { damaged as damagedMetadataLog, readIdentity } from './storage/recovery.
 export type { Identity } from './storage/layout.js';
 export { readStoredLog } from './storage/read-log.js';
 export type { StoredPart } from './storage/read-log.js';
-export { formatNewQuorum, isSuperseded, markSuperseded } from './storage/new-quorum.js';
+export {
+  forgetFormerControllers,
+  formatNewQuorum,
+  isSuperseded,
+  markSuperseded,
+  readFormerControllers,
+  readHistoryId,
+  writeHistoryId,
+} from './storage/new-quorum.js';

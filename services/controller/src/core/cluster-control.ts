@@ -15,7 +15,7 @@
  * Errors: INVALID_REGISTRATION, INVALID_REQUEST, INCONSISTENT_CLUSTER_ID,
  * DUPLICATE_BROKER_REGISTRATION, BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH.
  */
-import { present } from '@barnabas/common';
+import { partitionDataId, present } from '@barnabas/common';
 import type { BrokerImage, EndpointImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
@@ -59,12 +59,14 @@ export class ClusterControl {
     const plan = new Plan(image);
     const { brokerId, incarnationId, rack, endpoints, features, flushIntervalMessages } = request;
     const brokerEpoch = plan.nextOffset;
-    const { logDirectoryId, machine, seen } = request;
+    const { logDirectoryId, machine, seen, forgotten } = request;
     const registration = { endpoints, rack, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
     const registerBroker = { brokerId, incarnationId, brokerEpoch, fenced: true, ...registration };
     plan.add([{ record: { $case: 'registerBroker', registerBroker } }]);
-    if (existing !== undefined) this.#onBrokerRestarted(plan, existing, request);
-    if (seen === undefined || !isRolledBack(image, brokerId, seen)) return plan.decide({ brokerEpoch, ...known });
+    const isForgotten = seen !== undefined && (forgotten?.isCertain === true || isRolledBack(image, brokerId, seen));
+    const incomplete = new Set(isForgotten ? forgotten?.incompleteReplicas : []);
+    if (existing !== undefined) this.#onBrokerRestarted(plan, existing, request, incomplete);
+    if (!isForgotten) return plan.decide({ brokerEpoch, ...known });
     skipAhead(plan, { brokerId, brokerEpoch }, seen);
     return plan.decide({ brokerEpoch, ...known, isMetadataOlder: true });
   }
@@ -202,9 +204,15 @@ export class ClusterControl {
 
   /**
    * Updates partitions for a new incarnation, since the previous one may still be their leader. After an unclean
-   * shutdown the broker may have lost unsynced writes. With a different log directory it has lost everything.
+   * shutdown the broker may have lost unsynced writes. With a different log directory it has lost everything. Its
+   * `incomplete` replicas fell out of sync, or were removed, in changes that this log has forgotten.
    */
-  #onBrokerRestarted(plan: Plan, earlier: BrokerImage, request: internal.RegisterBrokerRequest): void {
+  #onBrokerRestarted(
+    plan: Plan,
+    earlier: BrokerImage,
+    request: internal.RegisterBrokerRequest,
+    incomplete: ReadonlySet<string>,
+  ): void {
     const { id } = earlier;
     const { previousBrokerEpoch, logDirectoryId = earlier.logDirectoryId } = request;
     // Registrations from earlier versions have no directory id. Assume that the disk is the same.
@@ -217,10 +225,12 @@ export class ClusterControl {
     changePartitions(
       plan,
       this.settings.defaults,
-      ({ topic, partition }, elections) => {
+      ({ topic, number, partition }, elections) => {
         const { leader, isr, eligibleLeaderReplicas, offlineReplicas } = partition;
         const counts = leader === id || isr.includes(id) || eligibleLeaderReplicas.includes(id);
         if (!counts && !offlineReplicas.includes(id)) return undefined;
+        if (counts && !hasLostDisk && incomplete.has(partitionDataId({ topicId: topic.id, partition: number })))
+          return { restarted: id, lost: { brokerId: id, fromOffset: undefined, toOffset: undefined } };
         const mayMissRecords = wasUnclean && counts && elections.rulesOf(topic).mayLoseWrites(asRegistered);
         return { restarted: id, ...(mayMissRecords ? { mayMissRecords: id } : {}), ...lost };
       },

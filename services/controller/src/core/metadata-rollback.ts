@@ -5,6 +5,7 @@
  * Partition logs contain leader epochs and producer ids that the lost records had assigned. Reusing them would make
  * different records look identical to replicas, and new records look like duplicates. Both therefore skip ahead.
  */
+import { lacksPosition } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import type { Plan, Unit } from './decision.js';
@@ -17,6 +18,7 @@ const MAX_LEADER_EPOCH = 2 ** 30;
 export function isRolledBack(image: MetadataImage, brokerId: number, seen: internal.MetadataSeen): boolean {
   return (
     seen.metadataOffset > image.offset ||
+    lacksPosition(image, seen.activationId, seen.metadataOffset) ||
     seen.nextProducerId > image.nextProducerId ||
     seen.brokerEpoch > (image.brokers.get(brokerId)?.epoch ?? Infinity)
   );

@@ -8,32 +8,38 @@
  *   QR2  the result records how much of the old log it includes, so that a broker that has seen more can object
  */
 import { present } from '@barnabas/common';
-import { fateInRecovery, recoveryEpochOf, TopicsImage, wasDeleted } from '@barnabas/metadata';
+import {
+  ABANDONED_KEY,
+  ACTIVATIONS_KEY,
+  TopicsImage,
+  compareImages,
+  encodeHistory,
+  lacksPosition,
+  historyOf,
+  recoveryEpochOf,
+  stateRecord,
+} from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
-
-export interface RecoverySource {
-  /** A path, for messages. */
-  readonly name: string;
-  readonly image: MetadataImage;
-  /** A controller's log may end in entries that were never committed. A broker's copy does not. */
-  readonly isControllerLog: boolean;
-  /** A copy that a broker set aside because the controllers had forgotten part of it. */
-  readonly isForgotten?: boolean;
-}
+import { Plan } from './decision.js';
+import { branchRecords } from './history-control.js';
+import { chooseSource, lossesOf } from './recovery-sources.js';
+import type { RecoveryLosses, RecoverySource } from './recovery-sources.js';
 
 export interface RecoveredMetadata {
+  /** The source that the result continues. */
   readonly newest: RecoverySource;
   readonly image: MetadataImage;
-  /** Sources with changes that the result lacks, because they were made after a recovery from outdated metadata. */
+  /** Sources with changes that the result lacks. */
   readonly discarded: readonly RecoverySource[];
-  /** Topics of other sources that the result neither has nor knows to be deleted. */
-  readonly missingTopics: readonly string[];
+  readonly losses: RecoveryLosses;
 }
 
 export interface RecoveryOptions {
   readonly nowMs: number;
+  /** A random UUID for the new history. */
+  readonly historyId: string;
   readonly acceptsLoss: boolean;
   /** The operator's choice among the sources. Default: the newest. */
   readonly chosen?: RecoverySource | undefined;
@@ -41,54 +47,72 @@ export interface RecoveryOptions {
 
 const MARGINS = { term: 10_000, offset: 1e8, leaderEpoch: 100_000, partitionEpoch: 1e6, producerId: 1e9 };
 const START_OF_2020_MS = 1_577_836_800_000;
+/** More offsets or producer ids than a cluster assigns in a millisecond, on average. */
+const IDS_PER_MS = 100;
+const MAX_ABANDONED = 500;
 
-/** `sources` is not empty. Throws INCONSISTENT_CLUSTER_ID. */
+/** `sources` is not empty. Throws INCONSISTENT_CLUSTER_ID, and INVALID_REQUEST if the operator has to decide. */
 export function recoverMetadata(
   sources: readonly RecoverySource[],
-  { nowMs, acceptsLoss, chosen }: RecoveryOptions,
+  { nowMs, historyId, acceptsLoss, chosen }: RecoveryOptions,
 ): RecoveredMetadata {
   checkOneCluster(sources);
-  const newest = chosen ?? newestOf(sources);
-  const images = sources.map(({ image }) => image);
-  const highest = (valueOf: (image: MetadataImage) => number): number => Math.max(...images.map(valueOf));
-  // The time orders recoveries that do not know of each other.
-  const term = Math.max(highest((one) => one.term) + MARGINS.term, Math.floor((nowMs - START_OF_2020_MS) / 10_000));
-  const epoch = recoveryEpochOf(newest.image);
-  const sameEpochImages = images.filter((item) => recoveryEpochOf(item) === epoch);
-  const base = {
-    epoch,
-    offset: Math.max(...sameEpochImages.map((item) => item.offset)),
-    term: Math.max(...sameEpochImages.map((item) => item.term)),
-  };
-  const discarded = sources.filter(({ image }) => recoveryEpochOf(image) > epoch);
-  const earlier = newest.image.recovery;
-  const discardedEpochs = new Set([
-    ...(earlier?.discardedEpochs ?? []),
-    ...(earlier?.acceptsLoss === true ? earlier.bases.map((item) => item.epoch) : []),
-    ...discarded.map(({ image }) => recoveryEpochOf(image)),
-  ]);
-  const recovery: internal.QuorumRecovery = {
-    epoch: term,
-    bases: [...(earlier?.bases ?? []), base],
-    discardedEpochs: [...discardedEpochs],
-    acceptsLoss,
-  };
+  const newest = chooseSource(sources, chosen, acceptsLoss);
+  const discarded = sources.filter(({ image }) => compareImages(image, newest.image) !== 'includes');
+  const others = discarded.map(({ image }) => image);
+  const highest = (valueOf: (image: MetadataImage) => number): number =>
+    Math.max(...sources.map(({ image }) => valueOf(image)));
+  // The time separates recoveries that do not know of each other.
+  const elapsedMs = Math.floor(nowMs - START_OF_2020_MS);
+  const term = Math.max(highest((one) => one.term) + MARGINS.term, Math.floor(elapsedMs / 10_000));
+  const offset = Math.max(highest((one) => one.offset) + MARGINS.offset, elapsedMs * IDS_PER_MS);
+  const nextProducerId = Math.max(highest((one) => one.nextProducerId) + MARGINS.producerId, elapsedMs * IDS_PER_MS);
   const topics = withEpochs(newest.image.topics, {
     leaderEpoch: highest((one) => highestOf(one, 'leaderEpoch')) + MARGINS.leaderEpoch,
     partitionEpoch: highest((one) => highestOf(one, 'partitionEpoch')) + MARGINS.partitionEpoch,
   });
-  const offset = highest((one) => one.offset) + MARGINS.offset;
-  const nextProducerId = highest((one) => one.nextProducerId) + MARGINS.producerId;
-  const missingTopics = [...new Set(images.flatMap((item) => topicsUnknownTo(newest.image, item)))].sort();
-  return {
-    newest,
-    discarded,
-    missingTopics,
-    image: { ...newest.image, term, offset, nextProducerId, topics, recovery },
-  };
+  const recovery = { epoch: term, acceptsLoss, ...epochsOf(newest.image, discarded) };
+  const image = { ...withNewHistory(newest.image, historyId, others), term, offset, nextProducerId, topics, recovery };
+  return { newest, discarded, losses: lossesOf(newest.image, others), image };
 }
 
-function checkOneCluster(sources: readonly RecoverySource[]): void {
+/** Describes the recovery for images that have no history id. */
+function epochsOf(
+  image: MetadataImage,
+  discarded: readonly RecoverySource[],
+): Pick<internal.QuorumRecovery, 'bases' | 'discardedEpochs'> {
+  const { recovery: earlier, offset, term } = image;
+  const epoch = recoveryEpochOf(image);
+  // Discarding the source's own epoch also covers brokers that were not asked, so it is the last resort.
+  const needsEpoch = ({ image: other, isControllerLog }: RecoverySource): boolean =>
+    (historyOf(image).length === 0 || historyOf(other).length === 0) &&
+    (!isControllerLog || recoveryEpochOf(other) !== epoch);
+  const discardedEpochs = new Set([
+    ...(earlier?.discardedEpochs ?? []),
+    ...(earlier?.acceptsLoss === true ? earlier.bases.map((base) => base.epoch) : []),
+    ...discarded.filter(needsEpoch).map((source) => recoveryEpochOf(source.image)),
+  ]);
+  return { bases: [...(earlier?.bases ?? []), { epoch, offset, term }], discardedEpochs: [...discardedEpochs] };
+}
+
+function withNewHistory(image: MetadataImage, id: string, discarded: readonly MetadataImage[]): MetadataImage {
+  const records = branchRecords(image, { id, branchOffset: image.offset }, true);
+  if (records.length === 0) return image;
+  const abandoned = new Map(historyOf(image, ABANDONED_KEY).map((branch) => [branch.id, branch]));
+  for (const other of discarded) {
+    const activations = historyOf(other, ACTIVATIONS_KEY);
+    for (const [index, branch] of activations.entries()) {
+      const next = activations[index + 1];
+      if (next === undefined || lacksPosition(image, branch.id, next.branchOffset)) abandoned.set(branch.id, branch);
+    }
+  }
+  const plan = new Plan(image);
+  plan.add([...records, stateRecord(ABANDONED_KEY, encodeHistory([...abandoned.values()].slice(-MAX_ABANDONED)))]);
+  return plan.image;
+}
+
+/** Returns the cluster's id. */
+export function checkOneCluster(sources: readonly RecoverySource[]): string {
   const first = present(sources[0], 'a source of metadata');
   const foreign = sources.find(({ image }) => image.clusterId !== first.image.clusterId);
   if (foreign !== undefined) {
@@ -97,32 +121,7 @@ function checkOneCluster(sources: readonly RecoverySource[]): void {
       `${first.name} belongs to cluster ${first.image.clusterId}, but ${foreign.name} belongs to cluster ${foreign.image.clusterId}. Use the directories of one cluster only.`,
     );
   }
-}
-
-function newestOf(sources: readonly RecoverySource[]): RecoverySource {
-  const usable = sources.filter((source) => !sources.some((other) => outdates(other, source)));
-  return (usable.length > 0 ? usable : sources).reduce((best, one) =>
-    one.image.offset > best.image.offset ? one : best,
-  );
-}
-
-/** Whether `other` proves that `one` is not the newest, whatever their offsets. */
-function outdates(other: RecoverySource, one: RecoverySource): boolean {
-  if (fateInRecovery(other.image, one.image) === 'missing') return true;
-  if (recoveryEpochOf(other.image) !== recoveryEpochOf(one.image)) return false;
-  if (areUnrelated(other.image, one.image)) return other.isForgotten === true && one.isForgotten !== true;
-  // A log that lacks a committed term ends in the entries of a deposed leader.
-  return one.isControllerLog && !other.isControllerLog && other.image.term > one.image.term;
-}
-
-/** Whether `image` knows none of the topics of `original`, as when its controllers started with empty disks. */
-function areUnrelated(original: MetadataImage, image: MetadataImage): boolean {
-  return original.topics.size > 0 && topicsUnknownTo(image, original).length === original.topics.size;
-}
-
-function topicsUnknownTo(image: MetadataImage, other: MetadataImage): readonly string[] {
-  const unknown = [...other.topics.values()].filter(({ id }) => !image.topics.withId(id) && !wasDeleted(image, id));
-  return unknown.map(({ name }) => name);
+  return first.image.clusterId;
 }
 
 function highestOf({ topics }: MetadataImage, field: 'leaderEpoch' | 'partitionEpoch'): number {

@@ -8,7 +8,7 @@
  *
  * Errors: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST (negative offset).
  */
-import { snapshotChunks } from '@barnabas/metadata';
+import { lacksPosition, snapshotChunks } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
@@ -40,6 +40,8 @@ interface Feed {
   readonly stream: ResponseStream<internal.FollowMetadataResponse>;
   /** The next offset that the follower wants. */
   offset: number;
+  /** The activation that wrote the follower's last record, until something has been sent to it. */
+  activationId: string | undefined;
   /** The rest of the snapshot that is being sent, and the offset it ends at. */
   snapshot: { readonly chunks: Iterator<internal.MetadataSnapshotChunk>; readonly endOffset: number } | undefined;
   blocked: boolean;
@@ -75,6 +77,7 @@ export class MetadataFeeds {
       node: request.node ?? earlierRelease(request.nodeId),
       stream,
       offset: request.fromOffset,
+      activationId: request.activationId,
       snapshot: undefined,
       blocked: false,
       sentLeader: -1,
@@ -144,6 +147,8 @@ export class MetadataFeeds {
       else if (feed.offset < this.#tail.startOffset) this.#beginSnapshot(feed);
       // A follower may be ahead of a lagging controller. It waits for the controller to catch up.
       else if (feed.offset >= this.#tail.endOffset) return;
+      // The records of this log do not continue an image from another branch.
+      else if (lacksPosition(this.options.image(), feed.activationId, feed.offset)) this.#beginSnapshot(feed);
       else this.#sendBatch(feed, this.#tail.at(feed.offset));
     }
   }
@@ -177,6 +182,7 @@ export class MetadataFeeds {
     const { clusterId } = this.options.image();
     const { leaderId } = this.options.quorum();
     feed.sentLeader = leaderId;
+    if (part !== undefined) feed.activationId = undefined;
     feed.blocked = !feed.stream.write({ clusterId, leaderId, voters: [...voters], part });
   }
 

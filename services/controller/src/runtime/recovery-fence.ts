@@ -4,11 +4,22 @@
  * with, one of which is the recovered controller. Protocol: docs/protocols/metadata.md, section 10.
  */
 import type { Timer, Timers } from '@barnabas/common';
-import { recoveryEpochOf } from '@barnabas/metadata';
+import { historyOf, recoveryEpochOf } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal } from '@barnabas/protocol';
+import {
+  forgetFormerControllers,
+  isSuperseded,
+  readFormerControllers,
+  readHistoryId,
+  readIdentity,
+  writeHistoryId,
+} from '@barnabas/raft';
 import type { RaftNode, RaftStatus } from '@barnabas/raft';
 import type { Connector } from '@barnabas/rpc';
+import type { KeyValueStore, StoreFactory } from '@barnabas/store';
+import { hasUnfinishedRecovery } from '../recover-quorum.js';
+import { askController } from '../recovery-survey.js';
 
 export interface RecoveryFenceOptions {
   readonly image: () => MetadataImage;
@@ -23,6 +34,8 @@ const POLL_INTERVAL_MS = 2_000;
 export class RecoveryFence {
   readonly #abort = new AbortController();
   #clusterId: string | undefined;
+  #store: KeyValueStore | undefined;
+  #storedHistoryId: string | undefined;
   #hadVoters = false;
   #isSuperseded = false;
   #timer: Timer | undefined;
@@ -34,6 +47,38 @@ export class RecoveryFence {
     const image = this.options.image();
     // A recovered log starts with a snapshot, so a log without one belongs to the first quorum.
     return image.clusterId !== '' || this.#hadVoters ? recoveryEpochOf(image) : undefined;
+  }
+
+  /** The history of this controller's log, if it is known. */
+  get historyId(): string | undefined {
+    if (this.#storedHistoryId !== undefined) return this.#storedHistoryId;
+    const history = historyOf(this.options.image());
+    // The id from an upgrade does not identify a log: a downgrade and another upgrade replace it.
+    return history.length > 1 || history[0]?.branchOffset === 0 ? history.at(-1)?.id : undefined;
+  }
+
+  /** Call before Raft starts. Rejects with INVALID_CONFIG if the controller must not run with this log. */
+  async admit(store: KeyValueStore, stores: StoreFactory, directory: string): Promise<void> {
+    if (await isSuperseded(store)) throw superseded(directory);
+    const identity = await readIdentity(store);
+    if (identity === undefined && (await hasUnfinishedRecovery(stores, directory))) throw interrupted(directory);
+    const former = await readFormerControllers(store);
+    const responses = await Promise.all(former.map((address) => askController(this.options.connector, address)));
+    const led =
+      former[responses.findIndex((one) => one && one.clusterId === identity?.clusterId && one.leaderId !== -1)];
+    if (led !== undefined) throw quorumReturned(directory, led);
+    if (former.length > 0) await forgetFormerControllers(store);
+    this.#storedHistoryId = await readHistoryId(store);
+    this.#store = store;
+  }
+
+  /** Stores the id of the history once it is committed. Call it periodically. */
+  rememberHistory(): void {
+    const id = this.historyId;
+    if (id === undefined || id === this.#storedHistoryId || this.#store === undefined) return;
+    this.#storedHistoryId = id;
+    // Raft reports a failing disk. The next call retries.
+    writeHistoryId(this.#store, id).catch(() => (this.#storedHistoryId = undefined));
   }
 
   /** Call once the log has been read, and before any other controller is contacted. */
@@ -92,5 +137,19 @@ export function superseded(directory: string): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
     `The metadata log in ${directory} belongs to a quorum that "barnabas storage recover-quorum" has replaced, so this controller must not run with it. Move that directory aside, format the controller with --no-initial-controllers, and add it as a voter. If the new quorum is lost too, recover again (docs/operations.md, "Recover from quorum loss").`,
+  );
+}
+
+function interrupted(directory: string): BarnabasError {
+  return new BarnabasError(
+    'INVALID_CONFIG',
+    `The recovery of ${directory} was interrupted, so this controller has no metadata log. Run the recovery command again, or remove ${directory}.recovering to start with an empty log.`,
+  );
+}
+
+function quorumReturned(directory: string, address: string): BarnabasError {
+  return new BarnabasError(
+    'INVALID_CONFIG',
+    `The recovered metadata log in ${directory} would replace a working quorum, to which the controller at ${address} belongs. Move the directory aside, and let this controller join that quorum. To give that quorum up, stop its controllers first.`,
   );
 }

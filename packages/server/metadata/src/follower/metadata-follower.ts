@@ -23,7 +23,7 @@ import { MetadataDelta } from '../delta.js';
 import { emptyImage } from '../image.js';
 import type { MetadataImage } from '../image.js';
 import type { MetadataPublisher, MetadataSource } from '../publisher.js';
-import { recoveryEpochOf } from '../recovery.js';
+import { activationIdOf, recoveryEpochOf } from '../recovery.js';
 import { SnapshotLoader } from '../snapshot.js';
 import type { ControllerDirectory, ControllerAddress } from './controller-directory.js';
 
@@ -139,6 +139,7 @@ export class MetadataFollower implements MetadataSource {
       fromOffset: this.#image.offset,
       clusterId: this.#clusterId,
       node: this.#node,
+      activationId: activationIdOf(this.#image),
       ...controllers.recovery,
     };
     this.#loading = undefined;

@@ -6,7 +6,7 @@
 import { BarnabasError } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
 import { decodeConfiguration, isMembershipChange } from '../core/index.js';
-import type { Entry, SnapshotMark } from '../core/index.js';
+import type { Entry, HardState, SnapshotMark } from '../core/index.js';
 import * as layout from './layout.js';
 import { damaged, readIdentity, intact } from './recovery.js';
 
@@ -15,6 +15,8 @@ export interface AcceptedLoss {
   readonly lastIndex: number;
   /** The number of entries that were present but had to be dropped. */
   readonly dropped: number;
+  /** False if the log needed no repair. */
+  readonly wasDamaged: boolean;
 }
 
 const READ_BYTES = 1 << 20;
@@ -38,14 +40,18 @@ export async function acceptLoss(store: KeyValueStore): Promise<AcceptedLoss> {
     );
   }
   const lastMark = kept.at(-1) ?? mark;
+  const stored = await readHardState(store);
+  const isTermIntact = stored !== undefined && stored.term >= lastMark.term;
+  // If the term and vote are lost, the last entry's term suffices, as there is no other voter.
+  const hardState = isTermIntact ? stored : { term: lastMark.term, votedFor: undefined };
   await store.write(
     [
       ...unusable.map((key) => ({ type: 'del', key }) as const),
-      { type: 'put', key: layout.HARD_STATE_KEY, value: layout.encodeHardState(await hardState(store, lastMark.term)) },
+      { type: 'put', key: layout.HARD_STATE_KEY, value: layout.encodeHardState(hardState) },
     ],
     { sync: true },
   );
-  return { lastIndex: lastMark.index, dropped: unusable.length };
+  return { lastIndex: lastMark.index, dropped: unusable.length, wasDamaged: unusable.length > 0 || !isTermIntact };
 }
 
 async function readEntries(
@@ -72,10 +78,9 @@ async function readEntries(
   return { kept, unusable };
 }
 
-/** The persisted term and vote. If they are lost, the last entry's term suffices, as there is no other voter. */
-async function hardState(store: KeyValueStore, lastTerm: number) {
+/** Undefined if the term and vote are corrupt. */
+async function readHardState(store: KeyValueStore): Promise<HardState | undefined> {
   const value = await store.get(layout.HARD_STATE_KEY);
-  const known = value === undefined ? 'corrupt' : layout.decodeHardState(value);
-  if (typeof known !== 'string' && known.term >= lastTerm) return known;
-  return { term: lastTerm, votedFor: undefined };
+  const known = value === undefined ? { term: 0, votedFor: undefined } : layout.decodeHardState(value);
+  return typeof known === 'string' ? undefined : known;
 }

@@ -8,6 +8,8 @@
  *   k                  commit index   crc u32, index u64; may lag (overwrite-guard.ts)
  *   p                  snapshot       crc u32, id u64, index u64, term u64, chunks u32, configuration
  *   s                  superseded     any value; present once a recovery has replaced the quorum (new-quorum.ts)
+ *   y                  history        the id of the committed history, as text (new-quorum.ts)
+ *   z                  former quorum  addresses, as text; present from a recovery until the first start (new-quorum.ts)
  *   c id u64 seq u32   snapshot chunk crc u32, (length u32, record)*
  *   e index u64        entry          crc u32, length u32, ~length u32, index u64, term u64, kind u8, command
  *

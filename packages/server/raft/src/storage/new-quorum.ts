@@ -16,11 +16,15 @@ export interface NewQuorum {
   readonly term: number;
   /** The state machine's snapshot. */
   readonly snapshot: Iterable<Uint8Array>;
+  /** The addresses of the controllers whose quorum this one replaces. */
+  readonly formerControllers: readonly string[];
   readonly random: Random;
 }
 
 const CHUNK_BYTES = 1 << 20;
 const SUPERSEDED_KEY = Buffer.from('s');
+const HISTORY_KEY = Buffer.from('y');
+const FORMER_CONTROLLERS_KEY = Buffer.from('z');
 
 /** Makes an empty store that of a sole voter. It gets a new directory id, so no former voter can count its vote. */
 export async function formatNewQuorum(store: KeyValueStore, quorum: NewQuorum): Promise<Identity> {
@@ -33,6 +37,7 @@ export async function formatNewQuorum(store: KeyValueStore, quorum: NewQuorum): 
     [
       { type: 'put', key: layout.SNAPSHOT_KEY, value: layout.encodeSnapshotPointer(await writer.finish()) },
       { type: 'put', key: layout.HARD_STATE_KEY, value: layout.encodeHardState({ term, votedFor: undefined }) },
+      { type: 'put', key: FORMER_CONTROLLERS_KEY, value: Buffer.from(quorum.formerControllers.join(',')) },
     ],
     { sync: true },
   );
@@ -46,4 +51,22 @@ export function markSuperseded(store: KeyValueStore): Promise<void> {
 
 export async function isSuperseded(store: KeyValueStore): Promise<boolean> {
   return (await store.get(SUPERSEDED_KEY)) !== undefined;
+}
+
+/** Empty once the new quorum has started. */
+export async function readFormerControllers(store: KeyValueStore): Promise<readonly string[]> {
+  return ((await store.get(FORMER_CONTROLLERS_KEY))?.toString() ?? '').split(',').filter((address) => address !== '');
+}
+
+export function forgetFormerControllers(store: KeyValueStore): Promise<void> {
+  return store.write([{ type: 'del', key: FORMER_CONTROLLERS_KEY }], { sync: true });
+}
+
+/** The id is stored apart from the log, because a restarted node does not know which of its entries are committed. */
+export function writeHistoryId(store: KeyValueStore, id: string): Promise<void> {
+  return store.write([{ type: 'put', key: HISTORY_KEY, value: Buffer.from(id) }], { sync: true });
+}
+
+export async function readHistoryId(store: KeyValueStore): Promise<string | undefined> {
+  return (await store.get(HISTORY_KEY))?.toString();
 }

@@ -23,6 +23,8 @@ export interface GrpcTransportOptions {
   readonly logger: Logger;
   /** Identifies this node's quorum among the cluster's successive ones. Undefined until the node has joined one. */
   readonly recoveryEpoch?: () => number | undefined;
+  /** Nodes whose logs belong to different histories do not connect. Undefined matches any history. */
+  readonly historyId?: () => string | undefined;
 }
 
 const BACKOFF = { minMs: 50, maxMs: 1_000 };
@@ -185,7 +187,14 @@ class GrpcTransport implements RaftTransport {
 
   #hello({ clusterId, nodeId: from, directoryId: fromDirectory }: TransportSelf, to: number): internal.RaftHello {
     const recoveryEpoch = this.options.recoveryEpoch?.();
-    return { clusterId, from, fromDirectory, to, ...(recoveryEpoch !== undefined && { recoveryEpoch }) };
+    return {
+      clusterId,
+      from,
+      fromDirectory,
+      to,
+      historyId: this.options.historyId?.(),
+      ...(recoveryEpoch !== undefined && { recoveryEpoch }),
+    };
   }
 
   /** Returns the reason that a stream is unusable, if any. `expected` is the expected peer's node id. */
@@ -206,6 +215,13 @@ class GrpcTransport implements RaftTransport {
       return new BarnabasError(
         'INVALID_REQUEST',
         `Nodes ${hello.from} and ${nodeId} belong to different quorums, because one of them predates a quorum recovery. Let that one rejoin with an empty directory.`,
+      );
+    }
+    const historyId = this.options.historyId?.() ?? hello.historyId;
+    if ((hello.historyId ?? historyId) !== historyId) {
+      return new BarnabasError(
+        'INVALID_REQUEST',
+        `Node ${hello.from} has metadata history ${hello.historyId}, but node ${nodeId} has ${historyId}, because the cluster was founded or recovered twice. See "Choose between histories" in docs/recovery.md.`,
       );
     }
     if (hello.from === nodeId && hello.fromDirectory === directoryId) {

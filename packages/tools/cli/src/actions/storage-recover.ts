@@ -1,14 +1,15 @@
 /**
- * `barnabas storage recover-quorum`: makes a stopped controller the only voter of a new quorum, with the newest
- * metadata among its own log and the brokers' copies. The controller's core decides what that metadata is.
+ * `barnabas storage recover-quorum` and `accept-loss`: make a stopped controller the only voter of a new quorum. This
+ * file finds the sources and shows the plan. The controller's package decides and writes.
  */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { parseAddress } from '@barnabas/common/config';
+import { formatAddress } from '@barnabas/common/config';
 import { systemRandom, tcpProbe } from '@barnabas/common/node';
-import { readStoredMetadata, recoverMetadata, writeNewQuorum } from '@barnabas/controller';
-import type { RecoveredMetadata, RecoverySource, StoredMetadata } from '@barnabas/controller';
-import { layersOf, readMetadataCopies, readNodeConfig } from '@barnabas/node';
+import { acceptControllerLoss, planRecovery, readLogs, writeNewQuorum } from '@barnabas/controller';
+import type { ControllerConfig, ControllerLossOptions, RecoveryPlan, RecoverySource } from '@barnabas/controller';
+import { historyIdOf } from '@barnabas/metadata';
+import { layersOf, readMetadataCopies, readNodeConfig, withNodeConnectors } from '@barnabas/node';
 import type { NodeFlags } from '@barnabas/node';
 import { generateClusterId } from '@barnabas/node/cluster-id';
 import { openDataDirectory } from '@barnabas/node/data-directory';
@@ -29,178 +30,176 @@ interface RecoverFlags extends NodeFlags, KeysFlag, ConfirmFlags {
   readonly dryRun?: boolean;
 }
 
-interface Found {
-  readonly own: StoredMetadata | undefined;
-  readonly sources: readonly RecoverySource[];
-  /** The brokers whose copies are among the sources. */
-  readonly brokers: ReadonlySet<number>;
+interface Source extends RecoverySource {
+  /** The broker whose current copy this is. */
+  readonly brokerId?: number;
 }
 
-const BACKUP_SUFFIX = '.before-recovery-';
+interface StoppedController {
+  readonly directory: DataDirectory;
+  readonly config: ControllerConfig;
+  readonly options: ControllerLossOptions;
+  readonly copies: readonly Source[];
+}
 
-export const recoverQuorum: Action<RecoverFlags> = async (context, _args, flags) => {
+export const recoverQuorum: Action<RecoverFlags> = (context, _args, flags) =>
+  withStoppedController(context, flags, async ({ directory, config, options, copies }) => {
+    const acceptsLoss = flags.acceptLoss === true;
+    // A running controller is named by its address.
+    const use = flags.use !== undefined && existsSync(flags.use) ? path.resolve(flags.use) : flags.use;
+    const plan = await planRecovery({ ...options, use, acceptsLoss });
+    const { image, keepAs, losses, newerBrokers } = plan;
+    const { clusterId } = image;
+    const knownClusterId = directory.identity?.clusterId ?? clusterId;
+    if (knownClusterId !== clusterId) {
+      throw new CliError(
+        `${directory.path} belongs to cluster ${knownClusterId}, but the metadata belongs to cluster ${clusterId}. Choose a new --data-dir.`,
+      );
+    }
+    const [nodeId, endpoint] = [config['node.id'], plan.endpoint ?? endpointOf(config)];
+    if (!context.json) {
+      showPlan(context, plan, `Controller ${nodeId} at ${endpoint}`);
+      showLosses(context, plan, copies, acceptsLoss);
+    }
+    if (flags.dryRun !== true) {
+      if (flags.yes !== true && !needsConfirmation(context, flags))
+        throw new CliError('Nothing was changed. Add --yes to recover the quorum.');
+      await requireConfirmation(context, flags, `Make controller ${nodeId} the only voter`);
+      directory.claim({ clusterId, nodeId });
+      await writeNewQuorum({ ...options, ...plan, nodeId, endpoint });
+    }
+    if (context.json) {
+      const withoutCopy = withoutCopyAmong([...image.brokers.keys()], copies);
+      const facts = { clusterId, nodeId, endpoint, source: plan.newest.name, keepAs, withoutCopy };
+      context.output.json({ ...facts, losses, newerBrokers, recovered: flags.dryRun !== true });
+    } else if (flags.dryRun === true) context.output.line('Nothing was changed.');
+    else context.output.line(`Recovered. Start controller ${nodeId}, then add the others with empty directories.`);
+  });
+
+export const acceptLoss: Action<NodeFlags & KeysFlag> = async (context, _args, flags) => {
+  if (!existsSync(flags.dataDir))
+    throw new CliError(`${path.resolve(flags.dataDir)} does not contain a controller's metadata log`);
+  return withStoppedController(context, flags, async ({ options, copies: all }) => {
+    const { output } = context;
+    const copies = all.filter(({ brokerId }) => brokerId !== undefined);
+    // Without a configuration, the log and the brokers name the controllers.
+    const controllers = flags.config === undefined ? [] : options.controllers;
+    const { lastIndex, dropped, recovery } = await acceptControllerLoss({ ...options, copies, controllers });
+    if (context.json) {
+      const { newerBrokers = [] } = recovery?.plan ?? {};
+      return output.json({ directory: options.directory, lastIndex, dropped, keptAs: recovery?.keptAs, newerBrokers });
+    }
+    if (recovery === undefined) return output.line('The metadata log is intact. Nothing was changed.');
+    const { plan, keptAs } = recovery;
+    output.line(
+      `the metadata log now ends at entry ${lastIndex}; later entries discarded: ${dropped}. The damaged log is kept in ${keptAs}.`,
+    );
+    if (!plan.newest.isControllerLog) output.line(`Later changes were restored from ${plan.newest.name}.`);
+    showLosses(context, plan, copies, true);
+  });
+};
+
+/** Locks the data directory, and reads the configuration and the copies of the metadata. */
+async function withStoppedController(
+  context: CommandContext,
+  flags: RecoverFlags,
+  run: (controller: StoppedController) => Promise<void>,
+): Promise<undefined> {
   const directory = openDataDirectory(flags.dataDir);
   try {
-    await recover(context, directory, flags);
+    const nodeConfig = await readNodeConfig({
+      roles: ['controller'],
+      layers: layersOf(flags, context.terminal.environment),
+      dataDir: directory.path,
+      stored: directory.identity,
+      newClusterId: generateClusterId,
+    });
+    const { node, controller: config } = nodeConfig;
+    if (config === undefined) throw new CliError('The configuration does not describe a controller');
+    const keysFile = flags.encryptionKeys ?? node['encryption.keys.location'];
+    const copies = await readCopies(context, directory.path, flags.from ?? [], keysFile);
+    const addresses = [
+      ...(config['controller.quorum.voters'] ?? []),
+      ...(config['controller.quorum.bootstrap.servers'] ?? []),
+    ];
+    await withNodeConnectors(nodeConfig, (connectors) => {
+      const options: ControllerLossOptions = {
+        store: storesWith(keysFile),
+        directory: path.resolve(config['metadata.log.dir']),
+        copies,
+        controllers: [...new Set(addresses.map(formatAddress))],
+        endpoint: configuredEndpoint(config),
+        network: { ...connectors, brokerListener: node['inter.broker.listener.name'] ?? undefined, probe: tcpProbe },
+        nowMs: Date.now(),
+        random: systemRandom,
+        onProblem: (problem) => context.note(problem),
+      };
+      return run({ directory, config, options, copies });
+    });
     return undefined;
   } finally {
     directory.release();
   }
-};
-
-async function recover(context: CommandContext, directory: DataDirectory, flags: RecoverFlags): Promise<void> {
-  const { nodeId, node, controller } = await readNodeConfig({
-    roles: ['controller'],
-    layers: layersOf(flags, context.terminal.environment),
-    dataDir: directory.path,
-    stored: directory.identity,
-    newClusterId: generateClusterId,
-  });
-  if (controller === undefined) throw new CliError('The configuration does not describe a controller');
-  const keysFile = flags.encryptionKeys ?? node['encryption.keys.location'];
-  const log = controller['metadata.log.dir'];
-  const result = await find(context, { log, dataDir: directory.path, keysFile, from: flags.from ?? [] });
-  const voters = (result.own?.voters ?? []).map(parseVoter);
-  await checkMajorityIsDown(voters, nodeId);
-  const nowMs = Date.now();
-  const chosen = flags.use === undefined ? undefined : sourceNamed(result, path.resolve(flags.use));
-  const recovered = recoverMetadata(result.sources, { nowMs, chosen, acceptsLoss: flags.acceptLoss === true });
-  const { image } = recovered;
-  const knownClusterId = directory.identity?.clusterId ?? image.clusterId;
-  if (knownClusterId !== image.clusterId) {
-    throw new CliError(
-      `${directory.path} belongs to cluster ${knownClusterId}, but the metadata belongs to cluster ${image.clusterId}. Choose a new --data-dir.`,
-    );
-  }
-  const endpoint = voters.find(({ id }) => id === nodeId)?.endpoint ?? endpointOf(controller);
-  const backupPath = existsSync(log)
-    ? log + BACKUP_SUFFIX + new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '')
-    : undefined;
-  const withoutCopy = [...image.brokers.values()]
-    .map(({ id }) => id)
-    .filter((id) => !result.brokers.has(id))
-    .sort((a, b) => a - b);
-  const plan = {
-    clusterId: image.clusterId,
-    nodeId,
-    endpoint,
-    source: recovered.newest.name,
-    keepAs: backupPath,
-    withoutCopy,
-  };
-  if (!context.json) show(context, result, recovered, plan, flags);
-  if (flags.dryRun !== true) {
-    if (flags.yes !== true && !needsConfirmation(context, flags))
-      throw new CliError('Nothing was changed. Add --yes to recover the quorum.');
-    await requireConfirmation(context, flags, `Make controller ${nodeId} the only voter`);
-    directory.claim({ clusterId: image.clusterId, nodeId });
-    await writeNewQuorum({
-      store: storesWith(keysFile),
-      directory: log,
-      keepAs: backupPath,
-      nodeId,
-      endpoint,
-      image,
-      random: systemRandom,
-    });
-  }
-  if (context.json) context.output.json({ ...plan, recovered: flags.dryRun !== true });
-  else if (flags.dryRun === true) context.output.line('Nothing was changed.');
-  else context.output.line(`Recovered. Start controller ${nodeId}, then add the others with empty directories.`);
 }
 
-async function find(
-  context: CommandContext,
-  places: { log: string; dataDir: string; keysFile: string | null; from: readonly string[] },
-): Promise<Found> {
-  const { dataDir, keysFile, from } = places;
-  const log = findExistingLog(places.log);
-  const own =
-    log === undefined
-      ? undefined
-      : await readStoredMetadata(storesWith(keysFile), log).catch((error: unknown) => {
-          // With the wrong keys, the new log would be written without encryption.
-          if ((error as { readonly kind?: string }).kind === 'wrong-key') throw error;
-          context.note(`Cannot use ${log}: ${(error as Error).message}`);
-          return undefined;
-        });
-  if (own?.problem !== undefined) context.note(`Only the start of ${log} can be used: ${own.problem}`);
-  const sources: RecoverySource[] = [];
-  if (log !== undefined && own !== undefined && own.image.clusterId !== '') {
-    sources.push({ name: log, image: own.image, isControllerLog: true });
+/** Undefined for a wildcard address, which is an error only if the log has no address either. */
+function configuredEndpoint(config: ControllerConfig): string | undefined {
+  try {
+    return endpointOf(config);
+  } catch {
+    return undefined;
   }
-  const brokers = new Set<number>();
+}
+
+async function readCopies(
+  context: CommandContext,
+  dataDir: string,
+  from: readonly string[],
+  keysFile: string | null,
+): Promise<readonly Source[]> {
+  const sources: Source[] = [];
   for (const location of new Set([dataDir, ...from.map((item) => path.resolve(item))])) {
     const { copies, problems } = await readMetadataCopies(location, keysFile);
+    for (const { file: name, brokerId, isForgotten, image } of copies)
+      sources.push({ name, image, isControllerLog: false, ...(!isForgotten && { brokerId }) });
     if (copies.length === 0 && location !== dataDir) {
-      const reason = problems[0] ?? `${location} contains no copy of the metadata`;
-      throw new CliError(`${reason}. Specify another broker's data directory, or omit this one.`);
+      const log = await readControllerLog(context, location, keysFile);
+      if (log === undefined) {
+        const reason = problems[0] ?? `${location} contains no copy of the metadata`;
+        throw new CliError(`${reason}. Specify another broker's data directory, or omit this one.`);
+      }
+      sources.push(log);
     }
     for (const problem of problems) context.note(problem);
-    for (const { file, brokerId, isForgotten, image } of copies) {
-      sources.push({ name: file, image, isControllerLog: false, isForgotten });
-      brokers.add(brokerId);
-    }
   }
-  if (sources.length > 0) return { own, sources, brokers };
-  throw new CliError(`${dataDir} contains no metadata. Add --from with the data directory of each broker.`);
+  return sources;
 }
 
-function sourceNamed({ sources }: Found, name: string): RecoverySource {
-  const source = sources.find((candidate) => candidate.name === name);
-  if (source !== undefined) return source;
-  throw new CliError(
-    `${name} is not one of the sources. Use one of these: ${sources.map((one) => one.name).join(', ')}`,
-  );
+/** `location` is a metadata log, or a data directory that contains one. */
+async function readControllerLog(
+  context: CommandContext,
+  location: string,
+  keysFile: string | null,
+): Promise<Source | undefined> {
+  const stores = [path.join(location, 'controller'), location].filter((one) => existsSync(path.join(one, 'CURRENT')));
+  const logs = await readLogs({ store: storesWith(keysFile), onProblem: (problem) => context.note(problem) }, stores);
+  return logs.find(({ image }) => image.clusterId !== '');
 }
 
-/** The log, or its latest earlier version if a recovery was interrupted between its two renames. */
-function findExistingLog(log: string): string | undefined {
-  if (existsSync(log)) return log;
-  const parent = path.dirname(log);
-  const kept = existsSync(parent)
-    ? readdirSync(parent).filter((name) => name.startsWith(path.basename(log) + BACKUP_SUFFIX))
-    : [];
-  const latest = kept.sort().at(-1);
-  return latest && path.join(parent, latest);
+function withoutCopyAmong(brokers: readonly number[], copies: readonly Source[]): number[] {
+  return brokers.filter((id) => !copies.some(({ brokerId }) => brokerId === id)).sort((a, b) => a - b);
 }
 
-interface Voter {
-  readonly id: number;
-  readonly endpoint: string;
-}
-
-/** Parses `id@host:port:directoryId`. */
-function parseVoter(text: string): Voter {
-  const index = text.indexOf('@');
-  return { id: Number(text.slice(0, index)), endpoint: text.slice(index + 1, text.lastIndexOf(':')) };
-}
-
-/** A recovery would stop a working quorum, and lose its latest changes. */
-async function checkMajorityIsDown(voters: readonly Voter[], nodeId: number): Promise<void> {
-  const running: string[] = [];
-  for (const { id, endpoint } of voters) {
-    const address = parseAddress(endpoint);
-    if (id !== nodeId && address !== undefined && (await tcpProbe(address)) === 'accepted')
-      running.push(`${id} (${endpoint})`);
-  }
-  if (running.length <= voters.length / 2) return;
-  throw new CliError(
-    `Nothing was changed: controllers ${running.join(' and ')} accept connections, and are a majority of the voters. If they have a quorum, replace this controller instead (docs/operations.md). Otherwise stop them first.`,
-  );
-}
-
-function show(
+function showPlan(
   { output }: CommandContext,
-  { sources }: Found,
-  { newest, image, discarded, missingTopics }: RecoveredMetadata,
-  plan: { nodeId: number; endpoint: string; keepAs: string | undefined; withoutCopy: readonly number[] },
-  { acceptLoss = false }: RecoverFlags,
+  { sources, newest, image, keepAs }: RecoveryPlan,
+  controller: string,
 ): void {
   output.table(
-    ['source', 'offset', 'term', 'topics', 'used'],
+    ['source', 'history', 'offset', 'term', 'topics', 'used'],
     sources.map((source) => [
       source.name,
+      historyIdOf(source.image) ?? '-',
       ...[source.image.offset, source.image.term, source.image.topics.size].map(String),
       source === newest ? 'yes' : 'no',
     ]),
@@ -210,21 +209,39 @@ function show(
     count(image.brokers.size, 'broker'),
     count(image.configs.users.size, 'user'),
   ];
-  output.line(
-    `Controller ${plan.nodeId} at ${plan.endpoint} becomes the only voter of cluster ${image.clusterId}, with ${contents.join(', ')}.`,
-  );
+  output.line(`${controller} becomes the only voter of cluster ${image.clusterId}, with ${contents.join(', ')}.`);
   output.line('Former voters can rejoin only with an empty directory.');
-  if (plan.keepAs !== undefined) output.line(`The current metadata log is kept as ${plan.keepAs}.`);
-  if (discarded.length > 0)
-    output.line('The previous recovery used outdated metadata. Changes made since then are discarded.');
-  if (missingTopics.length > 0) {
-    output.line(
-      `These topics of other sources are not recovered, but brokers keep their logs: ${missingTopics.join(', ')}. To choose another source, add --use.`,
-    );
-  }
-  if (plan.withoutCopy.length === 0) return;
-  const consequence = acceptLoss
-    ? 'Any newer changes are lost, and acknowledged records may be lost with them.'
-    : 'A broker that has seen newer metadata will stop until the recovery is repeated with --from and its data directory.';
-  output.line(`No copy was given for these brokers: ${plan.withoutCopy.join(', ')}. ${consequence}`);
+  if (keepAs !== undefined) output.line(`The current metadata log is kept as ${keepAs}.`);
+}
+
+function showLosses(
+  { output }: CommandContext,
+  { discarded, losses, newerBrokers, silentBrokers }: RecoveryPlan,
+  copies: readonly Source[],
+  acceptsLoss: boolean,
+): void {
+  const list = (title: string, items: readonly (string | number)[], consequence: string): void => {
+    if (items.length > 0) output.line(`${title}: ${items.join(', ')}. ${consequence}`);
+  };
+  const lost = 'Any newer changes are lost, and acknowledged records may be lost with them.';
+  list(
+    'Changes in these sources are lost',
+    discarded.map(({ name }) => name),
+    'To choose another source, add --use.',
+  );
+  list('These topics are not recovered', losses.topics, 'Brokers keep their logs as strays.');
+  list(
+    'These partitions may lose acknowledged records, or stay offline',
+    losses.partitions,
+    'Brokers set such records aside.',
+  );
+  list('These settings differ in those sources', losses.configs, 'Check them after the recovery.');
+  list('These brokers have newer metadata, and must be restarted', newerBrokers, lost);
+  list(
+    'These brokers did not respond, and no copy was given for them',
+    withoutCopyAmong(silentBrokers, copies),
+    acceptsLoss
+      ? lost
+      : 'A broker that has seen newer metadata will stop until the recovery is repeated with --from and its data directory.',
+  );
 }

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { formatAddress } from '@barnabas/common/config';
 import { systemRandom } from '@barnabas/common/node';
-import { acceptControllerLoss, controllerIdentity, formatController } from '@barnabas/controller';
+import { controllerIdentity, formatController } from '@barnabas/controller';
 import type { ControllerConfig, FirstUser } from '@barnabas/controller';
 import { readLogOwner } from '@barnabas/log';
 import { generateClusterId } from '@barnabas/node/cluster-id';
@@ -214,26 +214,6 @@ export const info: Action<DirectoryFlags> = async (context, _args, flags) => {
     }
   }
   return undefined;
-};
-
-export const acceptLoss: Action<DirectoryFlags> = async (context, _args, flags) => {
-  const { dataDir } = flags;
-  const log = path.join(path.resolve(dataDir), 'controller');
-  if (!existsSync(log)) throw new CliError(`${path.resolve(dataDir)} does not contain a controller's metadata log`);
-  const directory = openDataDirectory(dataDir);
-  try {
-    const backupPath = `${log}.damaged-${Date.now()}`;
-    const { lastIndex, dropped } = await acceptControllerLoss(storesWith(flags.encryptionKeys), log, backupPath);
-    if (context.json) context.output.json({ directory: log, lastIndex, dropped, keptAs: backupPath });
-    else {
-      context.output.line(
-        `the metadata log now ends at entry ${lastIndex}; later entries discarded: ${dropped}. The damaged log is kept in ${backupPath}. Restart the brokers too: they set aside the logs of topics that are no longer in the metadata.`,
-      );
-    }
-    return undefined;
-  } finally {
-    directory.release();
-  }
 };
 
 export const randomUuid: Action<object> = async (context) => {

@@ -44,18 +44,19 @@ export function addStorageCommands(program: Command, run: Run): void {
   storage
     .command('accept-loss')
     .description('recover the damaged metadata log of a sole controller, accepting the loss of data')
+    .option('-c, --config <file>', "the controller's YAML configuration file, with the credentials for other nodes")
     .option('-d, --data-dir <directory>', 'the data directory', DATA_DIR)
     .addOption(encryptionKeys())
-    .action(run(async () => (await actions()).acceptLoss));
+    .action(run(async () => (await import('../actions/storage-recover.js')).acceptLoss));
   storage
     .command('recover-quorum')
     .description('make this stopped controller the only voter, after most or all controllers are lost for good')
     .option(
       '--from <directory>',
-      "a broker's data directory, or a copy of its metadata-copy directory; may be repeated. The newest metadata is used",
+      "a broker's data directory, a copy of its metadata-copy directory, or a controller's metadata log; may be repeated. The newest metadata is used",
       gather,
     )
-    .option('--use <source>', 'use this one of the listed sources instead of the newest')
+    .option('--use <source>', 'use this one of the listed sources; required if they belong to different histories')
     .option('-c, --config <file>', "the controller's YAML configuration file")
     .option('-d, --data-dir <directory>', "the controller's data directory; may be new", DATA_DIR)
     .option('--node-id <n>', "the controller's id (default: the directory's, or 1)", wholeNumber(0, 2 ** 31 - 1))
@@ -65,7 +66,7 @@ export function addStorageCommands(program: Command, run: Run): void {
     .addOption(encryptionKeys())
     .option(
       '--accept-loss',
-      'let brokers continue even if they have seen newer metadata; can lose acknowledged records',
+      'continue even if a broker or another source has newer metadata; can lose acknowledged records',
     )
     .option('--dry-run', 'show the plan without changing anything')
     .option('-y, --yes', 'do not ask for confirmation')
