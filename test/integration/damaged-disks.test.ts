@@ -1,5 +1,5 @@
 /** Disks that lost writes: no truncated log is served and no offset is reused until an operator accepts the loss. */
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { RunningNode } from '@barnabas/node';
 import { command } from '../support/command';
@@ -118,6 +118,7 @@ test('a sole controller with a corrupt log starts only after accept-loss, and ke
   await produce(node, 0, 3, 'forgotten');
   await nodes.stop('node');
   flip('controller', 'forgotten', 0b11);
+  rmSync(path.join(nodes.directory('node'), 'metadata-copy'), { recursive: true });
 
   await expect(start()).rejects.toMatchObject({ message: expect.stringContaining('storage accept-loss') as string });
   const accepted = await command(['storage', 'accept-loss', '--data-dir', nodes.directory('node')], {
@@ -137,16 +138,34 @@ test('a sole controller with a corrupt log starts only after accept-loss, and ke
   expect(kept).toEqual([expect.stringMatching(/\.stray-\d+$/)]);
 }, 180_000);
 
-test('storage accept-loss keeps every topic after one flipped bit in the metadata log', async () => {
-  const admin = nodes.client(await start()).admin();
-  for (const name of ['flipped', 'later']) await admin.createTopics([{ name, partitions: 1 }]);
-  await nodes.stop('node');
-  flip('controller', 'flipped');
-  const args = ['storage', 'accept-loss', '--data-dir', nodes.directory('node')];
-  expect(await command(args, { bootstrap: '127.0.0.1:1' })).toMatchObject({ code: 0 });
-  const topics = await nodes
-    .client(await start())
-    .admin()
-    .listTopics();
-  expect(topics.map(({ name }) => name)).toEqual(expect.arrayContaining(['flipped', 'later']));
-}, 180_000);
+test.each([
+  ['one flipped bit', 0b1],
+  ['more damage, from the broker’s copy', 0b11],
+])(
+  'storage accept-loss keeps every topic after %s',
+  async (_, bits) => {
+    const admin = nodes.client(await start()).admin();
+    for (const name of ['flipped', 'later']) await admin.createTopics([{ name, partitions: 1 }]);
+    await nodes.stop('node');
+    flip('controller', 'flipped', bits);
+    if (bits === 1) rmSync(path.join(nodes.directory('node'), 'metadata-copy'), { recursive: true });
+    const args = ['storage', 'accept-loss', '--data-dir', nodes.directory('node')];
+    const options = { bootstrap: '127.0.0.1:1' };
+    expect(await command(args, options)).toMatchObject({ code: 0 });
+    // The state after an interruption between the two renames.
+    const log = path.join(nodes.directory('node'), 'controller');
+    renameSync(log, `${log}.recovering`);
+    await expect(start()).rejects.toThrow('was interrupted');
+    expect(await command(args, options)).toMatchObject({ code: 0 });
+    expect(await command(args, options)).toMatchObject({
+      code: 0,
+      out: expect.stringContaining('is intact') as string,
+    });
+    const topics = await nodes
+      .client(await start())
+      .admin()
+      .listTopics();
+    expect(topics.map(({ name }) => name)).toEqual(expect.arrayContaining(['flipped', 'later']));
+  },
+  180_000,
+);

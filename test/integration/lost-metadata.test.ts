@@ -51,7 +51,15 @@ test('a node whose controller data was wiped keeps its logs and its broker’s m
     expect(logsOf('node', 'orders')).toEqual([expect.stringMatching(/\.stray-9\d{14}$/)]);
   }
 
-  const recover = ['storage', 'recover-quorum', '--data-dir', nodes.directory('node'), '--yes'];
+  const recover = [
+    'storage',
+    'recover-quorum',
+    '--data-dir',
+    nodes.directory('node'),
+    '--yes',
+    '--controller-port',
+    String(await reservePort()),
+  ];
   expect(await command(recover, { bootstrap: '127.0.0.1:1' })).toMatchObject({
     code: 0,
     out: expect.stringMatching(/forgotten.* yes/) as string,

@@ -13,7 +13,7 @@
  * takes only its own partition offline.
  */
 import { BUILD_VERSION } from '@barnabas/common/build-info';
-import { ClusterClock, deferred } from '@barnabas/common';
+import { ClusterClock, DestructionRule, deferred } from '@barnabas/common';
 import { openLogDisks } from '@barnabas/log';
 import { LogReaders } from '@barnabas/api/log';
 import { configuredBroker } from '@barnabas/metadata';
@@ -185,7 +185,16 @@ class Broker implements Role {
     this.#metrics = new BrokerMetrics(metrics, this.#tenants, this.#history);
     this.#metadataService = createMetadataService({ source, controllers, controller: this.#controller, clock });
     this.#controllers = controllers;
-    this.#copy = options.metadataCopies && new MetadataCopy({ nodeId, files: options.metadataCopies, timers, logger });
+    this.#copy =
+      options.metadataCopies &&
+      new MetadataCopy({
+        nodeId,
+        files: options.metadataCopies,
+        logConfigIn: (image, topic) => this.#configs.logConfigIn(image, topic),
+        rule: new DestructionRule(this.#environment),
+        timers,
+        logger,
+      });
     if (this.#copy !== undefined) this.#follower.addPublisher(this.#copy);
     // Replicas first: a client that learns here that this broker leads a partition must find its leader ready.
     this.#follower.addPublisher(this.#publisher);
@@ -331,8 +340,9 @@ class Broker implements Role {
       );
     }
     const others = (this.options.endpoints?.() ?? []).map((endpoint) => ({ ...endpoint }));
-    await this.#lifecycle.start([...endpoints, ...others], clusterId, node);
-    await node.begin({ isMetadataRolledBack: this.#copy !== undefined && (await this.#copy.begin()) });
+    const previousRun = this.#copy && (await this.#copy.examine(node.logs, this.#follower.image));
+    await this.#lifecycle.start([...endpoints, ...others], clusterId, node, previousRun);
+    await node.begin(this.#copy && (await this.#copy.begin(this.#follower.image, this.#lifecycle.wasMetadataOlder)));
     if (this.options.reservesProducerIds === true) await node.serving.producerIds.keepReserve();
     this.#assertStarting();
     this.#isServing = true;

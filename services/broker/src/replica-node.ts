@@ -3,6 +3,7 @@
  * the dependencies of the RPC handlers. They are opened and closed together.
  */
 import type { ClusterRouter } from '@barnabas/client/internals';
+import { DestructionRule } from '@barnabas/common';
 import { RemoteStore } from '@barnabas/log';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import { ProduceHandler, WriteBudget } from '@barnabas/api/log';
@@ -11,7 +12,6 @@ import {
   STATE_CHECKPOINTS_STORAGE_VERSION,
   STORAGE_VERSION,
   VALUE_FILES_STORAGE_VERSION,
-  wasDeleted,
 } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
@@ -69,7 +69,9 @@ import type { BrokerMetrics } from './runtime/metrics.js';
 import type { TenantMeter } from './runtime/tenant-meter.js';
 import { ReplicaDriver } from './runtime/replica-driver.js';
 import type { ReplicaPartition } from './runtime/replica-driver.js';
-import { KEEP_INDEFINITELY_MS, quarantineStrayLogs } from './runtime/stray-logs.js';
+import { NO_DISPUTES, isDisputed } from './runtime/disputes.js';
+import type { Disputes } from './runtime/disputes.js';
+import { StrayLogs } from './runtime/stray-logs.js';
 import type { TopicConfigs } from './runtime/topic-configs.js';
 import { makeShares } from './share/create-share-coordinator.js';
 import type { Shares } from './share/create-share-coordinator.js';
@@ -171,6 +173,8 @@ export class ReplicaNode {
   /** Retention, compaction and tiering. */
   readonly cleanup: LogCleanup;
   readonly #openTransactions: OpenTransactions | undefined;
+  readonly #strays: StrayLogs;
+  #disputes = NO_DISPUTES;
   readonly #lookup: LeaderLookup;
   readonly #requireCurrentLeader: RequireCurrentLeader;
   readonly #replicaLog: ReplicaLog;
@@ -189,14 +193,22 @@ export class ReplicaNode {
     const { clock, timers, logger } = environment;
     const nodeId = config['node.id'];
     const replicaLagTimeMaxMs = config['replica.lag.time.max.ms'];
+    this.#strays = new StrayLogs({
+      nodeId,
+      logs,
+      image: () => follower.image,
+      isDisputed: (log) => isDisputed(this.#disputes, log),
+      keepMs: config['barnabas.log.stray.delete.delay.ms'],
+      rule: new DestructionRule(environment),
+      logger,
+    });
     this.driver = new ReplicaDriver({
       nodeId,
       logs,
       diskSpace,
       configs,
       replicaLagTimeMaxMs,
-      strayKeepMs: (topicId) =>
-        wasDeleted(follower.image, topicId) ? config['barnabas.log.stray.delete.delay.ms'] : KEEP_INDEFINITELY_MS,
+      strays: this.#strays,
       clock,
       timers,
       logger,
@@ -252,15 +264,13 @@ export class ReplicaNode {
   }
 
   /** Starts replication and background work. Call once the broker has caught up with the metadata log. */
-  async begin({ isMetadataRolledBack = false } = {}): Promise<void> {
-    const { config, environment, follower } = this.options;
-    const keepMs = config['barnabas.log.stray.delete.delay.ms'];
-    await quarantineStrayLogs(this.logs, follower.image, {
-      nodeId: config['node.id'],
-      keepMs,
-      isMetadataRolledBack,
-      logger: environment.logger,
-    });
+  async begin(disputes: Disputes = NO_DISPUTES): Promise<void> {
+    const { configs } = this.options;
+    this.#disputes = disputes;
+    configs.hold(disputes.cleanup);
+    for (const log of this.logs.logs())
+      if (log.topicId in disputes.cleanup) log.configure(configs.logConfig(log.topic));
+    await this.#strays.quarantine();
     this.driver.startReplication(this.#followerSide);
     this.cleanup.start();
     this.groups.begin();

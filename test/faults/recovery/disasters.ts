@@ -2,19 +2,28 @@
  * `npm run suite -- recovery`: follows the runbooks of docs/recovery.md with three real controllers and brokers.
  *
  *   1  two controllers are lost, and the survivor has missed a topic and a change of leaders. A recovery without the
- *      brokers' copies is rejected by the brokers, and the runbook then succeeds
+ *      brokers' copies is rejected by the command, or by the brokers if they were down, and the runbook then succeeds
  *   2  both lost voters return together, and must stop
  *   3  all controllers are lost while the brokers keep running
  *
  * After each, all acknowledged records, committed offsets, configuration, users and ACLs must be there, and leader
  * epochs must be new. Exits with status 1, and keeps the data, otherwise. Needs Linux.
+ *
+ * A careless operator follows (careless-operator.ts).
+ *
+ *   --seed N        its first seed (default 1)
+ *   --seeds N       the number of seeds, each with a new cluster (default 1)
+ *   --rounds N      the rounds for each seed (default 2)
+ *   --careless      skips the runbooks
  */
 import assert from 'node:assert/strict';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { waitFor } from '../../support/until.js';
+import { CarelessOperator } from './careless-operator.js';
 import { addressOf, Hosts, runbook } from './hosts.js';
 
 const CLUSTER_ID = 'UmVjb3ZlcnlTdWl0ZTAwMQ';
@@ -23,7 +32,6 @@ const NODE = '--config node.yaml --data-dir /var/lib/barnabas';
 const PARTITIONS = [0, 1, 2];
 
 class Drill {
-  readonly hosts = new Hosts(mkdtempSync(path.join(tmpdir(), 'barnabas-recovery-')), CLUSTER_ID);
   readonly client = new BarnabasClient({ bootstrap: BROKERS.map((host) => `${addressOf(host)}:7700`) });
   readonly #admin = this.client.admin();
   readonly #topics: string[] = [];
@@ -32,6 +40,8 @@ class Drill {
   #committed = 0;
   #settings = '';
   #highestEpoch = -1;
+
+  constructor(private readonly hosts: Hosts) {}
 
   async run(): Promise<void> {
     await this.#bootstrap();
@@ -56,7 +66,7 @@ class Drill {
     await hosts.processes.get('c1')?.stop();
     await assert.rejects(
       hosts.run('c1', `barnabas storage recover-quorum ${NODE} --yes`),
-      /are a majority of the voters/,
+      /are a majority of the voters|belongs to a working quorum/,
     );
     await this.#createTopic('missed');
     // Broker 3 misses records, although the survivor's metadata has it in sync and as a leader.
@@ -65,10 +75,23 @@ class Drill {
     await this.#remember();
     await hosts.kill('c2', 'c3');
 
-    await assert.rejects(hosts.run('c1', `barnabas storage recover-quorum ${NODE}`), /Nothing was changed/);
+    await assert.rejects(
+      hosts.run('c1', `barnabas storage recover-quorum ${NODE} --yes`),
+      /newer metadata than every source: 1, 2/,
+    );
+    await hosts.kill('b1', 'b2');
+    cpSync(hosts.dataOf('c1'), hosts.dataOf('c4'), { recursive: true });
+    await assert.rejects(hosts.run('c1', `barnabas storage recover-quorum ${NODE}`), /Add --yes/);
     await hosts.run('c1', `barnabas storage recover-quorum ${NODE} --yes`);
     await hosts.launch('c1').ready;
+    for (const host of ['b1', 'b2']) hosts.launch(host);
     for (const host of ['b1', 'b2']) await this.#exits(host, 'recovered from older metadata');
+    await assert.rejects(hosts.follow(runbook('Two of three controllers are lost')), /Choose one with --use/);
+    await hosts.follow(runbook('Choose between histories'));
+    await hosts.kill('c1');
+    // The survivor's disk as it was before the mistake.
+    rmSync(hosts.dataOf('c1'), { recursive: true });
+    renameSync(hosts.dataOf('c4'), hosts.dataOf('c1'));
 
     await hosts.follow(runbook('Two of three controllers are lost'));
     await Promise.all(BROKERS.map((host) => hosts.launch(host).ready));
@@ -185,18 +208,34 @@ class Drill {
   }
 }
 
-async function main(): Promise<void> {
-  const drill = new Drill();
-  const { hosts } = drill;
+async function onNewHosts(run: (hosts: Hosts) => Promise<void>): Promise<void> {
+  const hosts = new Hosts(mkdtempSync(path.join(tmpdir(), 'barnabas-recovery-')), CLUSTER_ID);
   try {
-    await drill.run();
+    await run(hosts).finally(() => hosts.kill(...hosts.processes.keys()));
+    rmSync(hosts.root, { recursive: true, force: true });
   } catch (error) {
     console.error(error, `\nThe data and logs are in ${hosts.root}`);
     process.exitCode = 1;
   }
-  await drill.client.close(1_000);
-  await hosts.kill(...hosts.processes.keys());
-  if (process.exitCode !== 1) rmSync(hosts.root, { recursive: true, force: true });
+}
+
+async function main(): Promise<void> {
+  const { values } = parseArgs({
+    options: {
+      seed: { type: 'string', default: '1' },
+      seeds: { type: 'string', default: '1' },
+      rounds: { type: 'string', default: '2' },
+      careless: { type: 'boolean', default: false },
+    },
+  });
+  if (!values.careless) {
+    await onNewHosts((hosts) => {
+      const drill = new Drill(hosts);
+      return drill.run().finally(() => drill.client.close(1_000));
+    });
+  }
+  for (let seed = Number(values.seed); seed < Number(values.seed) + Number(values.seeds); seed++)
+    await onNewHosts((hosts) => new CarelessOperator(hosts, seed).run(Number(values.rounds)));
 }
 
 void main();

@@ -2,6 +2,8 @@
  * Follows the shell blocks of the manual on simulated hosts. Each host is a loopback address and a folder, and each
  * `barnabas start` is a real process.
  */
+import { spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
@@ -84,6 +86,12 @@ export class Hosts {
     return '';
   }
 
+  /** Runs a `barnabas` command in a process of its own, so that it can be killed. */
+  spawn(host: string, line: string): ChildProcess {
+    const [, ...args] = this.#words(host, line);
+    return spawn(process.execPath, [path.join(repository, 'scripts/barnabas.cjs'), ...args], { stdio: 'ignore' });
+  }
+
   async kill(...hosts: readonly string[]): Promise<void> {
     await Promise.all(hosts.map(async (host) => this.processes.get(host)?.kill()));
   }
@@ -92,7 +100,7 @@ export class Hosts {
     return line.split(' ').map((word) => {
       const [, remote = host, rest] = /^(?:(\w+):)?\/var\/lib\/barnabas(.*)$/.exec(word) ?? [];
       if (rest !== undefined) return this.dataOf(remote) + rest;
-      if (/^(node\.yaml|copy-\d)$/.test(word)) return path.join(this.#folderOf(host), word);
+      if (/^(node\.yaml|copy-\d.*)$/.test(word)) return path.join(this.#folderOf(host), word);
       return word === '$CLUSTER_ID' ? this.clusterId : word;
     });
   }

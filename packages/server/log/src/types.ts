@@ -423,6 +423,8 @@ export interface LogManager {
   copyAside(partition: TopicPartition, fromOffset?: number): Promise<string>;
   /** Every log on disk, open or not. The broker compares them with its metadata to find stray logs. */
   storedLogs(): Promise<readonly StoredLog[]>;
+  /** The partitions that have a stray log, as TOPIC_ID/PARTITION. */
+  strays(): readonly string[];
   /** Describes the contents of each directory, optionally only for some topics. */
   describe(topicIds?: ReadonlySet<string>): Promise<readonly LogDirectory[]>;
   /**

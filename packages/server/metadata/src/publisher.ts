@@ -9,6 +9,8 @@ import type { MetadataImage } from './image.js';
 export interface MetadataPublisher {
   /** For logs. */
   readonly name: string;
+  /** Throws to reject an image, which ends the follower before anything can read that image. */
+  checkImage?(changes: ImageChanges, image: MetadataImage): void;
   /** `changes.base` is the previous call's image, initially the empty image. */
   publish(changes: ImageChanges, image: MetadataImage): void;
 }

@@ -20,6 +20,7 @@ import type { ControllerClient } from '@barnabas/metadata/follower';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { metadataRolledBack, RestoreDetector } from './restore-detector.js';
+import type { PreviousRun } from './restore-detector.js';
 
 /**
  * Confirms leadership. Returns undefined if the controller has responded recently, which guarantees that no other
@@ -108,6 +109,11 @@ export class BrokerLifecycle {
     return this.#brokerEpoch;
   }
 
+  /** Whether the controllers lack metadata that this broker had seen before its start. */
+  get wasMetadataOlder(): boolean {
+    return this.#restores?.wasMetadataOlder === true;
+  }
+
   /** The current broker epoch. Throws BROKER_NOT_AVAILABLE while the broker is not registered. */
   get brokerEpoch(): number {
     if (this.#brokerEpoch !== undefined) return this.#brokerEpoch;
@@ -135,6 +141,7 @@ export class BrokerLifecycle {
       readonly directoryId?: string | undefined;
       readonly logs?: Pick<LogManager, 'identity'>;
     },
+    previousRun?: PreviousRun,
   ): Promise<void> {
     this.#previousEpoch = disk.cleanShutdownEpoch;
     this.#directoryId = disk.directoryId;
@@ -143,7 +150,7 @@ export class BrokerLifecycle {
     const { clock, source, nodeId, registrationTimeoutMs, logger } = this.options;
     const image = (): MetadataImage => source.image;
     const identity = disk.logs?.identity;
-    this.#restores = identity && new RestoreDetector({ disk: identity, nodeId, image, clock, logger });
+    this.#restores = identity && new RestoreDetector({ disk: identity, nodeId, previousRun, image, clock, logger });
     const deadline = clock.monotonic() + registrationTimeoutMs;
     await this.#registerUntil(deadline);
     this.#running = this.#run();
@@ -229,7 +236,6 @@ export class BrokerLifecycle {
     const { nodeId, rack, machine, flushIntervalMessages, controller, clock, registrationTimeoutMs, logger } =
       this.options;
     const left = Math.min(registrationTimeoutMs, deadline - clock.monotonic());
-    const seen = this.#restores?.seen;
     const request = {
       brokerId: nodeId,
       clusterId: this.#clusterId,
@@ -241,7 +247,7 @@ export class BrokerLifecycle {
       flushIntervalMessages,
       ...(this.#directoryId === undefined ? {} : { logDirectoryId: this.#directoryId }),
       ...(machine === undefined ? {} : { machine }),
-      ...(seen === undefined ? {} : { seen }),
+      ...this.#restores?.evidence,
     };
     const response = await controller.registerBroker(request, this.#within(left));
     if ((await this.#restores?.verify(response, this.incarnationId)) === false) {

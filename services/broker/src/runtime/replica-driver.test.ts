@@ -1,7 +1,7 @@
-import { VirtualTime, deferred, noMetrics, present, silentLogger } from '@barnabas/common';
+import { DestructionRule, VirtualTime, deferred, noMetrics, present, silentLogger } from '@barnabas/common';
 import { DEFAULT_LOG_CONFIG, openLogManager } from '@barnabas/log';
 import type { LogManager } from '@barnabas/log';
-import { configuredBroker } from '@barnabas/metadata';
+import { configuredBroker, emptyImage } from '@barnabas/metadata';
 import { BatchBuilder } from '@barnabas/protocol';
 import { MemoryStoreFactory } from '@barnabas/store';
 import { brokerConfig, brokerConfigEntries } from '../config.js';
@@ -10,6 +10,7 @@ import { BrokerMetrics } from './metrics.js';
 import { ReplicaDriver } from './replica-driver.js';
 import type { ReplicaPartition } from './replica-driver.js';
 import type { ReplicationPort } from './replication-port.js';
+import { StrayLogs } from './stray-logs.js';
 import { TopicConfigs } from './topic-configs.js';
 
 interface DriverFixture {
@@ -54,6 +55,15 @@ async function createDriver({ opensDatabasesAtOnce = false } = {}): Promise<Driv
     nodeId: 1,
     logs,
     configs,
+    strays: new StrayLogs({
+      ...environment,
+      nodeId: 1,
+      logs,
+      image: () => emptyImage,
+      isDisputed: () => false,
+      keepMs: 0,
+      rule: new DestructionRule(environment),
+    }),
     replicaLagTimeMaxMs: 30_000,
     metrics: new BrokerMetrics(noMetrics),
     onFault: (fault) => faults.push(fault),

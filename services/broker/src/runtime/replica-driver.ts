@@ -35,6 +35,7 @@ import { ReplicaLogs } from './replica-logs.js';
 import type { ProduceToken, ReplicaPartition } from './replica-partition.js';
 import { ReplicaTimers } from './replica-timers.js';
 import type { InboundBatches, ReplicationPort } from './replication-port.js';
+import type { StrayLogs } from './stray-logs.js';
 import type { TopicConfigs } from './topic-configs.js';
 import { ReplicaEventLoop } from './replica-event-loop.js';
 
@@ -46,8 +47,7 @@ export interface ReplicaDriverOptions {
   readonly configs: TopicConfigs;
   /** Kafka's replica.lag.time.max.ms. */
   readonly replicaLagTimeMaxMs: number;
-  /** How long to keep the logs of a topic that is missing from a metadata snapshot. Defaults to one week. */
-  readonly strayKeepMs?: (topicId: string) => number;
+  readonly strays: StrayLogs;
   /** If absent, free space is not checked and writes continue until the disk fails them. */
   readonly diskSpace?: DiskSpaceMonitor;
   readonly clock: Clock;
@@ -59,8 +59,6 @@ export interface ReplicaDriverOptions {
 
 /** Kinds of failure after which a log can be reopened without an operator. */
 const TRANSIENT_FAILURES: ReadonlySet<unknown> = new Set(['no-space', 'no-resources', 'behind']);
-
-const WEEK_MS = 7 * 24 * 3_600_000;
 
 export class ReplicaDriver {
   readonly #manager: ReplicaManager<ProduceToken>;
@@ -98,7 +96,7 @@ export class ReplicaDriver {
       logger,
       aggregatedLog,
       onFailed,
-      strayKeepMs: options.strayKeepMs ?? (() => WEEK_MS),
+      strays: options.strays,
       onOpened: (partition, log) => {
         const { logStartOffset, stableEndOffset: logEndOffset, highWatermark } = log;
         const offsets = { logStartOffset, logEndOffset, highWatermark };

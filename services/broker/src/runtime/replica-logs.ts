@@ -14,7 +14,7 @@ import { decideDroppedRecords } from '../core/index.js';
 import type { LeaderLog, LogCut } from '../core/index.js';
 import type { AggregatingLogger } from './aggregating-logger.js';
 import type { ReplicaPartition } from './replica-partition.js';
-import { strayAction } from './stray-logs.js';
+import type { StrayLogs } from './stray-logs.js';
 import type { TopicConfigs } from './topic-configs.js';
 
 export interface ReplicaLogsOptions {
@@ -22,8 +22,7 @@ export interface ReplicaLogsOptions {
   readonly configs: TopicConfigs;
   readonly logger: Logger;
   readonly aggregatedLog: AggregatingLogger;
-  /** How long to keep the logs of a topic that is missing from a metadata snapshot. */
-  readonly strayKeepMs: (topicId: string) => number;
+  readonly strays: StrayLogs;
   /** The log has been opened, truncated or emptied: its offsets are known, and all of it is stable. */
   readonly onOpened: (partition: ReplicaPartition, log: PartitionLog) => void;
   /** Records below this offset have been deleted. */
@@ -218,21 +217,8 @@ export class ReplicaLogs {
 
   /** With `keepFiles`, the files are moved aside and reused if the partition reappears. */
   delete(partition: ReplicaPartition, keepFiles: boolean): void {
-    const { strayKeepMs, logger } = this.options;
-    const keepMs = strayKeepMs(partition.topicId);
-    if (keepFiles) {
-      const { topic, topicId, partition: number } = partition;
-      logger.warn('Moving a stray log aside because its topic is no longer in the cluster metadata', {
-        action: strayAction(keepMs),
-        topic,
-        topicId,
-        partition: number,
-      });
-    }
-    const options = keepFiles ? { keepMs } : {};
-    this.#afterFileWork(partition, () =>
-      this.#forget(partition, (logs) => (topicId, number) => logs.deleteLog(topicId, number, options)),
-    );
+    const remove = this.options.strays.planRemoval(this.#logs.get(partition) ?? partition, !keepFiles);
+    this.#afterFileWork(partition, () => this.#forget(partition, () => remove));
   }
 
   /** Moves a corrupt log aside, so that the replica can be copied from its leader. */

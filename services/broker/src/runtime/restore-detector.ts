@@ -7,6 +7,7 @@
  */
 import type { Clock, Logger } from '@barnabas/common';
 import type { DiskIdentity } from '@barnabas/log';
+import { activationIdOf } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
@@ -14,9 +15,14 @@ import type { internal } from '@barnabas/protocol';
 /** A copy of a running broker's disk is recognized once it is about this old. */
 const GENERATION_INTERVAL_MS = 5_000;
 
+/** The evidence from the previous run with which a broker registers. */
+export type PreviousRun = Pick<internal.RegisterBrokerRequest, 'seen' | 'forgotten'>;
+
 export interface RestoreDetectorOptions {
   readonly disk: Pick<DiskIdentity, 'mark' | 'advance' | 'replaceId' | 'mayHaveLostMark' | 'continueAfter'>;
   readonly nodeId: number;
+  /** From the copy of the metadata, which is more recent than the disk's mark. */
+  readonly previousRun?: PreviousRun | undefined;
   readonly image: () => MetadataImage;
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly logger: Logger;
@@ -28,6 +34,7 @@ export class RestoreDetector {
   #advancing: Promise<void> | undefined;
   #advancedAtMs = -Infinity;
   #isFailing = false;
+  #wasMetadataOlder = false;
 
   constructor(private readonly options: RestoreDetectorOptions) {}
 
@@ -38,8 +45,22 @@ export class RestoreDetector {
   /**
    * The latest metadata that this broker has seen: from its previous run until it has registered, then from this one.
    */
-  get seen(): internal.MetadataSeen | undefined {
-    return this.#isVerified ? this.#seenNow() : this.options.disk.mark?.metadata;
+  get evidence(): PreviousRun {
+    if (this.#isVerified) return { seen: this.#seenNow() };
+    const { seen: copied, forgotten } = this.options.previousRun ?? {};
+    const marked = this.options.disk.mark?.metadata;
+    if (copied === undefined || marked === undefined) return { seen: copied ?? marked, forgotten };
+    const seen = {
+      ...(copied.metadataOffset > marked.metadataOffset ? copied : marked),
+      highestLeaderEpoch: Math.max(copied.highestLeaderEpoch, marked.highestLeaderEpoch),
+      nextProducerId: Math.max(copied.nextProducerId, marked.nextProducerId),
+    };
+    return { seen, forgotten };
+  }
+
+  /** Whether the controller has reported that it lacks metadata which the previous run had seen. */
+  get wasMetadataOlder(): boolean {
+    return this.#wasMetadataOlder;
   }
 
   /**
@@ -56,6 +77,7 @@ export class RestoreDetector {
       return true;
     }
     if (isMetadataOlder === true) {
+      this.#wasMetadataOlder = true;
       logger.error('Metadata log is behind this broker; the controllers were restored from a backup or lost entries', {
         seenOffset: disk.mark?.metadata.metadataOffset,
         action:
@@ -102,14 +124,18 @@ export class RestoreDetector {
   }
 
   #seenNow(): internal.MetadataSeen {
-    const { offset: metadataOffset, nextProducerId, brokers, topics } = this.options.image();
-    let highestLeaderEpoch = 0;
-    for (const { partitions } of topics.values()) {
-      for (const { leaderEpoch } of partitions) highestLeaderEpoch = Math.max(highestLeaderEpoch, leaderEpoch);
-    }
-    const brokerEpoch = brokers.get(this.options.nodeId)?.epoch ?? -1;
-    return { metadataOffset, brokerEpoch, highestLeaderEpoch, nextProducerId };
+    return seenIn(this.options.image(), this.options.nodeId);
   }
+}
+
+export function seenIn(image: MetadataImage, nodeId: number): internal.MetadataSeen {
+  const { offset: metadataOffset, nextProducerId, brokers, topics } = image;
+  let highestLeaderEpoch = 0;
+  for (const { partitions } of topics.values()) {
+    for (const { leaderEpoch } of partitions) highestLeaderEpoch = Math.max(highestLeaderEpoch, leaderEpoch);
+  }
+  const brokerEpoch = brokers.get(nodeId)?.epoch ?? -1;
+  return { metadataOffset, brokerEpoch, highestLeaderEpoch, nextProducerId, activationId: activationIdOf(image) };
 }
 
 /** A running broker cannot roll back metadata that it has applied. */

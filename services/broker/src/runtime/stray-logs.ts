@@ -1,52 +1,84 @@
 /**
- * Moves stray logs aside. A stray log is on disk but no longer assigned to this broker: its topic was deleted or its
- * replica reassigned while the broker was down, or the metadata log has lost it. Strays are reused if they are assigned
- * again. Call this only after the broker has caught up on metadata, since a stale image would make new logs look like
- * strays.
+ * Removes the logs that the metadata no longer assigns to this broker. A log that is not deleted at once becomes a stray,
+ * which is used again if its partition is assigned here again.
  *
- * Invariant: a stray is deleted, after `keepMs`, only if the metadata shows that its topic was deleted or that its
- * partition is on other brokers. Any other may be the only copy of its records, and is kept indefinitely.
+ * Invariant: a log is deleted only if the metadata shows that its topic was deleted, or that other brokers hold its
+ * partition and the log is not disputed (disputes.ts). Any other may be the last copy, and is kept indefinitely.
  */
-import type { Logger } from '@barnabas/common';
-import type { LogManager } from '@barnabas/log';
-import { wasDeleted } from '@barnabas/metadata';
+import { partitionDataId } from '@barnabas/common';
+import type { DestructionReason, DestructionRule, Logger } from '@barnabas/common';
+import type { LogManager, TopicPartition } from '@barnabas/log';
+import { completeReplicasOf, wasDeleted } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
+import type { LogState } from './disputes.js';
 
 /** About 28,000 years. The time in a stray's name has at most 15 digits. */
-export const KEEP_INDEFINITELY_MS = 9e14;
+const KEEP_INDEFINITELY_MS = 9e14;
 
-export interface StrayLogOptions {
+export interface StrayLogsOptions {
   readonly nodeId: number;
+  readonly logs: Pick<LogManager, 'storedLogs' | 'deleteLog'>;
+  readonly image: () => MetadataImage;
+  readonly isDisputed: (log: LogState) => boolean;
   /** barnabas.log.stray.delete.delay.ms. */
   readonly keepMs: number;
-  /** The controllers are known to have lost changes, which may include reassignments. */
-  readonly isMetadataRolledBack: boolean;
+  readonly rule: DestructionRule;
   readonly logger: Logger;
 }
 
-export async function quarantineStrayLogs(
-  logs: Pick<LogManager, 'storedLogs' | 'deleteLog'>,
-  image: MetadataImage,
-  { nodeId, keepMs, isMetadataRolledBack, logger }: StrayLogOptions,
-): Promise<void> {
-  for (const { topic, topicId, partition, directory } of await logs.storedLogs()) {
-    const replicas = image.topics.partition(topicId, partition)?.replicas;
-    if (replicas?.includes(nodeId) === true) continue;
-    const isObsolete = replicas === undefined ? wasDeleted(image, topicId) : !isMetadataRolledBack;
-    logger.warn('Moving a stray log aside because its partition is not assigned to this broker', {
-      action: strayAction(isObsolete ? keepMs : KEEP_INDEFINITELY_MS),
-      topic,
-      topicId,
-      partition,
-      directory,
-    });
-    await logs.deleteLog(topicId, partition, { keepMs: isObsolete ? keepMs : KEEP_INDEFINITELY_MS });
-  }
-}
+export class StrayLogs {
+  constructor(private readonly options: StrayLogsOptions) {}
 
-/** The advice in the log message about a stray. */
-export function strayAction(keepMs: number): string {
-  return keepMs === KEEP_INDEFINITELY_MS
-    ? 'the controllers may have forgotten it, so it is kept indefinitely; see "Recover from quorum loss" in docs/operations.md'
-    : `none; the partition was deleted or moved, and the log is removed after barnabas.log.stray.delete.delay.ms (${keepMs} ms)`;
+  /** Call only after the broker has caught up on metadata, since a stale image would make new logs look like strays. */
+  async quarantine(): Promise<void> {
+    const { nodeId, logs, image } = this.options;
+    for (const log of await logs.storedLogs()) {
+      if (image().topics.partition(log.topicId, log.partition)?.replicas.includes(nodeId) !== true)
+        await this.planRemoval(log, false)();
+    }
+  }
+
+  /**
+   * Decides on the current metadata, and returns the file operation. `isWitnessed` is false if the broker has not seen
+   * the change itself, but has only found the log unassigned.
+   */
+  planRemoval(log: TopicPartition & LogState, isWitnessed: boolean): () => Promise<void> {
+    const { logs, keepMs, rule, logger } = this.options;
+    const { topic, topicId, partition } = log;
+    const name = `${topic}-${partition}`;
+    const decision = rule.decide({ kind: 'replica', name, id: partitionDataId(log) }, this.#reason(log, isWitnessed));
+    return async () => {
+      if (decision.verdict === 'set-aside') {
+        await logs.deleteLog(topicId, partition, { keepMs: KEEP_INDEFINITELY_MS });
+        const action =
+          'the log is kept until you remove it, or its partition is assigned here again; see docs/recovery.md';
+        return rule.reportSetAside(decision, `${name}.*.stray-* in the log directory`, action);
+      }
+      if (isWitnessed) return logs.deleteLog(topicId, partition);
+      logger.warn('Moving a stray log aside because its partition is not assigned to this broker', {
+        action: `none; the partition was deleted or moved, and the log is removed after barnabas.log.stray.delete.delay.ms (${keepMs} ms)`,
+        topic,
+        topicId,
+        partition,
+      });
+      return logs.deleteLog(topicId, partition, { keepMs });
+    };
+  }
+
+  #reason(log: LogState, isWitnessed: boolean): DestructionReason {
+    const { topicId, partition } = log;
+    const image = this.options.image();
+    if (wasDeleted(image, topicId) || (isWitnessed && image.topics.withId(topicId) === undefined))
+      return { kind: 'requested', request: 'DeleteTopics', scope: { id: topicId } };
+    const state = image.topics.partition(topicId, partition);
+    if (state === undefined)
+      return { kind: 'unknown', detail: 'the metadata has neither the partition nor its deletion' };
+    if (this.options.isDisputed(log))
+      return { kind: 'unknown', detail: 'the controllers have forgotten changes that this broker had seen' };
+    const holders = completeReplicasOf(state).filter((id) => !state.offlineReplicas.includes(id));
+    return {
+      kind: 'held-elsewhere',
+      copies: holders.map((id) => ({ holder: `broker ${id}`, id: partitionDataId(log) })),
+    };
+  }
 }

@@ -9,6 +9,8 @@ import {
 } from '@barnabas/metadata';
 import type { ConfiguredBroker, ImageChanges, MetadataImage, TopicConfig } from '@barnabas/metadata';
 import type { LogConfig } from '@barnabas/log';
+import { withHold } from './disputes.js';
+import type { Disputes } from './disputes.js';
 import { logConfigOf } from './log-config.js';
 
 interface CachedConfig {
@@ -23,6 +25,7 @@ export type ReplicationSide = 'leader' | 'follower';
 
 export class TopicConfigs {
   #image: MetadataImage = emptyImage;
+  #holds: Disputes['cleanup'] = {};
   readonly #known = new Map<string, CachedConfig>();
   readonly #rates = new Map<ReplicationSide, number>();
 
@@ -80,6 +83,16 @@ export class TopicConfigs {
     return this.#configOf(topic).log;
   }
 
+  logConfigIn(image: MetadataImage, topic: string): LogConfig {
+    return logConfigOf(effectiveTopicConfig(image, topic, this.broker));
+  }
+
+  /** Makes logs retain what a forgotten configuration retained. */
+  hold(holds: Disputes['cleanup']): void {
+    this.#holds = holds;
+    this.#known.clear();
+  }
+
   #configOf(topic: string): CachedConfig {
     const known = this.#known.get(topic);
     if (known !== undefined) return known;
@@ -88,7 +101,8 @@ export class TopicConfigs {
       leader: new Set(config['leader.replication.throttled.replicas']),
       follower: new Set(config['follower.replication.throttled.replicas']),
     };
-    const fresh = { topic: config, log: logConfigOf(config), throttled };
+    const hold = this.#holds[this.#image.topics.named(topic)?.id ?? ''];
+    const fresh = { topic: config, log: withHold(logConfigOf(config), hold), throttled };
     this.#known.set(topic, fresh);
     return fresh;
   }

@@ -47,6 +47,7 @@ export interface DiskMark {
     readonly brokerEpoch: number;
     readonly highestLeaderEpoch: number;
     readonly nextProducerId: number;
+    readonly activationId?: string | undefined;
   };
 }
 

@@ -56,7 +56,7 @@ export class DeletedLogs {
 
   /** The stray logs, by topic id and partition. */
   strays(): readonly string[] {
-    return [...this.#strays.keys()];
+    return [...this.#strays].filter(([, locations]) => locations.size > 0).map(([id]) => id);
   }
 
   /** Never rejects. */

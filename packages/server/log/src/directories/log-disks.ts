@@ -204,6 +204,10 @@ class LogDisks implements LogManager {
     return (await Promise.all(this.disks.map((disk) => disk.storedLogs()))).flat();
   }
 
+  strays(): readonly string[] {
+    return this.disks.flatMap((disk) => disk.strays());
+  }
+
   describe(topicIds?: ReadonlySet<string>): Promise<readonly LogDirectory[]> {
     return Promise.all(this.disks.map((disk) => disk.describeDirectory(topicIds)));
   }

@@ -251,6 +251,7 @@ export class MetadataFollower implements MetadataSource {
   }
 
   #publish(changes: ImageChanges, image: MetadataImage): void {
+    for (const publisher of this.#publishers) publisher.checkImage?.(changes, image);
     this.#image = image;
     for (const publisher of this.#publishers) {
       if (!this.#isStopped) publisher.publish(changes, image);

@@ -66,6 +66,10 @@ export interface RegisterBrokerRequest {
   seen?:
     | MetadataSeen
     | undefined;
+  /** Present if the metadata that the broker has received may lack changes that it had seen before. */
+  forgotten?:
+    | ForgottenMetadata
+    | undefined;
   /** The latest QuorumRecovery.epoch that the sender knows; absent if none. A controller with a lower one stops. */
   recoveryEpoch?: number | undefined;
 }
@@ -80,6 +84,16 @@ export interface MetadataSeen {
   highestLeaderEpoch: number;
   /** The first producer id that was not assigned. */
   nextProducerId: number;
+  /** The controller activation that wrote the last applied record. Absent below metadata.version 9. */
+  activationId?: string | undefined;
+}
+
+/** The consequences for one broker if the controllers have forgotten changes. */
+export interface ForgottenMetadata {
+  /** False if the broker may only have followed a lagging controller. The active controller then decides by `seen`. */
+  isCertain: boolean;
+  /** The broker's replicas that had fallen out of sync or had been removed, as TOPIC_ID/PARTITION. */
+  incompleteReplicas: string[];
 }
 
 /** The result of a registration. The broker starts out fenced. */
@@ -215,6 +229,13 @@ export interface FollowMetadataRequest {
   /** The latest QuorumRecovery.epoch that the sender knows; absent if none. A controller with a lower one stops. */
   recoveryEpoch?:
     | number
+    | undefined;
+  /**
+   * The controller activation that wrote the follower's last record. A follower on another branch of the history
+   * receives a snapshot. Absent below metadata.version 9.
+   */
+  activationId?:
+    | string
     | undefined;
   /** The follower's role and version, for DescribeNodes. Absent if its release does not report them. */
   node?: NodeVersion | undefined;
@@ -706,6 +727,7 @@ function createBaseRegisterBrokerRequest(): RegisterBrokerRequest {
     logDirectoryId: undefined,
     machine: undefined,
     seen: undefined,
+    forgotten: undefined,
     recoveryEpoch: undefined,
   };
 }
@@ -744,6 +766,9 @@ export const RegisterBrokerRequest = {
     }
     if (message.seen !== undefined) {
       MetadataSeen.encode(message.seen, writer.uint32(90).fork()).ldelim();
+    }
+    if (message.forgotten !== undefined) {
+      ForgottenMetadata.encode(message.forgotten, writer.uint32(162).fork()).ldelim();
     }
     if (message.recoveryEpoch !== undefined) {
       writer.uint32(120).int64(message.recoveryEpoch);
@@ -835,6 +860,13 @@ export const RegisterBrokerRequest = {
 
           message.seen = MetadataSeen.decode(reader, reader.uint32());
           continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.forgotten = ForgottenMetadata.decode(reader, reader.uint32());
+          continue;
         case 15:
           if (tag !== 120) {
             break;
@@ -869,13 +901,16 @@ export const RegisterBrokerRequest = {
     message.seen = (object.seen !== undefined && object.seen !== null)
       ? MetadataSeen.fromPartial(object.seen)
       : undefined;
+    message.forgotten = (object.forgotten !== undefined && object.forgotten !== null)
+      ? ForgottenMetadata.fromPartial(object.forgotten)
+      : undefined;
     message.recoveryEpoch = object.recoveryEpoch ?? undefined;
     return message;
   },
 };
 
 function createBaseMetadataSeen(): MetadataSeen {
-  return { metadataOffset: 0, brokerEpoch: 0, highestLeaderEpoch: 0, nextProducerId: 0 };
+  return { metadataOffset: 0, brokerEpoch: 0, highestLeaderEpoch: 0, nextProducerId: 0, activationId: undefined };
 }
 
 export const MetadataSeen = {
@@ -891,6 +926,9 @@ export const MetadataSeen = {
     }
     if (message.nextProducerId !== 0) {
       writer.uint32(32).int64(message.nextProducerId);
+    }
+    if (message.activationId !== undefined) {
+      writer.uint32(42).string(message.activationId);
     }
     return writer;
   },
@@ -930,6 +968,13 @@ export const MetadataSeen = {
 
           message.nextProducerId = longToNumber(reader.int64() as Long);
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.activationId = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -948,6 +993,63 @@ export const MetadataSeen = {
     message.brokerEpoch = object.brokerEpoch ?? 0;
     message.highestLeaderEpoch = object.highestLeaderEpoch ?? 0;
     message.nextProducerId = object.nextProducerId ?? 0;
+    message.activationId = object.activationId ?? undefined;
+    return message;
+  },
+};
+
+function createBaseForgottenMetadata(): ForgottenMetadata {
+  return { isCertain: false, incompleteReplicas: [] };
+}
+
+export const ForgottenMetadata = {
+  encode(message: ForgottenMetadata, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.isCertain !== false) {
+      writer.uint32(8).bool(message.isCertain);
+    }
+    for (const v of message.incompleteReplicas) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ForgottenMetadata {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseForgottenMetadata();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.isCertain = reader.bool();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.incompleteReplicas.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ForgottenMetadata>): ForgottenMetadata {
+    return ForgottenMetadata.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ForgottenMetadata>): ForgottenMetadata {
+    const message = createBaseForgottenMetadata();
+    message.isCertain = object.isCertain ?? false;
+    message.incompleteReplicas = object.incompleteReplicas?.map((e) => e) || [];
     return message;
   },
 };
@@ -1620,7 +1722,14 @@ export const TenantNames = {
 };
 
 function createBaseFollowMetadataRequest(): FollowMetadataRequest {
-  return { nodeId: 0, fromOffset: 0, clusterId: "", recoveryEpoch: undefined, node: undefined };
+  return {
+    nodeId: 0,
+    fromOffset: 0,
+    clusterId: "",
+    recoveryEpoch: undefined,
+    activationId: undefined,
+    node: undefined,
+  };
 }
 
 export const FollowMetadataRequest = {
@@ -1636,6 +1745,9 @@ export const FollowMetadataRequest = {
     }
     if (message.recoveryEpoch !== undefined) {
       writer.uint32(32).int64(message.recoveryEpoch);
+    }
+    if (message.activationId !== undefined) {
+      writer.uint32(90).string(message.activationId);
     }
     if (message.node !== undefined) {
       NodeVersion.encode(message.node, writer.uint32(82).fork()).ldelim();
@@ -1678,6 +1790,13 @@ export const FollowMetadataRequest = {
 
           message.recoveryEpoch = longToNumber(reader.int64() as Long);
           continue;
+        case 11:
+          if (tag !== 90) {
+            break;
+          }
+
+          message.activationId = reader.string();
+          continue;
         case 10:
           if (tag !== 82) {
             break;
@@ -1703,6 +1822,7 @@ export const FollowMetadataRequest = {
     message.fromOffset = object.fromOffset ?? 0;
     message.clusterId = object.clusterId ?? "";
     message.recoveryEpoch = object.recoveryEpoch ?? undefined;
+    message.activationId = object.activationId ?? undefined;
     message.node = (object.node !== undefined && object.node !== null)
       ? NodeVersion.fromPartial(object.node)
       : undefined;

@@ -47,7 +47,11 @@ export interface RaftHello {
   /** The sender's directory id. Messages on this stream are bound to the disks that the two hellos identify. */
   fromDirectory: string;
   /** The recovery epoch of the sender's quorum; absent if it has not joined one. Nodes of different quorums do not connect. */
-  recoveryEpoch?: number | undefined;
+  recoveryEpoch?:
+    | number
+    | undefined;
+  /** The metadata history of the sender's log; absent if unknown. Nodes with different histories do not connect. */
+  historyId?: string | undefined;
 }
 
 /** A Raft message. */
@@ -341,7 +345,7 @@ export const ConnectResponse = {
 };
 
 function createBaseRaftHello(): RaftHello {
-  return { clusterId: "", from: 0, to: 0, fromDirectory: "", recoveryEpoch: undefined };
+  return { clusterId: "", from: 0, to: 0, fromDirectory: "", recoveryEpoch: undefined, historyId: undefined };
 }
 
 export const RaftHello = {
@@ -360,6 +364,9 @@ export const RaftHello = {
     }
     if (message.recoveryEpoch !== undefined) {
       writer.uint32(40).int64(message.recoveryEpoch);
+    }
+    if (message.historyId !== undefined) {
+      writer.uint32(122).string(message.historyId);
     }
     return writer;
   },
@@ -406,6 +413,13 @@ export const RaftHello = {
 
           message.recoveryEpoch = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 122) {
+            break;
+          }
+
+          message.historyId = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -425,6 +439,7 @@ export const RaftHello = {
     message.to = object.to ?? 0;
     message.fromDirectory = object.fromDirectory ?? "";
     message.recoveryEpoch = object.recoveryEpoch ?? undefined;
+    message.historyId = object.historyId ?? undefined;
     return message;
   },
 };
