@@ -78,11 +78,8 @@ test.each(['with', 'without'])(
     for (let starts = 0; starts < 2; starts++) {
       // Broker 2 goes first, while the metadata still counts on broker 1.
       await startBroker(2);
-      const [topic] = await nodes
-        .client(await startBroker(1))
-        .admin()
-        .describeTopics(['orders']);
-      expect(topic?.partitions[0]?.offlineReplicas).toEqual([1]);
+      const producer = nodes.client(await startBroker(1)).producer({ retries: 0 });
+      await expect(producer.send({ topic: 'orders', partition: 0, value: 'second' })).rejects.toThrow(/unclean/);
       expect(filesOf('b2', 'broker', /^orders-0\./)).toEqual([expect.stringMatching(/\.stray-9\d{14}$/)]);
       for (const name of ['b1', 'b2']) await nodes.stop(name);
     }

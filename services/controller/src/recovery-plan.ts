@@ -75,7 +75,7 @@ export async function planRecovery(options: RecoveryPlanOptions): Promise<Recove
     ...voters.map((set) => set.map((voter) => voter.endpoint)),
     ...brokers.map((broker) => broker.voters),
   ];
-  const sources = [...stored, ...(await askControllers(network, clusterId, voterSets, endpoint))];
+  const sources = [...stored, ...(await askControllers(network, clusterId, voterSets, endpoint, options.onProblem))];
   const newerBrokers = idsOf(brokers.filter((broker) => !sources.some(({ image }) => includes(image, broker))));
   if (newerBrokers.length > 0 && !acceptsLoss) {
     throw rejected(

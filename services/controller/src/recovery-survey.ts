@@ -65,6 +65,7 @@ export async function askControllers(
   clusterId: string,
   voterSets: readonly (readonly string[])[],
   self: string | undefined,
+  onProblem?: (problem: string) => void,
 ): Promise<readonly RecoverySource[]> {
   const addresses = [...new Set(voterSets.flat())];
   const states = await Promise.all(addresses.map((address) => stateOf(network, clusterId, address)));
@@ -79,6 +80,10 @@ export async function askControllers(
         `the controllers at ${running.join(' and ')} accept connections, and are a majority of the voters`,
       );
   }
+  for (const address of inState('unknown').filter((one) => one !== self))
+    onProblem?.(
+      `The controller at ${address} runs, but does not report its metadata. Changes that only it has are lost, unless you stop it and add --from with its log.`,
+    );
   return Promise.all(
     inState('leaderless').map(async (name) => ({
       name,
@@ -99,7 +104,7 @@ async function stateOf({ controllers, probe }: RecoveryNetwork, clusterId: strin
   }
   if (response.clusterId === clusterId) return response.leaderId === -1 ? 'leaderless' : 'led';
   // A restarted controller has no image until a leader commits an entry.
-  return response.clusterId === '' && response.term > 0 && response.voters.length > 0 ? 'unknown' : 'absent';
+  return response.clusterId === '' && (response.hasLog ?? response.term > 0) ? 'unknown' : 'absent';
 }
 
 function fetchImage(connector: Connector, address: string, clusterId: string): Promise<MetadataImage> {

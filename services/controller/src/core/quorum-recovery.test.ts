@@ -84,6 +84,7 @@ describe.each([8, 9])('at metadata.version %i', (level) => {
     expect(() => recover(sources, { chosen })).toThrow('--accept-loss');
     const { image, losses } = recover(sources, { chosen, acceptsLoss: true });
     expect(losses).toEqual({ topics: ['later'], partitions: ['orders-0'], configs: [] });
+    expect(image.topics.partition('orders', 0)).toMatchObject({ leader: -1, lostReplicas: [{ brokerId: 1 }] });
     expect(compareImages(ahead, image)).toBe('diverged');
   });
 

@@ -11,20 +11,23 @@ import { present } from '@barnabas/common';
 import {
   ABANDONED_KEY,
   ACTIVATIONS_KEY,
+  NO_LEADER,
   TopicsImage,
+  completeReplicasOf,
   compareImages,
   encodeHistory,
   lacksPosition,
   historyOf,
+  isIncompleteIn,
   recoveryEpochOf,
   stateRecord,
 } from '@barnabas/metadata';
-import type { MetadataImage } from '@barnabas/metadata';
+import type { MetadataImage, PartitionImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { Plan } from './decision.js';
 import { branchRecords } from './history-control.js';
-import { chooseSource, lossesOf } from './recovery-sources.js';
+import { chooseSource, latestStateOf, lossesOf } from './recovery-sources.js';
 import type { RecoveryLosses, RecoverySource } from './recovery-sources.js';
 
 export interface RecoveredMetadata {
@@ -67,10 +70,15 @@ export function recoverMetadata(
   const term = Math.max(highest((one) => one.term) + MARGINS.term, Math.floor(elapsedMs / 10_000));
   const offset = Math.max(highest((one) => one.offset) + MARGINS.offset, elapsedMs * IDS_PER_MS);
   const nextProducerId = Math.max(highest((one) => one.nextProducerId) + MARGINS.producerId, elapsedMs * IDS_PER_MS);
-  const topics = withEpochs(newest.image.topics, {
+  const epochs = {
     leaderEpoch: highest((one) => highestOf(one, 'leaderEpoch')) + MARGINS.leaderEpoch,
     partitionEpoch: highest((one) => highestOf(one, 'partitionEpoch')) + MARGINS.partitionEpoch,
-  });
+  };
+  const later = latestStateOf(newest, sources)?.image;
+  const topics = mapPartitions(newest.image.topics, (partition, topicId, index) => ({
+    ...withoutReplicas(partition, (id) => later !== undefined && isIncompleteIn(later, topicId, index, id)),
+    ...epochs,
+  }));
   const recovery = { epoch: term, acceptsLoss, ...epochsOf(newest.image, discarded) };
   const image = { ...withNewHistory(newest.image, historyId, others), term, offset, nextProducerId, topics, recovery };
   return { newest, discarded, losses: lossesOf(newest.image, others), image };
@@ -132,12 +140,34 @@ function highestOf({ topics }: MetadataImage, field: 'leaderEpoch' | 'partitionE
   return highest;
 }
 
-function withEpochs(topics: TopicsImage, epochs: { leaderEpoch: number; partitionEpoch: number }): TopicsImage {
+/**
+ * Keeps replicas that are known to lack records from leading, because they would assign offsets again. Their brokers may
+ * have been down, and so cannot report it. The last members of the ISR stay in it as lost. The new controller elects.
+ */
+function withoutReplicas(partition: PartitionImage, isIncomplete: (brokerId: number) => boolean): PartitionImage {
+  const incomplete = completeReplicasOf(partition).filter(isIncomplete);
+  if (incomplete.length === 0) return partition;
+  const others = (ids: readonly number[]): number[] => ids.filter((id) => !incomplete.includes(id));
+  const { isr, leader, eligibleLeaderReplicas, offlineReplicas, lostReplicas = [] } = partition;
+  const next = {
+    ...partition,
+    leader: others([leader])[0] ?? NO_LEADER,
+    eligibleLeaderReplicas: others(eligibleLeaderReplicas),
+  };
+  if (others(isr).length > 0) return { ...next, isr: others(isr) };
+  const lost = isr.map((brokerId) => ({ brokerId, fromOffset: undefined, toOffset: undefined }));
+  return { ...next, offlineReplicas: [...others(offlineReplicas), ...isr], lostReplicas: [...lostReplicas, ...lost] };
+}
+
+function mapPartitions(
+  topics: TopicsImage,
+  change: (partition: PartitionImage, topicId: string, index: number) => PartitionImage,
+): TopicsImage {
   let { byId } = topics;
   for (const topic of topics.values()) {
     byId = byId.set(topic.id, {
       ...topic,
-      partitions: topic.partitions.map((partition) => ({ ...partition, ...epochs })),
+      partitions: topic.partitions.map((partition, index) => change(partition, topic.id, index)),
     });
   }
   return new TopicsImage(byId, topics.idsByName, topics.namesByCollisionKey);

@@ -46,16 +46,17 @@ export function chooseSource(
   chosen: RecoverySource | undefined,
   acceptsLoss: boolean,
 ): RecoverySource {
-  const committed = withoutOutranked(sources, showsUncommitted);
   if (chosen !== undefined) {
-    const newer = newestFirst(committed).find((other) => continues(other, chosen));
+    const newer = latestStateOf(chosen, sources);
     if (newer === undefined || acceptsLoss) return chosen;
     throw new BarnabasError(
       'INVALID_REQUEST',
       `Nothing was changed: ${newer.name} is a later state of ${chosen.name}. Use the later one, or add --accept-loss, which can lose acknowledged records.`,
     );
   }
-  const candidates = newestFirst([continues, hasGivenUp, replacesUnused].reduce(withoutOutranked, committed));
+  const candidates = newestFirst(
+    [showsUncommitted, continues, hasGivenUp, replacesUnused].reduce(withoutOutranked, sources),
+  );
   const tips = candidates.filter(
     (one) => candidates.find((other) => compareImages(one.image, other.image) === 'includes') === one,
   );
@@ -64,6 +65,11 @@ export function chooseSource(
     'INVALID_REQUEST',
     `Nothing was changed: the sources belong to different histories of the cluster, and each lacks changes of the others. Choose one with --use, and add --dry-run to see what it loses: ${tips.map(describe).join('; ')}.`,
   );
+}
+
+/** The newest source that continues `source`, if there is one. */
+export function latestStateOf(source: RecoverySource, sources: readonly RecoverySource[]): RecoverySource | undefined {
+  return newestFirst(withoutOutranked(sources, showsUncommitted)).find((other) => continues(other, source));
 }
 
 type Outranks = (other: RecoverySource, one: RecoverySource) => boolean;
