@@ -3,7 +3,6 @@
  * the dependencies of the RPC handlers. They are opened and closed together.
  */
 import type { ClusterRouter } from '@barnabas/client/internals';
-import { DestructionRule } from '@barnabas/common';
 import { RemoteStore } from '@barnabas/log';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import { ProduceHandler, WriteBudget } from '@barnabas/api/log';
@@ -199,7 +198,6 @@ export class ReplicaNode {
       image: () => follower.image,
       isDisputed: (log) => isDisputed(this.#disputes, log),
       keepMs: config['barnabas.log.stray.delete.delay.ms'],
-      rule: new DestructionRule(environment),
       logger,
     });
     this.driver = new ReplicaDriver({

@@ -1,4 +1,4 @@
-import { DestructionRule, VirtualTime, deferred, noMetrics, present, silentLogger } from '@barnabas/common';
+import { VirtualTime, deferred, noMetrics, present, silentLogger } from '@barnabas/common';
 import { DEFAULT_LOG_CONFIG, openLogManager } from '@barnabas/log';
 import type { LogManager } from '@barnabas/log';
 import { configuredBroker, emptyImage } from '@barnabas/metadata';
@@ -62,7 +62,6 @@ async function createDriver({ opensDatabasesAtOnce = false } = {}): Promise<Driv
       image: () => emptyImage,
       isDisputed: () => false,
       keepMs: 0,
-      rule: new DestructionRule(environment),
     }),
     replicaLagTimeMaxMs: 30_000,
     metrics: new BrokerMetrics(noMetrics),

@@ -6,7 +6,7 @@
  * partition and the log is not disputed (disputes.ts). Any other may be the last copy, and is kept indefinitely.
  */
 import { partitionDataId } from '@barnabas/common';
-import type { DestructionReason, DestructionRule, Logger } from '@barnabas/common';
+import type { DestructionReason, Logger } from '@barnabas/common';
 import type { LogManager, TopicPartition } from '@barnabas/log';
 import { completeReplicasOf, wasDeleted } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -17,12 +17,11 @@ const KEEP_INDEFINITELY_MS = 9e14;
 
 export interface StrayLogsOptions {
   readonly nodeId: number;
-  readonly logs: Pick<LogManager, 'storedLogs' | 'deleteLog'>;
+  readonly logs: Pick<LogManager, 'storedLogs' | 'deleteLog' | 'rule'>;
   readonly image: () => MetadataImage;
   readonly isDisputed: (log: LogState) => boolean;
   /** barnabas.log.stray.delete.delay.ms. */
   readonly keepMs: number;
-  readonly rule: DestructionRule;
   readonly logger: Logger;
 }
 
@@ -43,7 +42,8 @@ export class StrayLogs {
    * the change itself, but has only found the log unassigned.
    */
   planRemoval(log: TopicPartition & LogState, isWitnessed: boolean): () => Promise<void> {
-    const { logs, keepMs, rule, logger } = this.options;
+    const { logs, keepMs, logger } = this.options;
+    const { rule } = logs;
     const { topic, topicId, partition } = log;
     const name = `${topic}-${partition}`;
     const decision = rule.decide({ kind: 'replica', name, id: partitionDataId(log) }, this.#reason(log, isWitnessed));

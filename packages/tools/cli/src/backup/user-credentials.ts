@@ -57,7 +57,10 @@ export async function copiedUsers(
 ): Promise<Record<string, Record<string, string>>> {
   const { clusterId } = await admin.describeCluster();
   const { copies, problems } = await readMetadataCopies(location, keysFile);
-  const images = copies.map(({ image }) => image).filter((image) => image.clusterId === clusterId);
+  const images = copies
+    .filter(({ isForgotten }) => !isForgotten)
+    .map(({ image }) => image)
+    .filter((image) => image.clusterId === clusterId);
   const [newest] = images.sort((one, other) => other.offset - one.offset);
   if (newest === undefined) {
     throw new CliError(
