@@ -170,7 +170,7 @@ class ControllerRole implements Role {
     this.#raft = raft;
     if (this.#stopping !== undefined) return this.#closeStore();
     this.#announceQuorum();
-    if (this.options.watchesRecoveries === true) this.#fence.watch(raft);
+    if (this.options.watchesRecoveries === true) this.#fence.watch(raft, peers);
     if (isAlone(raft)) await this.#runtime.active;
     else if (part === 'observer') await this.#until(() => hasJoined(raft));
     else if (part === undefined && !isVoter(raft)) await this.#until(() => raft.status.leaderId !== undefined);

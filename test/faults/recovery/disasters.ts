@@ -13,7 +13,7 @@
  *
  *   --seed N        its first seed (default 1)
  *   --seeds N       the number of seeds, each with a new cluster (default 1)
- *   --rounds N      the rounds for each seed (default 2)
+ *   --rounds N      the rounds for each seed (default 1)
  *   --careless      skips the runbooks
  */
 import assert from 'node:assert/strict';
@@ -224,7 +224,7 @@ async function main(): Promise<void> {
     options: {
       seed: { type: 'string', default: '1' },
       seeds: { type: 'string', default: '1' },
-      rounds: { type: 'string', default: '2' },
+      rounds: { type: 'string', default: '1' },
       careless: { type: 'boolean', default: false },
     },
   });

@@ -12,17 +12,22 @@ type FollowerLog = Pick<
   'topic' | 'topicId' | 'partition' | 'logStartOffset' | 'logEndOffset' | 'highWatermark'
 >;
 
-/** Decides about the follower's records from `offset` on. */
+/** Decides about the follower's records from `offset` on. See runtime/disputes.ts for `isDisputed`. */
 export function decideDroppedRecords(
   log: FollowerLog,
   offset: number,
   { position, mark }: LeaderLog,
+  isDisputed: boolean,
 ): DestructionDecision {
   const id = partitionDataId(log);
   const decide = (from: number, reason: DestructionReason): DestructionDecision => {
     const range = { startOffset: Math.max(from, offset, log.logStartOffset), endOffset: log.logEndOffset };
     return decideDestruction({ kind: 'records', name: `${log.topic}-${log.partition}`, id, ...range }, reason);
   };
+  if (isDisputed) {
+    const detail = 'the records may have been committed in changes that the controllers have forgotten';
+    return decide(offset, { kind: 'unknown', detail });
+  }
   // Retention or DeleteRecords has deleted the records below the leader's log start, unless the leader has lost them.
   const { logStartOffset: startOffset, logEndOffset: endOffset } = mark;
   if (position.loss !== undefined) {

@@ -177,7 +177,7 @@ export class ReplicaLogs {
   async #setAsideIfLastCopy(log: PartitionLog, offset: number, leaderLog: LeaderLog): Promise<void> {
     const { logs } = this.options;
     const { rule } = logs;
-    const decision = rule.record(decideDroppedRecords(log, offset, leaderLog));
+    const decision = rule.record(decideDroppedRecords(log, offset, leaderLog, this.options.strays.isDisputed(log)));
     if (decision.verdict === 'destroy') return;
     rule.reportSetAside(decision, await logs.copyAside(log, decision.target.startOffset));
   }

@@ -28,6 +28,10 @@ export interface StrayLogsOptions {
 export class StrayLogs {
   constructor(private readonly options: StrayLogsOptions) {}
 
+  isDisputed(log: LogState): boolean {
+    return this.options.isDisputed(log);
+  }
+
   /** Call only after the broker has caught up on metadata, since a stale image would make new logs look like strays. */
   async quarantine(): Promise<void> {
     const { nodeId, logs, image } = this.options;
@@ -73,7 +77,7 @@ export class StrayLogs {
     const state = image.topics.partition(topicId, partition);
     if (state === undefined)
       return { kind: 'unknown', detail: 'the metadata has neither the partition nor its deletion' };
-    if (this.options.isDisputed(log))
+    if (this.isDisputed(log))
       return { kind: 'unknown', detail: 'the controllers have forgotten changes that this broker had seen' };
     const holders = completeReplicasOf(state).filter((id) => !state.offlineReplicas.includes(id));
     return {

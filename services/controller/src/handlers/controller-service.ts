@@ -10,7 +10,7 @@
  *   core/gateway-leases.ts        GatewayHeartbeat
  *   runtime/metadata-feeds.ts     FollowMetadata
  */
-import { announcedFeatures } from '@barnabas/metadata';
+import { announcedFeatures, historyIdOf } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
@@ -166,6 +166,6 @@ function describeQuorum({ raft, quorum, timeline, hasLog }: ControllerRuntime): 
     voters: [...voters],
     features,
     hasLog,
-    ...(recovery && { recoveryEpoch: recovery.epoch }),
+    ...(recovery && { recoveryEpoch: recovery.epoch, historyId: historyIdOf(timeline.committed) }),
   };
 }

@@ -99,18 +99,24 @@ export class RecoveryFence {
     if (this.#isSuperseded) throw new BarnabasError('NOT_CONTROLLER', "This controller's quorum has been replaced");
   }
 
-  /** Starts to ask the voters that are out of contact. */
-  watch(raft: RaftNode): void {
+  /** Starts to ask the voters that are out of contact. `peers` are the other configured controllers. */
+  watch(raft: RaftNode, peers: readonly string[]): void {
     const { connector, timers } = this.options;
-    for (const endpoint of outOfContact(raft.status)) {
+    const { status } = raft;
+    // A second recovery may have run on a controller that is not a voter of this one.
+    const strangers = this.epoch
+      ? peers.filter((peer) => !status.voters.some(({ endpoint }) => endpoint === peer))
+      : [];
+    for (const endpoint of [...outOfContact(status), ...strangers]) {
       const client = connector.channel(endpoint).client(internal.ControllerServiceDefinition);
       client.describeQuorum({}, { timeoutMs: POLL_INTERVAL_MS, signal: this.#abort.signal }).then(
-        ({ clusterId, recoveryEpoch }) => clusterId === this.#clusterId && this.#onEpoch(recoveryEpoch),
+        ({ clusterId, recoveryEpoch, historyId }) =>
+          clusterId === this.#clusterId && this.#onEpoch(recoveryEpoch, historyId),
         // The Raft transport reports unreachable voters.
         () => {},
       );
     }
-    this.#timer = timers.after(POLL_INTERVAL_MS, () => this.watch(raft));
+    this.#timer = timers.after(POLL_INTERVAL_MS, () => this.watch(raft, peers));
   }
 
   stop(): void {
@@ -118,8 +124,9 @@ export class RecoveryFence {
     this.#abort.abort();
   }
 
-  #onEpoch(epoch = 0): void {
-    if (this.#isSuperseded || this.#abort.signal.aborted || epoch <= (this.epoch ?? Infinity)) return;
+  #onEpoch(epoch = 0, historyId = ''): void {
+    const isLater = epoch === this.epoch ? historyId > (this.historyId ?? historyId) : epoch > (this.epoch ?? Infinity);
+    if (this.#isSuperseded || this.#abort.signal.aborted || !isLater) return;
     this.#isSuperseded = true;
     this.options.onSuperseded();
   }

@@ -62,6 +62,8 @@ class GrpcTransport implements RaftTransport {
   #self: TransportSelf | undefined;
   #receive: ((message: PeerMessage) => void) | undefined;
   #stopped = false;
+  /** The first leader that has made contact. Its history is this node's too, even before an entry is committed. */
+  #firstLeader: internal.RaftHello | undefined;
 
   constructor(readonly options: GrpcTransportOptions) {
     this.service = service(internal.RaftServiceDefinition, { connect: (stream) => this.#accept(stream) });
@@ -112,10 +114,12 @@ class GrpcTransport implements RaftTransport {
     const stream: Outgoing = channel.client(internal.RaftServiceDefinition).connect();
     const end = endOf(stream);
     let link: Link | undefined;
+    let peer: internal.RaftHello | undefined;
     stream.handle({
       onMessage: ({ part }) => {
         if (part?.$case === 'message') {
-          link?.onMessage(end, part.message);
+          if (this.#admits(peer, part.message)) link?.onMessage(end, part.message);
+          else stream.cancel();
         } else if (link === undefined && part?.$case === 'hello') {
           const mismatch = this.#mismatch(part.hello, dial.target.id);
           if (mismatch !== undefined) {
@@ -124,6 +128,7 @@ class GrpcTransport implements RaftTransport {
             return;
           }
           dial.lastWarning = undefined;
+          peer = part.hello;
           link = this.#linkTo({ id: part.hello.from, directoryId: part.hello.fromDirectory });
           link?.attach(end);
           dial.link = link;
@@ -148,18 +153,21 @@ class GrpcTransport implements RaftTransport {
 
   #accept(stream: Incoming): void {
     let link: Link | undefined;
+    let peer: internal.RaftHello | undefined;
     const end = endOf(stream);
     stream.handle({
       onMessage: ({ part }) => {
         if (part?.$case === 'message') {
-          link?.onMessage(end, part.message);
+          if (this.#admits(peer, part.message)) link?.onMessage(end, part.message);
+          else stream.end();
         } else if (link === undefined && part?.$case === 'hello') {
           const mismatch = this.#mismatch(part.hello);
           if (mismatch !== undefined || this.#self === undefined) {
             stream.end(mismatch);
             return;
           }
-          const { from, fromDirectory } = part.hello;
+          peer = part.hello;
+          const { from, fromDirectory } = peer;
           link = this.#linkTo({ id: from, directoryId: fromDirectory });
           stream.write({ part: { $case: 'hello', hello: this.#hello(this.#self, from) } });
           link?.attach(end);
@@ -168,6 +176,15 @@ class GrpcTransport implements RaftTransport {
       onEnd: () => stream.end(),
       onClose: () => this.#detach(link, end),
     });
+  }
+
+  /** An empty node can connect to two quorums, so each hello is compared again once the node has joined one. */
+  #admits(peer: internal.RaftHello | undefined, { body }: internal.RaftMessage): boolean {
+    if (peer === undefined) return true;
+    if (this.#mismatch(peer) !== undefined) return false;
+    const isFromLeader = body?.$case === 'append' || body?.$case === 'heartbeat' || body?.$case === 'snapshotChunk';
+    if (isFromLeader) this.#firstLeader ??= peer;
+    return true;
   }
 
   #linkTo(peer: ReplicaId): Link | undefined {
@@ -210,14 +227,14 @@ class GrpcTransport implements RaftTransport {
         `Node ${hello.from} belongs to cluster ${hello.clusterId}, but node ${nodeId} belongs to ${clusterId}. Correct the controller addresses.`,
       );
     }
-    const epoch = this.options.recoveryEpoch?.() ?? hello.recoveryEpoch;
+    const epoch = this.options.recoveryEpoch?.() ?? this.#firstLeader?.recoveryEpoch ?? hello.recoveryEpoch;
     if ((hello.recoveryEpoch ?? epoch) !== epoch) {
       return new BarnabasError(
         'INVALID_REQUEST',
         `Nodes ${hello.from} and ${nodeId} belong to different quorums, because one of them predates a quorum recovery. Let that one rejoin with an empty directory.`,
       );
     }
-    const historyId = this.options.historyId?.() ?? hello.historyId;
+    const historyId = this.options.historyId?.() ?? this.#firstLeader?.historyId ?? hello.historyId;
     if ((hello.historyId ?? historyId) !== historyId) {
       return new BarnabasError(
         'INVALID_REQUEST',

@@ -489,6 +489,13 @@ export interface DescribeQuorumResponse {
   recoveryEpoch?:
     | number
     | undefined;
+  /**
+   * The metadata history, which orders recoveries that have the same epoch. Absent below metadata.version 9, or if the
+   * quorum was never recovered.
+   */
+  historyId?:
+    | string
+    | undefined;
   /** Present if with_versions was set. */
   versions?:
     | NodeVersions
@@ -3288,6 +3295,7 @@ function createBaseDescribeQuorumResponse(): DescribeQuorumResponse {
     voters: [],
     features: [],
     recoveryEpoch: undefined,
+    historyId: undefined,
     versions: undefined,
     hasLog: undefined,
   };
@@ -3315,6 +3323,9 @@ export const DescribeQuorumResponse = {
     }
     if (message.recoveryEpoch !== undefined) {
       writer.uint32(56).int64(message.recoveryEpoch);
+    }
+    if (message.historyId !== undefined) {
+      writer.uint32(170).string(message.historyId);
     }
     if (message.versions !== undefined) {
       NodeVersions.encode(message.versions, writer.uint32(82).fork()).ldelim();
@@ -3381,6 +3392,13 @@ export const DescribeQuorumResponse = {
 
           message.recoveryEpoch = longToNumber(reader.int64() as Long);
           continue;
+        case 21:
+          if (tag !== 170) {
+            break;
+          }
+
+          message.historyId = reader.string();
+          continue;
         case 10:
           if (tag !== 82) {
             break;
@@ -3416,6 +3434,7 @@ export const DescribeQuorumResponse = {
     message.voters = object.voters?.map((e) => QuorumVoter.fromPartial(e)) || [];
     message.features = object.features?.map((e) => FeatureRange.fromPartial(e)) || [];
     message.recoveryEpoch = object.recoveryEpoch ?? undefined;
+    message.historyId = object.historyId ?? undefined;
     message.versions = (object.versions !== undefined && object.versions !== null)
       ? NodeVersions.fromPartial(object.versions)
       : undefined;
