@@ -1,5 +1,6 @@
 /** The list of available scenarios. */
 import { brokerScenario } from './broker/scenario.js';
+import { carelessScenario } from './careless/scenario.js';
 import { cleanupScenario } from './cleanup/scenario.js';
 import { clusterScenario } from './cluster/scenario.js';
 import { groupsScenario } from './groups/scenario.js';
@@ -18,4 +19,5 @@ export const SCENARIOS: readonly Scenario[] = [
   queuesScenario,
   cleanupScenario,
   healingScenario,
+  carelessScenario,
 ];

@@ -72,8 +72,8 @@ export class Cluster extends Simulation implements ClusterEnvironment {
       (topic, partition) => this.#mayElectUncleanly(topic, partition),
       (image) => this.#onNewImage(image),
     );
-    this.controllers = Array.from({ length: plan.controllers }, (_, index) => new ControllerNode(index + 1, this));
-    this.brokers = Array.from({ length: plan.brokers }, (_, index) => new BrokerNode(index + 1, this));
+    this.controllers = Array.from({ length: plan.controllers }, (_, index) => this.createController(index + 1));
+    this.brokers = Array.from({ length: plan.brokers }, (_, index) => this.createBroker(index + 1));
     for (const node of this.nodes) node.start();
   }
 
@@ -153,6 +153,15 @@ export class Cluster extends Simulation implements ClusterEnvironment {
     return [...image.topics.values()].flatMap((topic) =>
       topic.partitions.flatMap((partition, number) => this.#unmetPartitionConditions(topic, partition, number)),
     );
+  }
+
+  /** Called by the constructor, before the fields of a subclass exist. */
+  protected createController(id: number): ControllerNode {
+    return new ControllerNode(id, this);
+  }
+
+  protected createBroker(id: number): BrokerNode {
+    return new BrokerNode(id, this);
   }
 
   #unmetPartitionConditions(topic: TopicImage, partition: PartitionImage, number: number): string[] {

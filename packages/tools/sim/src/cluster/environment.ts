@@ -1,4 +1,5 @@
 /** The environment shared by a simulated cluster's nodes, clients and operator: time, network, metadata and checks. */
+import type { LogFacts } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { Network } from './network/network.js';
 import type { ClusterBug, BugContext } from './injected-bugs/injected-bug.js';
@@ -14,4 +15,8 @@ export interface ClusterEnvironment extends BugContext {
   partitions(): readonly { readonly topic: string; readonly partition: number }[];
   /** A process has ended. */
   onNodeDown(name: string, hasLostPower: boolean): void;
+  /** A node has logged a line above the debug level. */
+  onLog?(name: string, message: string, facts: LogFacts | undefined): void;
+  /** A node exits with this error. Returns true if the scenario expects that. */
+  onExit?(name: string, error: unknown): boolean;
 }

@@ -52,7 +52,13 @@ export class BrokerNode extends RoleNode {
         onMetadata: (source) => (this.#source = source),
         onNode: (node) => (this.#node = node),
       },
+      ...this.roleOptions(factory),
     });
+  }
+
+  /** Options that replace the usual ones. */
+  protected roleOptions(_files: StoreFactory): Partial<Parameters<typeof createBroker>[0]> {
+    return {};
   }
 
   protected forget(): void {

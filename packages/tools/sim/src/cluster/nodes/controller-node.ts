@@ -43,7 +43,13 @@ export class ControllerNode extends RoleNode {
         this.#runtime = runtime;
         bug.controller?.(runtime);
       },
+      ...this.roleOptions(),
     });
+  }
+
+  /** Options that replace the usual ones. */
+  protected roleOptions(): Partial<Parameters<typeof createController>[0]> {
+    return {};
   }
 
   protected forget(): void {

@@ -133,6 +133,12 @@ export abstract class RoleNode {
     this.disk.losePower(holes);
   }
 
+  /** The dependencies of a command that runs on this machine. */
+  commandDependencies(scope: Scope): ProcessDependencies {
+    this.host.isOff = false;
+    return this.#dependenciesOf(scope);
+  }
+
   protected abstract make(parts: ProcessDependencies): Role;
   /** Called when the process has ended. */
   protected abstract forget(): void;
@@ -167,7 +173,7 @@ export abstract class RoleNode {
     const isExpected =
       EXPECTED_EXIT_ERRORS.some((fragment) => text.includes(fragment)) && !mustKeepRunning(this.kind, process, text);
     const isRetriable = error instanceof BarnabasError && error.retriable && error.action !== 'retry-briefly';
-    if (!isExpected && !isRetriable) this.env.fail(error);
+    if (this.env.onExit?.(this.name, error) !== true && !isExpected && !isRetriable) this.env.fail(error);
     this.env.counters.count(`${this.kind}s that exited`);
     this.kill();
   }

@@ -1,0 +1,49 @@
+/**
+ * Reads every replica through its broker, once the cluster is repaired.
+ *
+ *   audit      the replicas of a partition have the same records
+ *   readable   they have every acknowledged record whose loss no command has named
+ */
+import type { PartitionLog } from '@barnabas/log';
+import { decodeRecords } from '@barnabas/protocol';
+import { tagIn } from '../cluster/truth/replica-log.js';
+import { Violation } from '../kernel/violation.js';
+import { recordKey } from './census.js';
+import type { CarelessWorld } from './world.js';
+
+export async function audit({ image, brokers, ledger, counters }: CarelessWorld): Promise<void> {
+  const found = new Set<string>();
+  for (const { id, name, partitions } of image?.topics.values() ?? []) {
+    for (const [partition, { replicas }] of partitions.entries()) {
+      const logs = replicas.flatMap((brokerId) => brokers[brokerId - 1]?.logs?.log(id, partition) ?? []);
+      const startOffset = Math.max(...logs.map((log) => log.logStartOffset));
+      const [first = [], ...others] = await Promise.all(logs.map((log) => readKeys(log, startOffset)));
+      for (const other of others) {
+        const record = [...first, ...other].find((key) => first.includes(key) !== other.includes(key));
+        if (record !== undefined) throw new Violation('audit', 'two replicas differ', { name, partition, record });
+      }
+      for (const key of first) found.add(key);
+    }
+  }
+  for (const record of ledger.readable()) {
+    if (!found.has(record.key))
+      throw new Violation('readable', 'a record cannot be read, and no command named its loss', { ...record });
+    counters.count('records read back');
+  }
+  for (const { key } of ledger.kept()) if (!found.has(key)) counters.count('records that are only set aside');
+}
+
+async function readKeys(log: PartitionLog, startOffset: number): Promise<string[]> {
+  const keys: string[] = [];
+  const request = { maxBytes: 1_000_000, maxOffset: log.logEndOffset, minOneBatch: true };
+  for (let offset = startOffset; offset < request.maxOffset; ) {
+    const { batches, nextOffset } = await log.read({ ...request, offset });
+    if (nextOffset === offset) throw new Violation('audit', 'a log cannot be read to its end', { offset });
+    for (const record of batches.flatMap((batch) => decodeRecords(batch))) {
+      if (record.value !== null && record.offset >= startOffset)
+        keys.push(recordKey(tagIn(record.value), record.offset));
+    }
+    offset = nextOffset;
+  }
+  return keys;
+}

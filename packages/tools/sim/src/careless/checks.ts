@@ -1,0 +1,62 @@
+/**
+ * Compares the ledger with the contents of the disks.
+ *
+ *   last-copy            an acknowledged record is on some disk, unless a user deleted it or a disk fault destroyed it
+ *   least-loss           no replica that an unclean election has inspected has the new leader's records and more
+ *   destruction-reason   the reason that a broker gives for destroying acknowledged records is true
+ */
+import { partitionDataId } from '@barnabas/common';
+import type { DestructionPermit } from '@barnabas/common';
+import { Violation } from '../kernel/violation.js';
+import { holdersOf } from './census.js';
+import type { Census } from './census.js';
+import type { LedgerRecord } from './ledger.js';
+
+export function checkLastCopies(census: Census, kept: readonly LedgerRecord[]): void {
+  const lost = kept.find(({ key }) => holdersOf(census, key).length === 0);
+  if (lost !== undefined) throw new Violation('last-copy', 'an acknowledged record is on no disk', { ...lost });
+}
+
+/** `records` are those of the election's partition that were readable before it. */
+export function checkLeastLoss(
+  census: Census,
+  records: readonly LedgerRecord[],
+  leader: number,
+  inspected: readonly number[],
+): void {
+  const has = (id: number, { key }: LedgerRecord): boolean => census.get(id)?.live.has(key) === true;
+  for (const other of inspected) {
+    const lost = records.find((record) => has(other, record) && !has(leader, record));
+    if (lost === undefined || records.some((record) => has(leader, record) && !has(other, record))) continue;
+    throw new Violation('least-loss', 'another replica would have lost fewer records', { leader, other, ...lost });
+  }
+}
+
+export function isCoveredBy({ target }: DestructionPermit, record: LedgerRecord): boolean {
+  const { id, startOffset = 0, endOffset = Infinity } = target;
+  const isSameData = id === record.topicId || id === partitionDataId(record);
+  return isSameData && startOffset <= record.offset && record.offset < endOffset;
+}
+
+/**
+ * `covered` are acknowledged records within the permit. No user has deleted them, and none expires or is compacted
+ * during a run, so only another copy can justify their destruction.
+ */
+export function checkReason(
+  census: Census,
+  brokerId: number,
+  { target, reason }: DestructionPermit,
+  covered: readonly LedgerRecord[],
+): void {
+  for (const record of covered) {
+    if (census.get(brokerId)?.live.has(record.key) !== true) continue;
+    const needsOtherCopy = reason.kind === 'held-elsewhere' || (reason.kind === 'never-committed' && record.isRetry);
+    if (needsOtherCopy && holdersOf(census, record.key).length > 1) continue;
+    throw new Violation('destruction-reason', `the reason "${reason.kind}" is not true of an acknowledged record`, {
+      brokerId,
+      record: record.key,
+      target: JSON.stringify(target),
+      reason: JSON.stringify(reason),
+    });
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * The records that leaders appended and acknowledged, and everything that permits their loss.
+ *
+ *   acknowledged        a leader has appended the record at the offset that its producer was given
+ *   offset-reuse        an offset of a partition is acknowledged for one record only. As in Kafka, a lagging
+ *                       replica that is elected uncleanly continues at its own end, within the loss that was named
+ *   epoch-reuse         only one broker appends to a partition in a leader epoch
+ *   producer-id-reuse   a producer id belongs to one producer
+ */
+import type { ElectionLoss } from '@barnabas/client';
+import { partitionDataId } from '@barnabas/common';
+import type { TopicPartition } from '@barnabas/log';
+import { decodeRecords, splitBatches } from '@barnabas/protocol';
+import { tagIn } from '../cluster/truth/replica-log.js';
+import { Violation } from '../kernel/violation.js';
+import { recordKey } from './census.js';
+
+export interface Append extends TopicPartition {
+  readonly brokerId: number;
+  readonly leaderEpoch: number;
+  readonly offset: number;
+}
+
+export interface LedgerRecord extends Append {
+  readonly key: string;
+  /** A retry has appended it at the same offset again, so a copy may be the uncommitted first attempt. */
+  readonly isRetry: boolean;
+  /** A disk fault has removed its last copy. */
+  isDestroyed: boolean;
+}
+
+export class Ledger {
+  /** By `recordKey`. */
+  readonly appended = new Map<string, LedgerRecord>();
+  readonly #acknowledged: LedgerRecord[] = [];
+  readonly #owners = new Map<string, string>();
+  readonly #deletions: ((record: LedgerRecord) => boolean)[] = [];
+  readonly #namedLosses: ((record: LedgerRecord) => boolean)[] = [];
+  readonly #reusable: ((record: LedgerRecord) => boolean)[] = [];
+
+  onAppended(append: Append, batches: Buffer): void {
+    let { offset } = append;
+    for (const { header, bytes } of splitBatches(batches)) {
+      for (const { value } of decodeRecords(bytes)) {
+        const tag = tagIn(value ?? Buffer.alloc(0));
+        const key = recordKey(tag, offset);
+        this.appended.set(key, {
+          ...append,
+          offset: offset++,
+          key,
+          isRetry: this.appended.has(key),
+          isDestroyed: false,
+        });
+        this.#claim('producer-id-reuse', `producer id ${header.producerId}`, tag.slice(0, tag.indexOf('/')));
+      }
+    }
+    this.#claim('epoch-reuse', `epoch ${append.leaderEpoch} of ${describe(append)}`, `broker ${append.brokerId}`);
+  }
+
+  onAcknowledged(tag: string, offset: number): void {
+    const record = this.appended.get(recordKey(tag, offset));
+    if (record === undefined) throw new Violation('acknowledged', 'no leader appended the record', { tag, offset });
+    const rivals = this.#acknowledged.filter((one) => one.offset === offset && describe(one) === describe(record));
+    this.#acknowledged.push(record);
+    const [first, second] = [...rivals, record].filter((one) => !this.#reusable.some((covers) => covers(one)));
+    if (second === undefined) return;
+    const facts = { first: first?.key, second: second.key };
+    throw new Violation('offset-reuse', `offset ${offset} of ${describe(record)} was assigned twice`, facts);
+  }
+
+  /** Call it before the request is sent, because a request that fails may still take effect. */
+  onDeletionRequested(covers: (record: LedgerRecord) => boolean): void {
+    this.#deletions.push(covers);
+  }
+
+  /** The loss applies to what the leaders up to `leaderEpoch` append, even after the election. */
+  onUncleanElection(
+    dataId: string,
+    wasLagging: boolean,
+    leaderEpoch: number,
+    { lostOffsets, uncertainFromOffset }: ElectionLoss,
+  ): void {
+    const isNamed = (offset: number): boolean =>
+      (uncertainFromOffset >= 0 && offset >= uncertainFromOffset) ||
+      lostOffsets.some(({ fromOffset, toOffset }) => fromOffset <= offset && offset < toOffset);
+    const covers = (record: LedgerRecord): boolean =>
+      partitionDataId(record) === dataId && record.leaderEpoch <= leaderEpoch && isNamed(record.offset);
+    this.onLossNamed(covers);
+    if (wasLagging) this.#reusable.push(covers);
+  }
+
+  /** A replica that lacks the record counts as complete, and no node can know better. */
+  onUndetectableRollback(record: LedgerRecord): void {
+    record.isDestroyed = true;
+    this.#reusable.push((other) => other === record);
+  }
+
+  onLossNamed(covers: (record: LedgerRecord) => boolean): void {
+    this.#namedLosses.push(covers);
+  }
+
+  /** The acknowledged records that must be on some disk. */
+  kept(): LedgerRecord[] {
+    return this.#acknowledged.filter((record) => !record.isDestroyed && !this.#deletions.some((is) => is(record)));
+  }
+
+  /** The acknowledged records that consumers must be able to read. */
+  readable(): LedgerRecord[] {
+    return this.kept().filter((record) => !this.#namedLosses.some((covers) => covers(record)));
+  }
+
+  #claim(check: string, what: string, second: string): void {
+    const first = this.#owners.get(what) ?? second;
+    this.#owners.set(what, second);
+    if (first !== second) throw new Violation(check, `${what} was assigned twice`, { first, second });
+  }
+}
+
+function describe({ topic, partition, topicId }: TopicPartition): string {
+  return `${topic}-${partition} (${topicId})`;
+}

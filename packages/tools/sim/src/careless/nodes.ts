@@ -1,0 +1,69 @@
+/** Machines whose roles have the options and limits that `barnabas start` gives them. */
+import type { createBroker } from '@barnabas/broker';
+import type { createController } from '@barnabas/controller';
+import { openLogDisks } from '@barnabas/log';
+import type { LogManager, PartitionLog } from '@barnabas/log';
+import { MemoryObjects } from '@barnabas/store';
+import type { StoreFactory } from '@barnabas/store';
+import type { ClusterEnvironment } from '../cluster/environment.js';
+import { BrokerNode } from '../cluster/nodes/broker-node.js';
+import { ControllerNode } from '../cluster/nodes/controller-node.js';
+import { withOverrides } from '../kernel/overrides.js';
+import type { Append } from './ledger.js';
+import { RecentRollbacks } from './recent-rollbacks.js';
+
+export class ProductionBroker extends BrokerNode {
+  /** Part of the disk: wiped and rolled back with it. */
+  readonly metadataCopies = new MemoryObjects();
+  readonly rollbacks = new RecentRollbacks(this.id);
+  /** The disk generation that the current process found when it started. */
+  initialGeneration = 0;
+  readonly #watched = new WeakSet<PartitionLog>();
+  #logs: LogManager | undefined;
+
+  constructor(
+    id: number,
+    env: ClusterEnvironment,
+    private readonly onAppended: (append: Append, batches: Buffer) => void,
+  ) {
+    super(id, env);
+  }
+
+  override get logs(): LogManager | undefined {
+    return this.node && this.#logs;
+  }
+
+  protected override roleOptions(factory: StoreFactory): Partial<Parameters<typeof createBroker>[0]> {
+    return {
+      metadataCopies: this.metadataCopies,
+      reservesProducerIds: true,
+      openLogs: async (options) => {
+        const real = await openLogDisks({ ...options, factory });
+        this.initialGeneration = real.identity?.mark?.generation ?? 0;
+        const logs = withOverrides(real, { openLog: async (...args) => this.#watch(await real.openLog(...args)) });
+        this.#logs = this.env.bug.logs?.(logs, this.env) ?? logs;
+        return this.#logs;
+      },
+    };
+  }
+
+  #watch(log: PartitionLog): PartitionLog {
+    if (this.#watched.has(log)) return log;
+    this.#watched.add(log);
+    const { topic, topicId, partition } = log;
+    const append = log.appendAsLeader.bind(log);
+    log.appendAsLeader = (batches, options) => {
+      const result = append(batches, options);
+      const position = { brokerId: this.id, leaderEpoch: options.leaderEpoch, offset: result.baseOffset };
+      if (!result.duplicate) this.onAppended({ topic, topicId, partition, ...position }, batches);
+      return result;
+    };
+    return log;
+  }
+}
+
+export class ProductionController extends ControllerNode {
+  protected override roleOptions(): Partial<Parameters<typeof createController>[0]> {
+    return { watchesRecoveries: true };
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * The cluster of the careless operator. Its metadata and its logs can branch, so the checks of other scenarios, which
+ * assume one history, are replaced by a ledger of acknowledgements that is compared with the disks.
+ */
+import type { ElectionLoss } from '@barnabas/client';
+import { partitionDataId } from '@barnabas/common';
+import type { DestructionPermit, LogFacts } from '@barnabas/common';
+import type { MetadataImage } from '@barnabas/metadata';
+import { BarnabasError } from '@barnabas/protocol';
+import { Cluster } from '../cluster/cluster.js';
+import type { ControllerNode } from '../cluster/nodes/controller-node.js';
+import { holdersOf, readDisk } from './census.js';
+import type { Census } from './census.js';
+import { checkLastCopies, checkLeastLoss, checkReason, isCoveredBy } from './checks.js';
+import type { CarelessBug } from './injected-bugs.js';
+import { Ledger } from './ledger.js';
+import { ProductionBroker, ProductionController } from './nodes.js';
+import { planCareless } from './plan.js';
+
+const UNCLEAN_ELECTION = 'Elected a leader that may be missing committed records';
+
+interface UncleanElection {
+  readonly topicId: string;
+  readonly partition: number;
+  readonly leader: number;
+  readonly loss: ElectionLoss;
+}
+
+export class CarelessWorld extends Cluster {
+  declare readonly brokers: readonly ProductionBroker[];
+  declare readonly bug: CarelessBug;
+  readonly ledger = new Ledger();
+  /** The controllers that have exited because their log belongs to another quorum, by name. */
+  readonly superseded = new Set<string>();
+  /** Whether a broker has asked for a recovery since the last one. */
+  isRecoveryAdvised = false;
+  #inspections: Promise<void> = Promise.resolve();
+
+  constructor(seed: number, bug: CarelessBug) {
+    super(seed, bug, planCareless);
+    this.destructionChecks.push((decision, name) => {
+      if (decision.verdict === 'destroy') this.#onDestruction(name, decision);
+      else this.counters.count(`set aside: ${decision.target.kind}`);
+    });
+  }
+
+  /** Of several that consider themselves active, the one with the highest term. */
+  override get activeController(): ControllerNode | undefined {
+    const active = this.controllers.filter(({ isActive }) => isActive);
+    return active.sort((a, b) => (b.image?.term ?? 0) - (a.image?.term ?? 0))[0];
+  }
+
+  override runChecks(): void {
+    const image = this.activeController?.image;
+    if (image === undefined || image === this.image) return;
+    this.image = image;
+    this.#excuseUndetectableRollbacks(image);
+  }
+
+  override partitions(): readonly { readonly topic: string; readonly partition: number }[] {
+    const topics = [...(this.image?.topics.values() ?? [])];
+    return topics.flatMap(({ name, partitions }) => partitions.map((_, partition) => ({ topic: name, partition })));
+  }
+
+  /** Traces and counts an event. */
+  note(what: string, detail = ''): void {
+    this.trace.note(`  operator: ${what} ${detail}`);
+    this.counters.count(what);
+  }
+
+  onLog(name: string, message: string, facts: LogFacts | undefined): void {
+    if (message === UNCLEAN_ELECTION) this.#onUncleanElection(name, facts as unknown as UncleanElection);
+    const broker = this.brokers.find((one) => one.name === name);
+    if (message.startsWith('Log directory is an outdated copy')) broker?.rollbacks.onDetected();
+    if (message === 'Registered with the controller')
+      broker?.rollbacks.onRegistered(this.image, broker.initialGeneration);
+    if (typeof facts?.['action'] === 'string') this.#onAdvice(name, facts['action']);
+  }
+
+  onExit(name: string, error: unknown): boolean {
+    // Voters that were rolled back have elected a leader without entries that this one has applied.
+    if (String(error).includes('to set its log aside')) return this.controllers.some(({ disk }) => disk.wasRestored);
+    if (!(error instanceof BarnabasError)) return false;
+    this.#onAdvice(name, error.message);
+    if (name.startsWith('broker')) return error.errorName === 'INVALID_REGISTRATION';
+    if (error.errorName !== 'INVALID_CONFIG') return false;
+    this.superseded.add(name);
+    return true;
+  }
+
+  checkLastCopies(): Promise<void> {
+    return this.#inspect((census) => checkLastCopies(census, this.ledger.kept()));
+  }
+
+  /** Applies a disk fault, and excuses exactly the records whose last copy it removes. */
+  damage(broker: ProductionBroker, apply: () => void, isRollback = false): void {
+    void this.#inspect(async (before) => {
+      checkLastCopies(before, this.ledger.kept());
+      const { all } = await after;
+      const removed = [...this.ledger.appended.values()].filter(
+        ({ key }) => holdersOf(before, key).includes(broker.id) && !all.has(key),
+      );
+      for (const record of removed) record.isDestroyed ||= holdersOf(before, record.key).length === 1;
+      // A rollback can also hide an earlier wipe.
+      const lacking = [...this.ledger.appended.values()].filter(({ key }) => !all.has(key));
+      if (isRollback) broker.rollbacks.onRolledBack(lacking);
+    });
+    apply();
+    const after = readDisk(broker.disk.files);
+  }
+
+  protected override createController(id: number): ProductionController {
+    return new ProductionController(id, this);
+  }
+
+  protected override createBroker(id: number): ProductionBroker {
+    return new ProductionBroker(id, this, (...append) => this.runCheck(() => this.ledger.onAppended(...append)));
+  }
+
+  #excuseUndetectableRollbacks(image: MetadataImage): void {
+    for (const { id, rollbacks } of this.brokers) {
+      const records = rollbacks.takeLed(image);
+      if (records.length === 0) continue;
+      void this.#inspect((census) => {
+        for (const record of records.filter(({ key }) => !holdersOf(census, key).includes(id))) {
+          this.counters.count('records lost in undetectable rollbacks');
+          this.ledger.onUndetectableRollback(record);
+        }
+      });
+    }
+  }
+
+  #onAdvice(name: string, advice: string): void {
+    if (name.startsWith('broker') && advice.includes('recover-quorum')) this.isRecoveryAdvised = true;
+  }
+
+  #onDestruction(name: string, permit: DestructionPermit): void {
+    this.trace.note(`  ${name} destroys ${JSON.stringify(permit)}`);
+    this.counters.count(`destroyed: ${permit.reason.kind}`);
+    const broker = this.brokers.find((one) => one.name === name);
+    const covered = this.ledger.kept().filter((record) => isCoveredBy(permit, record));
+    if (broker === undefined || covered.length === 0) return;
+    void this.#inspect((census) => checkReason(census, broker.id, permit, covered));
+  }
+
+  #onUncleanElection(controller: string, election: UncleanElection): void {
+    const { topicId, partition, leader, loss } = election;
+    const {
+      replicas = [],
+      isr = [],
+      leaderEpoch = 0,
+    } = this.imageAt(controller)?.topics.partition(topicId, partition) ?? {};
+    const dataId = partitionDataId(election);
+    const records = this.ledger.readable().filter((record) => partitionDataId(record) === dataId);
+    const inspected = replicas.filter((id) => !loss.unaskedBrokers.includes(id));
+    this.counters.count('unclean elections');
+    this.ledger.onUncleanElection(dataId, !isr.includes(leader), leaderEpoch, loss);
+    void this.#inspect((census) => checkLeastLoss(census, records, leader, inspected));
+  }
+
+  /** Reads all disks as they are now. Checks run in order, before the next event. Never rejects. */
+  #inspect(check: (census: Census) => void | Promise<void>): Promise<void> {
+    const disks = Promise.all(this.brokers.map(async ({ id, disk }) => [id, await readDisk(disk.files)] as const));
+    this.#inspections = this.#inspections
+      .then(async () => check(new Map(await disks)))
+      .catch((error: unknown) => this.fail(error));
+    return this.#inspections;
+  }
+}
