@@ -49,7 +49,8 @@ class CleanupRun implements ScenarioRun {
     this.#writer = new CleanupWriter(this.sim);
     this.#nemesis = new ClusterNemesis(this.sim, admin);
     injectWrongClock(this.sim);
-    new Operator(this.sim, admin);
+    // The checks permit no loss, so the operator must not accept one that waiting avoids.
+    new Operator(this.sim, admin, true);
   }
 
   check(): void {

@@ -13,6 +13,8 @@ export class Operator {
   constructor(
     private readonly cluster: Cluster,
     private readonly admin: ClusterAdmin,
+    /** Whether it postpones an unclean election while the dry run lists a replica that could not be inspected. */
+    private readonly waitsForAllReplicas = false,
   ) {
     this.#scheduleNextAction();
   }
@@ -37,20 +39,8 @@ export class Operator {
     if (damaged !== undefined) {
       const { topic, topicId, partition } = damaged;
       truth.partition(topic, topicId, partition).mayHaveLost = true;
-      this.#restartOthers(broker, damaged);
-      this.admin.electUncleanly({ topic, partition });
+      this.admin.electUncleanly({ topic, partition }, this.waitsForAllReplicas);
     } else if (failed.some(({ log }) => log.kind === 'offline' && !isTransient(log.reason))) broker.stop(1000);
-  }
-
-  /**
-   * Restarts the other brokers whose replicas are offline. A replica that has failed counts as offline, and is not
-   * elected, until it is in sync or its broker has registered again.
-   */
-  #restartOthers({ id, image }: BrokerNode, { topicId, partition }: ReplicaPartition): void {
-    const { offlineReplicas = [] } = image?.topics.partition(topicId, partition) ?? {};
-    for (const other of this.cluster.brokers) {
-      if (other.id !== id && other.isServing && offlineReplicas.includes(other.id)) other.stop(1000);
-    }
   }
 }
 

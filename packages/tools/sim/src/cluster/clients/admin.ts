@@ -53,9 +53,13 @@ export class ClusterAdmin {
    * Elects a leader that may lack committed records, which is the operator's last resort if no complete replica is
    * left.
    */
-  electUncleanly({ topic, partition }: TopicPartition): void {
-    const election = this.#admin.electLeaders('unclean', { topics: [{ topic, partitions: [partition] }] });
-    this.#try('unclean election', election);
+  electUncleanly({ topic, partition }: TopicPartition, waitsForAllReplicas: boolean): void {
+    const selection = { topics: [{ topic, partitions: [partition] }] };
+    const elect = async (): Promise<void> => {
+      const [preview] = waitsForAllReplicas ? await this.#admin.previewUncleanElection(selection) : [];
+      if ((preview?.loss?.unaskedBrokers.length ?? 0) === 0) await this.#admin.electLeaders('unclean', selection);
+    };
+    this.#try('unclean election', elect());
   }
 
   /** Deletes a partition's records below a random committed record, and occasionally all committed records. */

@@ -2,6 +2,7 @@
  * The replication races that random runs almost never produce, each under the name of the injected bug that it exposes.
  * The rules and races that they refer to are in docs/protocols/replication.md.
  */
+import { offlineCompleteReplica } from './offline-complete-replica.js';
 import { damagedLastReplica } from './damaged-last-replica.js';
 import { CHECKPOINT_INTERVAL_MS, REQUEST_TIMEOUT_MS } from './director.js';
 import type { DirectedScenario, Director } from './director.js';
@@ -134,5 +135,6 @@ export const DIRECTED_CLUSTER_SCENARIOS: ReadonlyMap<string, DirectedScenario> =
   ['keep-state-checkpoints', crashAfterTruncation],
   ['omit-lost-markers', damagedLastReplica],
   ['overlook-damaged-logs', damagedLastReplica],
+  ['overlook-offline-logs', offlineCompleteReplica],
   ['replay-truncated-batches', crashAfterTruncation],
 ]);

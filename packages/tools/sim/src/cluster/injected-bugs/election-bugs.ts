@@ -21,6 +21,19 @@ export const overlookDamagedLogs: ClusterBug = {
   },
 };
 
+export const overlookOfflineLogs: ClusterBug = {
+  name: 'overlook-offline-logs',
+  description: 'an unclean election skips an intact replica that went offline on a full disk',
+  caughtBy: ['election'],
+  onReceive: ({ method, isRequest, message, from }, context) => {
+    if (method !== 'InspectLogs' || isRequest) return message;
+    const [topic] = context.imageAt('controller-1')?.topics.values() ?? [];
+    if (topic?.partitions[0]?.offlineReplicas.some((id) => from === `broker-${id}`) !== true) return message;
+    const { logs } = message as internal.InspectLogsResponse;
+    return { logs: logs.map(() => ({ condition: internal.LogCondition.UNSPECIFIED })) };
+  },
+};
+
 export const ignoreAcceptedLosses: ClusterBug = {
   name: 'ignore-accepted-losses',
   description: 'a follower keeps the batches that its leader has lost, because their epochs agree',
