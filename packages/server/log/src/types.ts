@@ -394,10 +394,12 @@ export interface DeleteLogOptions {
   /** Keeps the files as a stray log for this long, and restores them if the partition is opened in that time. */
   readonly keepMs?: number;
   /**
-   * The log is damaged, and is about to be copied from its leader. Its files are moved aside until the partition leaves
-   * this broker. A log that only lacks its latest records is kept instead.
+   * The log is damaged, and is about to be copied from its leader. Its files are moved aside until the log is
+   * deleted. A log that only lacks its latest records is kept instead.
    */
   readonly isDamaged?: boolean;
+  /** Keeps the copies that were moved aside as damaged. They may have records that every current replica has lost. */
+  readonly keepsDamagedCopies?: boolean;
 }
 
 /** All logs of one broker. They share the directory lock, the limit on open databases and the tail cache. */

@@ -58,7 +58,8 @@ export class StrayLogs {
           'the log is kept until you remove it, or its partition is assigned here again; see docs/recovery.md';
         return rule.reportSetAside(decision, `${name}.*.stray-* in the log directory`, action);
       }
-      if (isWitnessed) return logs.deleteLog(topicId, partition);
+      const keepsDamagedCopies = decision.reason.kind !== 'requested';
+      if (isWitnessed) return logs.deleteLog(topicId, partition, { keepsDamagedCopies });
       logger.warn('Moving a stray log aside because its partition is not assigned to this broker', {
         action: `none; the partition was deleted or moved, and the log is removed after barnabas.log.stray.delete.delay.ms (${keepMs} ms)`,
         topic,

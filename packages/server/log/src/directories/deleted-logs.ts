@@ -1,7 +1,7 @@
 /**
  * Removes the files of a directory's deleted logs after their delay. A stray log is one that the metadata no longer
  * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. The damaged
- * copies of a log are kept until the log itself is deleted.
+ * copies of a log are kept until its topic is deleted.
  */
 import { ConcurrencyLimit, expiryNow } from '@barnabas/common';
 import type { Clock, DestructionRule, Logger, Timer, Timers } from '@barnabas/common';

@@ -190,6 +190,7 @@ class LogDisks implements LogManager {
     await this.managersByLog.get(id)?.deleteLog(topicId, partition, options);
     if (!this.#leaving.delete(id)) return;
     this.#setManager(id, undefined);
+    if (options.keepsDamagedCopies === true) return;
     await Promise.all(this.disks.map((disk) => disk.destroyDamagedCopies({ topicId, partition })));
   }
 

@@ -276,14 +276,15 @@ export class StoredLogManager implements LogManager {
     return this.#runSerialized({ topicId, partition }, () => this.#closeLog(topicId, partition));
   }
 
-  deleteLog(topicId: string, partition: number, { keepMs, isDamaged = false }: DeleteLogOptions = {}): Promise<void> {
+  deleteLog(topicId: string, partition: number, options: DeleteLogOptions = {}): Promise<void> {
+    const { keepMs, isDamaged = false, keepsDamagedCopies = false } = options;
     return this.#runSerialized({ topicId, partition }, async () => {
       const log = this.#logs.get(idOf({ topicId, partition }));
       this.#forget({ topicId, partition });
       const [stored] = await Promise.all([this.#find(topicId, partition), log?.abandon()]);
       const target = log ?? stored;
       if (isDamaged && (await this.#losses.continueIncomplete({ topicId, partition }))) return;
-      if (keepMs === undefined && !isDamaged) await this.destroyDamagedCopies({ topicId, partition });
+      if (keepMs === undefined && !isDamaged && !keepsDamagedCopies) await this.destroyDamagedCopies({ topicId, partition });
       if (target === undefined) return keepMs === undefined ? this.#forgetMissing(topicId, partition) : undefined;
       const location = this.#location(directoryName(target));
       await this.#stores.close(location);

@@ -81,11 +81,12 @@ describe('a log that ends below its high watermark', () => {
     expect((await accept(await shortened((world) => world.crash()))).logEndOffset).toBe(2 + SKIPPED_OFFSETS);
   });
 
-  test('a log that lost records is moved aside when the follower replicates it anew, and deleted with its partition', async () => {
+  test('a log that lost records is moved aside when the follower replicates it anew, and deleted only with its topic', async () => {
     const world = await shortened((each) => each.crash());
     const copies = () => world.memory.locations().filter((location) => location.includes('.damaged-'));
     await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
     expect((await world.reopen()).logEndOffset).toBe(0);
+    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { keepsDamagedCopies: true });
     expect(copies()).toHaveLength(1);
     await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition);
     expect(copies()).toEqual([]);
