@@ -75,6 +75,17 @@ export function incompleteReplicas(
   );
 }
 
+/** The other replicas that lacked records which this broker has, as TOPIC_ID/PARTITION/BROKER_ID. */
+export function incompletePeers(nodeId: number, forgotten: MetadataImage, image: MetadataImage): string[] {
+  return [...image.topics.values()].flatMap(({ id: topicId, partitions }) =>
+    partitions.flatMap(({ replicas }, partition) => {
+      const incomplete = replicas.filter((id) => isIncompleteIn(forgotten, topicId, partition, id));
+      if (!replicas.includes(nodeId) || incomplete.includes(nodeId)) return [];
+      return incomplete.map((id) => `${partitionDataId({ topicId, partition })}/${id}`);
+    }),
+  );
+}
+
 /** Undefined if `current` retains at least as much as `forgotten`. */
 export function cleanupHold(forgotten: CleanupConfig, current: CleanupConfig): CleanupHold | undefined {
   const { retentionMs, retentionBytes, deleteRetentionMs, minCompactionLagMs, cleanupPolicy } = current;

@@ -16,7 +16,7 @@ import { compareImages, decodeImageFile, encodeImageFile, fateInRecovery, recove
 import type { ImageChanges, MetadataImage, MetadataPublisher } from '@barnabas/metadata';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import type { ObjectStore } from '@barnabas/store';
-import { NO_DISPUTES, cleanupHold, disputedLogs, incompleteReplicas, withHold } from './disputes.js';
+import { NO_DISPUTES, cleanupHold, disputedLogs, incompletePeers, incompleteReplicas, withHold } from './disputes.js';
 import type { Disputes, LogInventory } from './disputes.js';
 import { metadataRolledBack, seenIn } from './restore-detector.js';
 import type { PreviousRun } from './restore-detector.js';
@@ -98,7 +98,14 @@ export class MetadataCopy implements MetadataPublisher {
     if (relation === 'includes') return { seen };
     const broker = { nodeId, logs: this.#logs, disputes: this.#disputes ?? NO_DISPUTES };
     const isCertain = relation === 'diverged' || relation === 'unrelated';
-    return { seen, forgotten: { isCertain, incompleteReplicas: incompleteReplicas(broker, previous, image) } };
+    return {
+      seen,
+      forgotten: {
+        isCertain,
+        incompleteReplicas: incompleteReplicas(broker, previous, image),
+        incompletePeers: previous ? incompletePeers(nodeId, previous, image) : [],
+      },
+    };
   }
 
   /**

@@ -58,12 +58,13 @@ export class ClusterControl {
     }
     const plan = new Plan(image);
     const { brokerId, incarnationId, rack, endpoints, features, flushIntervalMessages } = request;
-    const brokerEpoch = plan.nextOffset;
     const { logDirectoryId, machine, seen, forgotten } = request;
+    const isForgotten = seen !== undefined && (forgotten?.isCertain === true || isRolledBack(image, brokerId, seen));
+    if (isForgotten && isSameDisk) this.#dropIncompletePeers(plan, brokerId, new Set(forgotten?.incompletePeers));
+    const brokerEpoch = plan.nextOffset;
     const registration = { endpoints, rack, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
     const registerBroker = { brokerId, incarnationId, brokerEpoch, fenced: true, ...registration };
     plan.add([{ record: { $case: 'registerBroker', registerBroker } }]);
-    const isForgotten = seen !== undefined && (forgotten?.isCertain === true || isRolledBack(image, brokerId, seen));
     const incomplete = new Set(isForgotten ? forgotten?.incompleteReplicas : []);
     if (existing !== undefined) this.#onBrokerRestarted(plan, existing, request, incomplete);
     if (!isForgotten) return plan.decide({ brokerEpoch, ...known });
@@ -200,6 +201,26 @@ export class ClusterControl {
     const plan = new Plan(image);
     this.#fence(plan, broker);
     return plan.decide({ caughtUp, fenced: true, shouldShutDown: true });
+  }
+
+  /**
+   * Runs before the registration, which takes the broker out of every ISR that has another member. Otherwise:
+   *   1. The ISR shrinks from {1, 2} to {1}, and the controllers forget that.
+   *   2. Broker 1 restarts, and leaves the ISR to broker 2, which lacks committed records.
+   */
+  #dropIncompletePeers(plan: Plan, brokerId: number, peers: ReadonlySet<string>): void {
+    if (peers.size === 0) return;
+    for (const peer of plan.image.brokers.keys()) {
+      changePartitions(
+        plan,
+        this.settings.defaults,
+        ({ topic, number, partition: { isr } }) => {
+          const id = `${partitionDataId({ topicId: topic.id, partition: number })}/${peer}`;
+          return isr.includes(brokerId) && peers.has(id) ? { mayMissRecords: peer } : undefined;
+        },
+        this.full,
+      );
+    }
   }
 
   /**

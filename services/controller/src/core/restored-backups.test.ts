@@ -80,3 +80,14 @@ test('the controller re-elects a last replica that retries after a transient fai
   expect(retry(1)).toMatchObject({ leader: 1, leaderEpoch: 2, offlineReplicas: [] });
   expect(retry(2)).toMatchObject({ leader: 1, leaderEpoch: 2 });
 });
+
+test.each([[[1, 2]], [[2, 1]]])('a forgotten ISR shrink is restored when brokers register in the order %j', (order) => {
+  const cluster = new CoreCluster();
+  for (const id of [1, 2]) cluster.join(id);
+  cluster.writeTopic('shrunk', [2, 1]);
+  const seen = { metadataOffset: 0, brokerEpoch: 0, highestLeaderEpoch: 0, nextProducerId: 0 };
+  const forgotten = { isCertain: true, incompleteReplicas: [], incompletePeers: ['id of shrunk/0/2'] };
+  // Broker 2 was down, and knows nothing of the change.
+  for (const id of order) cluster.join(id, id === 1 ? { seen, forgotten } : {});
+  expect(cluster.partition('shrunk', 0)).toMatchObject({ leader: 1, isr: [1], eligibleLeaderReplicas: [] });
+});

@@ -94,6 +94,8 @@ export interface ForgottenMetadata {
   isCertain: boolean;
   /** The broker's replicas that had fallen out of sync or had been removed, as TOPIC_ID/PARTITION. */
   incompleteReplicas: string[];
+  /** Other brokers' replicas that were incomplete while this broker's was complete, as TOPIC_ID/PARTITION/BROKER_ID. */
+  incompletePeers: string[];
 }
 
 /** The result of a registration. The broker starts out fenced. */
@@ -1006,7 +1008,7 @@ export const MetadataSeen = {
 };
 
 function createBaseForgottenMetadata(): ForgottenMetadata {
-  return { isCertain: false, incompleteReplicas: [] };
+  return { isCertain: false, incompleteReplicas: [], incompletePeers: [] };
 }
 
 export const ForgottenMetadata = {
@@ -1016,6 +1018,9 @@ export const ForgottenMetadata = {
     }
     for (const v of message.incompleteReplicas) {
       writer.uint32(18).string(v!);
+    }
+    for (const v of message.incompletePeers) {
+      writer.uint32(26).string(v!);
     }
     return writer;
   },
@@ -1041,6 +1046,13 @@ export const ForgottenMetadata = {
 
           message.incompleteReplicas.push(reader.string());
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.incompletePeers.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1057,6 +1069,7 @@ export const ForgottenMetadata = {
     const message = createBaseForgottenMetadata();
     message.isCertain = object.isCertain ?? false;
     message.incompleteReplicas = object.incompleteReplicas?.map((e) => e) || [];
+    message.incompletePeers = object.incompletePeers?.map((e) => e) || [];
     return message;
   },
 };
