@@ -84,3 +84,16 @@ test('a linearizable query returns NOT_CONTROLLER if the read barrier fails', as
   readBarrier.reject(new BarnabasError('NOT_CONTROLLER', 'another one leads'));
   await rejected;
 });
+
+test('a change that Raft commits after the runtime has stopped is applied without a fault', async () => {
+  const raft = runtime.raft as RaftNode;
+  const propose = raft.propose.bind(raft);
+  raft.propose = (...args) => {
+    runtime.stop();
+    return propose(...args);
+  };
+  const { offset } = runtime.timeline.committed;
+  const resources = [{ resource: BROKER, ops: [{ key: 'log.retention.ms', value: '4711' }] }];
+  await admin().incrementalAlterConfigs(v1.IncrementalAlterConfigsRequest.create({ resources }));
+  expect(runtime.timeline.committed.offset).toBeGreaterThan(offset);
+});

@@ -297,6 +297,8 @@ export class ControllerRuntime implements StateMachine {
     this.healer.stop();
     this.uncleanElections.stop();
     this.#queue.deactivate();
+    // Raft may still commit the batches in flight, which the queue no longer recognizes as its own.
+    this.timeline.dropStaged();
     this.feeds.stop();
   }
 
