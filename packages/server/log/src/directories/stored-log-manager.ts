@@ -284,7 +284,8 @@ export class StoredLogManager implements LogManager {
       const [stored] = await Promise.all([this.#find(topicId, partition), log?.abandon()]);
       const target = log ?? stored;
       if (isDamaged && (await this.#losses.continueIncomplete({ topicId, partition }))) return;
-      if (keepMs === undefined && !isDamaged && !keepsDamagedCopies) await this.destroyDamagedCopies({ topicId, partition });
+      if (keepMs === undefined && !isDamaged && !keepsDamagedCopies)
+        await this.destroyDamagedCopies({ topicId, partition });
       if (target === undefined) return keepMs === undefined ? this.#forgetMissing(topicId, partition) : undefined;
       const location = this.#location(directoryName(target));
       await this.#stores.close(location);
