@@ -9,7 +9,7 @@ import { createConnector, LocalNetwork } from '@barnabas/rpc';
 import type { Connector, Role } from '@barnabas/rpc';
 import { MemoryStoreFactory } from '@barnabas/store';
 import { until } from '../../../test/support/until.js';
-import { controllerConfig, createController } from './index.js';
+import { controllerConfig, controllerIdentity, createController } from './index.js';
 import { environmentFor } from './test-kit/cluster.js';
 
 const HOST = '127.0.0.1';
@@ -175,6 +175,7 @@ test('rejects a controller from another cluster', async () => {
   const client = clientOf();
   const foreign = start(2, { ...JOINING, 'cluster.id': 'DDDDDDDDQAAAgAAAAAAAAA' });
   const rejected = expect(foreign).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
+  await until(() => controllerIdentity(store, 'controller-2'), { what: 'the disk to be formatted', retryErrors: true });
   await expect(add(client, 2)).rejects.toMatchObject({ errorName: 'VOTER_NOT_FOUND' });
   await stop(2);
   await rejected;

@@ -73,9 +73,9 @@ async function createDriver({ opensDatabasesAtOnce = false } = {}): Promise<Driv
   return { driver, partition, logs, factory, faults };
 }
 
-function createBatch(): Buffer {
-  const builder = new BatchBuilder({ maxBytes: 1000 });
-  builder.tryAppend({ key: null, value: Buffer.from('a'), headers: [], timestamp: 1 });
+function createBatch(value = 'a'): Buffer {
+  const builder = new BatchBuilder({ maxBytes: 100_000 });
+  builder.tryAppend({ key: null, value: Buffer.from(value), headers: [], timestamp: 1 });
   return builder.build({ producerId: -1, producerEpoch: -1, baseSequence: -1 });
 }
 
@@ -157,7 +157,8 @@ describe('a produce entry', () => {
     async (handedOver, baseOffset) => {
       const fixture = await createDriver();
       await produceBatches(fixture, createBatch());
-      const batch = createBatch();
+      // Small batches are always copied.
+      const batch = createBatch('a'.repeat(10_000));
       await expect(produceBatches(fixture, batch, handedOver)).resolves.toMatchObject({
         kind: 'appended',
         baseOffset: 1,
