@@ -64,6 +64,16 @@ describe('replica assignment changes derived from a metadata update', () => {
     ]);
   });
 
+  it.each([
+    [[2], true],
+    [[3], false],
+    [[2, 3], false],
+  ])('a reassignment from [1, 2] to %j leaves only an unverified copy: %s', (replicas, expected) => {
+    const { changes, image } = after(base.image, partitionChange('A', 0, replicas, replicas[0] ?? -1));
+    const [change] = assignmentChanges(NODE, changes, image, () => ({ 'min.insync.replicas': 1 }));
+    expect(change?.kind === 'unassign' && change.leavesUnverifiedCopy === true).toBe(expected);
+  });
+
   it('a metadata update assigns every partition with a replica on this broker, whether leader or follower', () => {
     expect(changesOf(base)).toEqual(['assign A-0 leader 1', 'assign A-2 leader 2']);
   });

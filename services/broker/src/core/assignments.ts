@@ -41,7 +41,12 @@ function unassignAll(
 function unassignMoved(nodeId: number, before: TopicImage, now: TopicImage, result: AssignmentChange[]): void {
   before.partitions.forEach((partition, index) => {
     if (!partition.replicas.includes(nodeId) || now.partitions[index]?.replicas.includes(nodeId) === true) return;
-    result.push({ kind: 'unassign', topicId: now.id, partition: index, deleted: false });
+    const change = { kind: 'unassign', topicId: now.id, partition: index, deleted: false } as const;
+    const remaining = now.partitions[index]?.replicas ?? [];
+    const isOriginal = (id: number): boolean =>
+      partition.replicas.includes(id) && !partition.addingReplicas.includes(id);
+    const leavesUnverifiedCopy = remaining.length === 1 && [nodeId, ...remaining].every(isOriginal);
+    result.push(leavesUnverifiedCopy ? { ...change, leavesUnverifiedCopy } : change);
   });
 }
 

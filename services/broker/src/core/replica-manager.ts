@@ -174,7 +174,8 @@ export class ReplicaManager<Token> {
   #change(change: AssignmentChange, now: number): void {
     if (change.kind === 'unassign') {
       const partition = this.findById(change.topicId, change.partition);
-      if (partition !== undefined) this.#remove(partition, change.isMissingWithoutDeletion === true);
+      const keepFiles = change.isMissingWithoutDeletion === true || change.leavesUnverifiedCopy === true;
+      if (partition !== undefined) this.#remove(partition, keepFiles);
       return;
     }
     const { assignment } = change;

@@ -43,7 +43,7 @@ export class StrayLogs {
 
   /**
    * Decides on the current metadata, and returns the file operation. `isWitnessed` is false if the broker has not seen
-   * the change itself, but has only found the log unassigned.
+   * the change itself, but has only found the log unassigned, or if the only remaining replica is unverified.
    */
   planRemoval(log: TopicPartition & LogState, isWitnessed: boolean): () => Promise<void> {
     const { logs, keepMs, logger } = this.options;

@@ -47,9 +47,13 @@ export function checkReason(
   brokerId: number,
   { target, reason }: DestructionPermit,
   covered: readonly LedgerRecord[],
+  damagedOn: ReadonlyMap<string, readonly number[]>,
 ): void {
+  const holders = reason.kind === 'held-elsewhere' ? reason.copies.map(({ holder }) => holder) : [];
   for (const record of covered) {
     if (census.get(brokerId)?.live.has(record.key) !== true) continue;
+    // The holder had the record until a disk fault. `last-copy` still fails if this copy is not kept.
+    if (damagedOn.get(record.key)?.some((id) => holders.includes(`broker ${id}`)) === true) continue;
     const needsOtherCopy = reason.kind === 'held-elsewhere' || (reason.kind === 'never-committed' && record.isRetry);
     if (needsOtherCopy && holdersOf(census, record.key).length > 1) continue;
     throw new Violation('destruction-reason', `the reason "${reason.kind}" is not true of an acknowledged record`, {

@@ -32,6 +32,8 @@ export interface LedgerRecord extends Append {
 export class Ledger {
   /** By `recordKey`. */
   readonly appended = new Map<string, LedgerRecord>();
+  /** By `recordKey`: the brokers from which a disk fault has removed the record. */
+  readonly damagedOn = new Map<string, readonly number[]>();
   readonly #acknowledged: LedgerRecord[] = [];
   readonly #owners = new Map<string, string>();
   readonly #deletions: ((record: LedgerRecord) => boolean)[] = [];

@@ -101,6 +101,8 @@ export class CarelessWorld extends Cluster {
         ({ key }) => holdersOf(before, key).includes(broker.id) && !all.has(key),
       );
       for (const record of removed) record.isDestroyed ||= holdersOf(before, record.key).length === 1;
+      const { damagedOn } = this.ledger;
+      for (const { key } of removed) damagedOn.set(key, [...(damagedOn.get(key) ?? []), broker.id]);
       // A rollback can also hide an earlier wipe.
       const lacking = [...this.ledger.appended.values()].filter(({ key }) => !all.has(key));
       if (isRollback) broker.rollbacks.onRolledBack(lacking);
@@ -140,7 +142,7 @@ export class CarelessWorld extends Cluster {
     const broker = this.brokers.find((one) => one.name === name);
     const covered = this.ledger.kept().filter((record) => isCoveredBy(permit, record));
     if (broker === undefined || covered.length === 0) return;
-    void this.#inspect((census) => checkReason(census, broker.id, permit, covered));
+    void this.#inspect((census) => checkReason(census, broker.id, permit, covered, this.ledger.damagedOn));
   }
 
   #onUncleanElection(controller: string, election: UncleanElection): void {
