@@ -49,7 +49,7 @@ import { KafkaPort } from './kafka-listener.js';
 import { openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
-import { controllerListener, interBrokerListener, nodeCallOptions } from './node-connectors.js';
+import { calledBrokerListener, controllerListener, interBrokerListener, nodeCallOptions } from './node-connectors.js';
 import { NodeSecurity } from './node-security.js';
 import { protectedMetrics } from './metrics-authorization.js';
 import { releaseReservedSpace, reserveSpace } from './reserved-space.js';
@@ -215,7 +215,7 @@ async function startRoles(
   };
   let runner: RoleRunner | undefined;
   try {
-    const connector = connectorTo(interBrokerListener(config));
+    const connector = connectorTo(calledBrokerListener(config, security, logger));
     const controllers = connectorTo(controllerListener(config));
     const seeds = config.gateway ?? config.broker;
     security.auditTopic.routes = seeds && {

@@ -105,6 +105,33 @@ test('a cluster runs with TLS on every connection, and replicates only on the in
   }
 });
 
+test('a dedicated controller compares logs over INTERNAL without inter.broker.listener.name', async () => {
+  const [port = 0] = await reservePorts(1);
+  const common = {
+    'controller.quorum.voters': `9@127.0.0.1:${port}`,
+    'listener.security.protocol.map': 'CLIENT:PLAINTEXT,INTERNAL:SSL,CONTROLLER:SSL',
+    'inter.broker.listener.name': undefined,
+  };
+  await start('c9', ['controller'], {
+    ...common,
+    'node.id': 9,
+    'controller.listeners': `CONTROLLER://127.0.0.1:${port}`,
+  });
+  const [clientPort, internalPort] = await reservePorts(2);
+  const listeners = `CLIENT://127.0.0.1:${clientPort},INTERNAL://127.0.0.1:${internalPort}`;
+  await start('b1', ['broker'], { ...common, listeners });
+  const client = new BarnabasClient({ bootstrap: `127.0.0.1:${clientPort}` });
+  try {
+    await client.admin().createTopics([{ name: 'orders', partitions: 1 }]);
+    await nodes.pop()?.stop(2_000);
+    rmSync(path.join(directory, 'b1'), { recursive: true });
+    await start('b1', ['broker'], { ...common, listeners });
+    expect(await client.admin().previewUncleanElection({})).toMatchObject([{ loss: { unaskedBrokers: [] } }]);
+  } finally {
+    await client.close(1_000);
+  }
+}, 120_000);
+
 test('a node runs with TLS and password authentication on every listener', async () => {
   const node = await start('closed', ['controller', 'broker', 'gateway'], {
     listeners: 'CLIENT://127.0.0.1:0',
