@@ -1,13 +1,16 @@
 /** Brokers that have seen more than their controller, and recoveries at the wrong time. */
-import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { EncryptedObjects, FolderObjects, MasterKeys } from '@barnabas/store';
 import { command } from '../support/command.js';
 import { Nodes, readAll, reservePorts, until } from '../support/nodes.js';
 import type { RunningNode } from '../support/test-node.js';
 
 let nodes: Nodes;
 let ports: readonly number[];
+let encryption: Record<string, string>;
 beforeEach(async () => {
+  encryption = {};
   nodes = new Nodes();
   ports = await reservePorts(4);
 });
@@ -18,13 +21,14 @@ const startController = (name = 'controller', index = 0): Promise<RunningNode> =
   nodes.start({
     name,
     roles: ['controller', 'gateway'],
-    config: { 'node.id': 9, 'controller.listeners': `CONTROLLER://${addressAt(index)}` },
+    config: { ...encryption, 'node.id': 9, 'controller.listeners': `CONTROLLER://${addressAt(index)}` },
   });
 const startBroker = (id: number): Promise<RunningNode> =>
   nodes.start({
     name: `b${id}`,
     roles: ['broker'],
     config: {
+      ...encryption,
       'node.id': id,
       listeners: `CLIENT://${addressAt(id)}`,
       'controller.quorum.bootstrap.servers': addressAt(0),
@@ -41,6 +45,14 @@ const filesOf = (name: string, folder: string, pattern: RegExp): string[] =>
   readdirSync(path.join(nodes.directory(name), folder))
     .filter((file) => pattern.test(file))
     .map((file) => path.join(nodes.directory(name), folder, file));
+
+/** Applies to the nodes that start from now on. Returns the key file. */
+function useKeys(...ids: number[]): string {
+  const file = nodes.directory('keys');
+  writeFileSync(file, ids.map((id) => `k${id}=${Buffer.alloc(32, id).toString('base64')}\n`).join(''));
+  encryption = { 'encryption.keys.location': file };
+  return file;
+}
 
 async function saveController(): Promise<void> {
   await nodes.stop('controller');
@@ -153,4 +165,35 @@ test('a recovery neither replaces a quorum that works or has returned, nor found
       .admin()
       .listTopics(),
   ).toMatchObject([{ name: 'orders' }]);
+}, 120_000);
+
+test('a recovery skips the log that an earlier one has kept, once its key is retired', async () => {
+  const keys = ['--encryption-keys', useKeys(1)];
+  await startController();
+  await nodes.stop('controller');
+  useKeys(2, 1);
+  expect(await recover('controller', 0, ...keys)).toMatchObject({ code: 0 });
+  useKeys(3);
+  expect(await recover('controller', 0, ...keys)).toMatchObject({ code: 1 });
+  useKeys(2);
+  expect(await recover('controller', 0, ...keys)).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('k1') as string,
+  });
+}, 120_000);
+
+test("a key rotation includes a broker's disputes", async () => {
+  useKeys(1);
+  await startController();
+  const admin = nodes.client(await startBroker(1)).admin();
+  await saveController();
+  await admin.createTopics([{ name: 'orders', partitions: 1 }]);
+  await rollBack();
+  await startBroker(1);
+  await nodes.stop('b1');
+  useKeys(2, 1);
+  await startBroker(1);
+  const folder = new FolderObjects(path.join(nodes.directory('b1'), 'metadata-copy'));
+  const files = new EncryptedObjects(folder, MasterKeys.parse(readFileSync(useKeys(2), 'utf8')));
+  expect(String(await files.read('broker-1.disputed', 0, Number.MAX_SAFE_INTEGER))).toContain('"cleanup"');
 }, 120_000);

@@ -108,8 +108,13 @@ export async function readLogs(
       if (log?.problem !== undefined) onProblem?.(`Only the start of ${name} can be used: ${log.problem}`);
       if (log !== undefined) logs.push({ ...log, name, isControllerLog: true });
     } catch (error) {
-      // With the wrong keys, the new log would be written without encryption.
-      if (error instanceof StoreError && error.kind === 'wrong-key') throw error;
+      // With the wrong keys, the new log would be written without encryption. An older log may have a retired key.
+      if (
+        error instanceof StoreError &&
+        error.kind === 'wrong-key' &&
+        !logs.some(({ image }) => image.clusterId !== '')
+      )
+        throw error;
       onProblem?.(`Cannot use ${name}: ${(error as Error).message}`);
     }
   }

@@ -116,7 +116,8 @@ export class MetadataCopy implements MetadataPublisher {
     const { files, logger } = this.options;
     const isForgotten = isMetadataOlder || (this.#previous !== undefined && this.#isForgotten(this.#previous, image));
     const disputes = isForgotten || this.#disputes === undefined ? this.#dispute(image) : this.#disputes;
-    if (disputes !== this.#disputes)
+    // Also if they are unchanged, so that the file is encrypted with the current key before an older one is removed.
+    if (disputes !== NO_DISPUTES)
       this.#firstWrites.push(() => files.put(this.#disputesFile, Buffer.from(JSON.stringify(disputes))));
     this.#keepPreviousIfLastCopy(image, isForgotten);
     if (isForgotten) {
@@ -159,7 +160,8 @@ export class MetadataCopy implements MetadataPublisher {
   async #readDisputes(): Promise<Disputes | undefined> {
     try {
       const bytes = await this.options.files.read(this.#disputesFile, 0, Number.MAX_SAFE_INTEGER);
-      const { logs, cleanup } = bytes === undefined ? NO_DISPUTES : (JSON.parse(bytes.toString()) as Partial<Disputes>);
+      if (bytes === undefined) return NO_DISPUTES;
+      const { logs, cleanup } = JSON.parse(bytes.toString()) as Partial<Disputes>;
       if (!logs || !cleanup) throw new Error('a field is missing');
       return { logs, cleanup };
     } catch (error) {
