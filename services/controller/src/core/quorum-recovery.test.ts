@@ -145,3 +145,11 @@ test('quorum recovery rejects metadata sources from different clusters', () => {
     'belongs to cluster b',
   );
 });
+
+test('repeated recoveries raise leader epochs, but not so far that a lost log needs too many empty batches', () => {
+  let image = withTopic(found(9), 'orders');
+  for (let count = 0; count < 10; count++) image = activate(recover([log(image)]).image);
+  const leaderEpoch = image.topics.partition('orders', 0)?.leaderEpoch;
+  expect(leaderEpoch).toBeGreaterThan(1_000);
+  expect(leaderEpoch).toBeLessThanOrEqual(10_000);
+});

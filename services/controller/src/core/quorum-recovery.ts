@@ -48,7 +48,11 @@ export interface RecoveryOptions {
   readonly chosen?: RecoverySource | undefined;
 }
 
-const MARGINS = { term: 10_000, offset: 1e8, leaderEpoch: 100_000, partitionEpoch: 1e6, producerId: 1e9 };
+/**
+ * A log that is lost later writes about five empty batches for each leader epoch, so that margin is small. A broker that
+ * has seen a higher epoch makes the controller skip it (metadata-rollback.ts).
+ */
+const MARGINS = { term: 10_000, offset: 1e8, leaderEpoch: 1_000, partitionEpoch: 1e6, producerId: 1e9 };
 const START_OF_2020_MS = 1_577_836_800_000;
 /** More offsets or producer ids than a cluster assigns in a millisecond, on average. */
 const IDS_PER_MS = 100;

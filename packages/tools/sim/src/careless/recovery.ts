@@ -108,7 +108,7 @@ async function planChecked(world: CarelessWorld, options: RecoveryPlanOptions): 
 
 /**
  * Lowers the margin by which a recovery raises leader epochs. A log that is lost later skips offsets in proportion to its
- * epoch, and with the real margin that takes about 100,000 empty batches, and minutes for one seed.
+ * epoch, and with the real margin that takes about 5,000 empty batches for each replica.
  */
 function withSmallerEpochs(plan: RecoveryPlan): RecoveryPlan {
   const known = plan.sources.flatMap(({ image }) => [...image.topics.values()].flatMap(({ partitions }) => partitions));
