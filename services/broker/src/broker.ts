@@ -85,7 +85,7 @@ export interface BrokerOptions {
   /** Sample disks and groups every 30 seconds for HistoryService. Traffic is counted regardless. */
   readonly samplesHistory?: boolean;
   /** Where the broker keeps its copy of the metadata. If absent, it keeps none. */
-  readonly metadataCopies?: ObjectStore;
+  readonly metadataCopies?: Pick<ObjectStore, 'put' | 'read'>;
   /** Request producer ids before they are needed, so that producers can start without a controller quorum. */
   readonly reservesProducerIds?: boolean;
   /** Observes the role's internal state. */

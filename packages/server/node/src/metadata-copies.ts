@@ -2,9 +2,11 @@
  * The directory in which a node's brokers keep their copies of the metadata: `<data-dir>/metadata-copy`. The copies
  * contain password hashes, so only the owner can read them, and they are encrypted like the node's other data.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
+import type { DestructionRule } from '@barnabas/common';
 import { CliError } from '@barnabas/common/exit';
+import { syncPath } from '@barnabas/common/node';
 import { decodeImageFile } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { EncryptedObjects, FolderObjects } from '@barnabas/store';
@@ -28,6 +30,40 @@ export function openMetadataCopies(dataDir: string): ObjectStore {
     // The broker reports a directory that it cannot write to, and runs without a copy.
   }
   return new FolderObjects(directory);
+}
+
+/**
+ * Moves a file that could not be read or decrypted to a subdirectory before it is written again. It may be the last
+ * copy of a history, and readable with another key. It keeps its name, so that a recovery can use it.
+ */
+export function keepingUnreadable(
+  files: ObjectStore,
+  dataDir: string,
+  rule: DestructionRule,
+): Pick<ObjectStore, 'put' | 'read'> {
+  const directory = path.join(dataDir, DIRECTORY);
+  const failures = new Map<string, string>();
+  const setAside = async (name: string, detail: string): Promise<void> => {
+    const decision = rule.decide({ kind: 'metadata-copy', name, id: name }, { kind: 'unknown', detail });
+    if (decision.verdict === 'destroy' || !existsSync(path.join(directory, name))) return;
+    const location = mkdtempSync(path.join(directory, 'unreadable-'));
+    renameSync(path.join(directory, name), path.join(location, name));
+    await syncPath(location);
+    rule.reportSetAside(decision, location);
+  };
+  return {
+    read: (name, ...rest) =>
+      files.read(name, ...rest).catch((error: Error) => {
+        failures.set(name, error.message);
+        throw error;
+      }),
+    put: async (name, ...rest) => {
+      const failure = failures.get(name);
+      if (failure !== undefined) await setAside(name, failure);
+      failures.delete(name);
+      return files.put(name, ...rest);
+    },
+  };
 }
 
 export interface FoundCopies {

@@ -8,7 +8,7 @@
 import { hostname } from 'node:os';
 import { createBroker, logDirectories } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';
-import { present } from '@barnabas/common';
+import { DestructionRule, present } from '@barnabas/common';
 import type { Logger, Metrics } from '@barnabas/common';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address, ConfigLayer, Listener } from '@barnabas/common/config';
@@ -46,7 +46,7 @@ import { NodeEncryption } from './encryption.js';
 import type { DiskDirectory } from './disk-metrics.js';
 import type { NodeLogLevel } from './log-level.js';
 import { KafkaPort } from './kafka-listener.js';
-import { openMetadataCopies } from './metadata-copies.js';
+import { keepingUnreadable, openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
 import { calledBrokerListener, controllerListener, interBrokerListener, nodeCallOptions } from './node-connectors.js';
@@ -516,7 +516,11 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         endpoints: () => kafka?.endpoints ?? [],
         samplesHistory: true,
         reservesProducerIds: true,
-        metadataCopies: encryption.objects(openMetadataCopies(parts.dataDir)),
+        metadataCopies: keepingUnreadable(
+          encryption.objects(openMetadataCopies(parts.dataDir)),
+          parts.dataDir,
+          new DestructionRule(environment),
+        ),
         kafkaLink,
         ...remoteStoreOf(roleConfig, encryption, environment.logger),
       })),
