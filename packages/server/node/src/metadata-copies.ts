@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, st
 import path from 'node:path';
 import type { DestructionRule } from '@barnabas/common';
 import { CliError } from '@barnabas/common/exit';
-import { syncPath } from '@barnabas/common/node';
+import { syncPath } from '@barnabas/common/file-sync';
 import { decodeImageFile } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { EncryptedObjects, FolderObjects } from '@barnabas/store';

@@ -130,7 +130,7 @@ export class RaftLog {
     );
     assert(
       conflict === undefined,
-      'the leader must have every committed entry; restart this controller to set its log aside and follow the leader',
+      'the leader must have every committed entry; restart this controller to set its log aside, or move its metadata directory aside if this recurs',
       { index: conflict?.index, commitIndex: this.#commitIndex },
     );
   }
