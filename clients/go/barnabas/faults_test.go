@@ -106,6 +106,23 @@ func TestRetriesKeepTheRequestIDAndTheOrder(t *testing.T) {
 	check(t, producer.Close(ctx))
 }
 
+func TestALargeBatchStaysBelowTheLimitOnHeaders(t *testing.T) {
+	gateway, ctx := &scripted{}, t.Context()
+	producer := must(gateway.start(t).NewProducer(barnabas.ProducerConfig{BatchBytes: 1 << 30, BufferBytes: 1 << 30}))
+	producer.Send(ctx, message("first"))
+	gateway.expect(t, "first")
+	headers := slices.Repeat([]barnabas.Header{{Key: "h"}}, 170_000)
+	for _, value := range []string{"a", "b", "c"} {
+		producer.Send(ctx, barnabas.Message{Topic: "t", Value: []byte(value), Headers: headers})
+	}
+	for _, values := range []string{"a b", "c"} {
+		gateway.answer(&pb.ProduceResult{})
+		gateway.expect(t, values)
+	}
+	gateway.answer(&pb.ProduceResult{})
+	check(t, producer.Close(ctx))
+}
+
 func TestSendWaitsWhileTheBufferIsFull(t *testing.T) {
 	gateway, large := &scripted{}, strings.Repeat("x", 1000)
 	producer := must(gateway.start(t).NewProducer(barnabas.ProducerConfig{BufferBytes: 1500}))

@@ -13,7 +13,7 @@ from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 
 import barnabas
-from barnabas import Client, Output, Record, _member, _queue, _transform
+from barnabas import Client, Output, Record, _member, _producer, _queue, _transform
 from barnabas.testing import Node
 
 
@@ -50,6 +50,16 @@ def test_admin_manages_topics(barnabas_client: Client, topic: str) -> None:
     for call in (admin.describe_topic, admin.delete_topic, admin.group_lag):
         with pytest.raises(barnabas.NotFoundError):
             call(topic)
+
+
+def test_batches_split_at_the_limit_on_headers(client: Client, topic: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_producer, "_MAX_BATCH_HEADERS", 4)
+    producer = client.producer()
+    # The lock keeps the sender from taking a batch before all records are buffered.
+    with producer._core.monitor.lock:
+        deliveries = [producer.send(topic, "v", partition=0, headers=[("a", "1"), ("b", "2")]) for _ in range(5)]
+        assert [len(batch.records) for batch in producer._core._lanes[topic, 0].batches] == [2, 2, 1]
+    assert [delivery.result().offset for delivery in deliveries] == list(range(5))
 
 
 def test_records_arrive_unchanged(client: Client, topic: str) -> None:
