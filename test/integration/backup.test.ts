@@ -212,6 +212,20 @@ test('a damaged segment affects only its topic, and the next backup replaces it'
   expect(await readAll(nodes.client(fresh), 'other', 2)).toHaveLength(1);
 }, 240_000);
 
+test('a restore warns if retention is about to delete the restored records', async () => {
+  const node = await nodes.start({ name: 'old', config: CONFIG });
+  const [bootstrap, directory] = [node.bootstrap ?? '', nodes.directory('backup')];
+  await run(bootstrap, 'topics', 'create', 'orders', '--partitions', '2', '--config', 'retention.ms=86400000');
+  await send(nodes.client(node), 0, 2);
+  await run(bootstrap, 'backup', 'create', directory);
+  const restore = (name: string) =>
+    command(['backup', 'restore', directory, '--topic', 'orders', '--as', name], { bootstrap });
+  expect(await restore('recent')).toMatchObject({ code: 0, err: expect.not.stringContaining('retention.ms') });
+  const manifest = path.join(directory, 'generations', '1.json');
+  writeFileSync(manifest, readFileSync(manifest, 'utf8').replace(/"takenAt":"\d{4}/, '"takenAt":"2020'));
+  expect(await restore('late')).toMatchObject({ code: 0, err: expect.stringContaining('retention.ms of topic late') });
+}, 240_000);
+
 test('a version 1 backup is protected, and becomes generation 0', async () => {
   const old = await nodes.start({ name: 'old', config: CONFIG });
   const [from, client, directory] = [old.bootstrap ?? '', nodes.client(old), nodes.directory('backup')];

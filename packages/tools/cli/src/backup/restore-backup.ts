@@ -10,7 +10,7 @@ import { count } from '../text/quantities.js';
 import { brokerChangesOf, changesOf, restoreShareGroups } from './cluster-state.js';
 import type { Generation } from './generation.js';
 import { createMirror, LINK, removeLink, setLink, waitForRecords } from './restore-link.js';
-import type { RecordSource } from './restore-link.js';
+import type { RecordSource, RestoredTopic } from './restore-link.js';
 import type { RestorePlan } from './restore-plan.js';
 
 export async function restoreBackup(
@@ -40,6 +40,7 @@ export async function restoreBackup(
   await waitForRecords(context, admin, link, source, pending);
   const complete = pending.filter(({ name }) => source.damageOf(name) === undefined);
   const names = new Set(complete.filter(({ name, target }) => name === target).map(({ name }) => name));
+  for (const topic of complete) await reportRetention(context, admin, generation, topic);
   if (restoresCluster) {
     await admin.incrementalAlterConfigs(changesOf({ ...generation, topics: complete }));
     await admin.alterClientQuotas(generation.quotas);
@@ -82,6 +83,28 @@ async function restorePositions(
   for (const { groupId, starts } of restoresCluster ? [] : shareGroups) {
     const own = starts.filter(({ topic }) => topics.has(topic));
     if (own.length > 0) await admin.shareGroups().alterOffsets(groupId, own).catch(unlessActive(groupId));
+  }
+}
+
+/** Records keep their timestamps, so those of an old backup expire as soon as they are restored. */
+async function reportRetention(
+  context: CommandContext,
+  admin: Admin,
+  { takenAt }: Generation,
+  { target: name, ends, partitions }: RestoredTopic,
+): Promise<void> {
+  if (ends.every((end, index) => end <= (partitions[index]?.startOffset ?? 0))) return;
+  const [described] = await admin.describeConfigs([{ type: 'topic', name }]);
+  const setting = (wanted: string): string => described?.entries.find(({ key }) => key === wanted)?.value ?? '';
+  const retentionMs = Number(setting('retention.ms'));
+  if (
+    setting('cleanup.policy').includes('delete') &&
+    retentionMs >= 0 &&
+    Date.now() - Date.parse(takenAt) > retentionMs
+  ) {
+    context.note(
+      `The backup is older than retention.ms of topic ${name} (${retentionMs}), so the next retention check deletes the restored records. To keep them, raise retention.ms now. They remain in the backup.`,
+    );
   }
 }
 
