@@ -437,6 +437,7 @@ export class ReplicaNode {
     const schemas = registry && new SchemaGate({ registry, onFault });
     return {
       produce: new ProduceHandler({
+        logger: environment.logger,
         clock,
         timers,
         metrics,

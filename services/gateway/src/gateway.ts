@@ -199,6 +199,7 @@ class GatewayRole implements Gateway {
     });
     const metrics = new GatewayMetrics(environment.metrics);
     this.#produce = new ProduceHandler({
+      logger,
       port: leaderWriters({ router, view, forwarder: this.#forwarder, records: this.#records, clock }),
       limits: {
         maxRequestBytes: config['socket.request.max.bytes'],

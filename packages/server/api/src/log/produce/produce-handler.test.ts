@@ -1,6 +1,6 @@
 import { VirtualTime } from '@barnabas/common';
-import { v1 } from '@barnabas/protocol';
-import type { Caller } from '@barnabas/rpc';
+import { BarnabasError, v1 } from '@barnabas/protocol';
+import type { Caller, MessageStream } from '@barnabas/rpc';
 import { ProduceHandler } from './produce-handler.js';
 import { WriteBudget } from './write-budget.js';
 import type { Receipt, WriteOutcome, Writer, WriteTerms } from './write-port.js';
@@ -28,7 +28,9 @@ class Rig implements Writer {
   readonly terms: WriteTerms[] = [];
   readonly receipts: Receipt[] = [];
   readonly budget = new WriteBudget({ totalBytes: 1_000_000, streamBytes: 1_000_000 });
+  readonly warn = jest.fn();
   readonly handler = new ProduceHandler({
+    logger: { warn: this.warn },
     port: { writer: () => this },
     limits: { maxRequestBytes: 1_000_000 },
     budget: this.budget,
@@ -69,6 +71,29 @@ describe('retaining the request buffer', () => {
     rig.respond(0, 1);
     expect((await response).results).toHaveLength(2);
   });
+});
+
+test('rejected entries and requests with acks=0 are logged, at a limited rate', () => {
+  type Stream = MessageStream<v1.ProduceStreamRequest, v1.ProduceStreamResponse>;
+  const rig = new Rig();
+  const stream = { handle: jest.fn<void, Parameters<Stream['handle']>>(), write: jest.fn() };
+  rig.handler.produceStream(stream as unknown as Stream, { caller: CALLER, peer: 'local' });
+  const send = (...sizes: number[]): void => {
+    const silent = { ...request(sizes.map((size) => batchEntry(Buffer.alloc(size)))), acks: v1.Acks.NONE };
+    stream.handle.mock.calls[0]?.[0].onMessage({ correlationId: 1, answerEarly: false, request: silent });
+  };
+  send(1, 1, 1);
+  rig.respond(0);
+  const error = new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'over the limit');
+  for (const receipt of rig.receipts.slice(1)) receipt.answer({ kind: 'refused', error });
+  rig.time.advance(10_000);
+  send(1_000_001);
+  const message = 'Dropped records that were sent with acks=0';
+  expect(rig.warn.mock.calls).toMatchObject([
+    [message, { topic: 'orders', suppressedErrors: 0, error: { errorName: 'THROTTLING_QUOTA_EXCEEDED' } }],
+    [message, { topic: 'orders', suppressedErrors: 1, error: { errorName: 'RECORD_LIST_TOO_LARGE' } }],
+  ]);
+  expect(stream.write).not.toHaveBeenCalled();
 });
 
 describe('produce responses', () => {

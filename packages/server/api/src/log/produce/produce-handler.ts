@@ -10,12 +10,13 @@
  * Protocol: docs/protocols/produce.md.
  */
 import { deferred, InvariantError, TRACEPARENT } from '@barnabas/common';
-import type { Clock, Deferred, Timer, Timers, Tracer } from '@barnabas/common';
+import type { Clock, Deferred, Logger, Timer, Timers, Tracer } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
 import { BarnabasError, BatchBudget, toBarnabasError, v1 } from '@barnabas/protocol';
 import { LOCAL_PEER } from '@barnabas/rpc';
 import type { CallContext, MessageStream } from '@barnabas/rpc';
 import { timeToTry } from '../deadline.js';
+import { DroppedWrites } from './dropped-writes.js';
 import { checkCondition, checkRequest, entryWeight } from './entries.js';
 import type { RequestLimits } from './entries.js';
 import { EntryReceipt, ProduceCall } from './produce-call.js';
@@ -37,6 +38,7 @@ export interface ProduceHandlerParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly metrics: ProduceMetrics;
+  readonly logger: Pick<Logger, 'warn'>;
   /** Absent where tracing is off. */
   readonly tracer?: Tracer | undefined;
 }
@@ -50,6 +52,7 @@ export type WriteContext = Pick<CallContext, 'caller' | 'peer'> &
 
 export class ProduceHandler {
   readonly #parts: ProduceHandlerParts;
+  readonly #dropped: DroppedWrites;
   readonly #streams = new Set<ProduceStreamSession>();
   /** The error for new calls, once the node is shutting down. */
   #refusal: BarnabasError | undefined;
@@ -57,6 +60,7 @@ export class ProduceHandler {
 
   constructor(parts: ProduceHandlerParts) {
     this.#parts = parts;
+    this.#dropped = new DroppedWrites(parts.logger, parts.clock);
   }
 
   get openStreams(): number {
@@ -104,6 +108,7 @@ export class ProduceHandler {
     const { caller } = context;
     const session: ProduceStreamSession = new ProduceStreamSession(stream, {
       intake: this,
+      dropped: this.#dropped,
       writer: this.#parts.port.writer(caller),
       share: (pausable) => this.#parts.budget.of(caller).stream(pausable),
       ownsBuffers: ownsBuffers(context),

@@ -13,6 +13,7 @@
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { MessageStream } from '@barnabas/rpc';
+import type { DroppedWrites } from './dropped-writes.js';
 import type { Submission } from './produce-call.js';
 import type { Pausable, StreamShare } from './write-budget.js';
 import type { Writer } from './write-port.js';
@@ -32,6 +33,7 @@ export interface Intake {
 export interface ProduceStreamParts {
   readonly intake: Intake;
   readonly writer: Writer;
+  readonly dropped: DroppedWrites;
   readonly share: (stream: Pausable) => StreamShare;
   /** Requests came over the network, so no in-process caller holds their buffers and the log may retain them. */
   readonly ownsBuffers: boolean;
@@ -88,9 +90,10 @@ export class ProduceStreamSession {
       this.#submit(correlationId, request, answerEarly);
     } catch (caught) {
       if (caught instanceof InvariantError) throw caught;
+      const error = toBarnabasError(caught);
       // With acks=0 the client expects no response and may have released the correlation id, so send nothing.
-      if (request?.acks === v1.Acks.NONE) return;
-      this.#write({ correlationId, response: undefined, error: errorToProto(toBarnabasError(caught)), more: false });
+      if (request?.acks === v1.Acks.NONE) this.#parts.dropped.report(request.entries[0]?.topic, error);
+      else this.#write({ correlationId, response: undefined, error: errorToProto(error), more: false });
     }
   }
 
@@ -100,7 +103,8 @@ export class ProduceStreamSession {
     this.#unanswered += 1;
     const done = (response: v1.ProduceResponse): void => {
       this.#unanswered -= 1;
-      if (!isSilent) this.#write({ correlationId, response, error: undefined, more: false });
+      if (isSilent) this.#parts.dropped.reportErrors(response);
+      else this.#write({ correlationId, response, error: undefined, more: false });
       this.#endWhenDone();
     };
     const early = (response: v1.ProduceResponse): void =>
