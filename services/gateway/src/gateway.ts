@@ -108,6 +108,9 @@ export function createGateway(options: GatewayOptions): Gateway {
   return new GatewayRole(options);
 }
 
+/** A record and its headers. At the default of barnabas.request.max.records, this gives the general request limit. */
+const ELEMENTS_PER_RECORD = 10;
+
 class GatewayRole implements Gateway {
   readonly name = 'gateway';
   readonly services: readonly ServiceRegistration[];
@@ -260,7 +263,7 @@ class GatewayRole implements Gateway {
     this.#edges = (options.edges ?? []).map((make) => make(parts));
     const groups = { ...groupRequests({ router }), subscribe: this.#subscribe.handler };
     this.services = [
-      this.#logService.registration,
+      { ...this.#logService.registration, maxElements: config['barnabas.request.max.records'] * ELEMENTS_PER_RECORD },
       service(ServedGroupService, groups, (fault) => this.#fail(fault)),
       service(v1.TransactionServiceDefinition, transactionRequests(router, this.#transact), (fault) =>
         this.#fail(fault),

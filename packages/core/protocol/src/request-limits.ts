@@ -37,9 +37,11 @@ const [QUOTE, COMMA, OPEN_ARRAY, BACKSLASH, OPEN_OBJECT] = [0x22, 0x2c, 0x5b, 0x
 export class RequestBudget {
   readonly #used = { entries: 0, elements: 0, values: 0, expandedBytes: 0 };
 
+  constructor(private readonly maxElements: number = REQUEST_LIMITS.elements) {}
+
   /** Throws INVALID_REQUEST if the request exceeds the limit. */
   charge(kind: 'entries' | 'elements' | 'values' | 'expandedBytes', count: number): void {
-    const limit = REQUEST_LIMITS[kind];
+    const limit = kind === 'elements' ? this.maxElements : REQUEST_LIMITS[kind];
     this.#used[kind] += Math.max(0, count);
     if (this.#used[kind] <= limit) return;
     throw new BarnabasError(

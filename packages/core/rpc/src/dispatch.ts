@@ -36,6 +36,7 @@ export class Route {
   readonly name: string;
   /** Whether the method is served without authentication. */
   readonly isOpen: boolean;
+  readonly maxElements: number | undefined;
 
   constructor(
     registration: ServiceRegistration,
@@ -45,6 +46,7 @@ export class Route {
   ) {
     this.name = `${registration.definition.fullName}/${method.name}`;
     this.isOpen = registration.openMethods?.includes(method.name) === true;
+    this.maxElements = registration.maxElements;
     this.#onFault = registration.onFault ?? options.onFault;
   }
 

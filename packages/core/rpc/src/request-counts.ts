@@ -15,9 +15,10 @@ const MAX_ELEMENTS = REQUEST_LIMITS.elements;
 const SCAN_ABOVE_BYTES = Math.min(2 * REQUEST_LIMITS.entries, MAX_ELEMENTS);
 
 /** `method` is `package.Service/Method`. Throws INVALID_REQUEST at a limit, and another error for malformed bytes. */
-export function checkRequestCounts(method: string, bytes: Uint8Array): void {
+export function checkRequestCounts(method: string, bytes: Uint8Array, maxElements = 0): void {
   const layout = bytes.length > SCAN_ABOVE_BYTES ? requestLayoutOf(method) : undefined;
-  if (layout !== undefined) scan(Reader.create(bytes), bytes.length, layout, new RequestBudget());
+  if (layout === undefined) return;
+  scan(Reader.create(bytes), bytes.length, layout, new RequestBudget(Math.max(MAX_ELEMENTS, maxElements)));
 }
 
 function scan(reader: Reader, end: number, layout: MessageLayout, budget: RequestBudget): void {

@@ -27,6 +27,8 @@ export interface ServiceRegistration {
   readonly onFault?: FaultListener | undefined;
   /** Methods that need no credentials: health checks and authentication. */
   readonly openMethods?: readonly string[] | undefined;
+  /** Raises the limit on the records and headers of a request above `REQUEST_LIMITS.elements`. */
+  readonly maxElements?: number | undefined;
 }
 
 /** Pairs a service with its handlers, checking their types. */

@@ -417,6 +417,18 @@ describe('invalid produce requests', () => {
     inbox.stream.cancel();
   });
 
+  test('a higher barnabas.request.max.records raises the limit that applies before decoding', async () => {
+    await twoBrokers({ 'barnabas.request.max.records': 110_000 });
+    const log = await cluster.overGrpc();
+    const record = v1.Record.create({ headers: new Array<object>(999).fill({}) });
+    const produce = (count: number) => {
+      const records = { records: new Array<v1.Record>(count).fill(record) };
+      return log.produce(request({ topic: 'clicks', partition: 0, payload: { $case: 'records', records } }));
+    };
+    expect(new Set(codes(await produce(1_001)))).toEqual(new Set([0]));
+    await expect(produce(1_101)).rejects.toThrow('more than 1100000 records');
+  }, 60_000);
+
   test('a gateway writes the fully received requests of a client that cancels its stream', async () => {
     await twoBrokers();
     const log = await cluster.overGrpc();

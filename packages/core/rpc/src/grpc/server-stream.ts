@@ -47,7 +47,7 @@ export class GrpcServerStream extends GrpcStream {
         readable: route.kind === 'bidi' ? (call as ServerDuplexStream<Buffer, Buffer>) : undefined,
         writable: call,
         encode: (message) => encodeMessage(route.method.responseType, message, maxResponseBytes(route.name, limits)),
-        decode: (bytes) => decodeRequest(route.method.requestType, bytes, route.name),
+        decode: (bytes) => decodeRequest(route.method.requestType, bytes, route.name, route.maxElements),
         hasHeartbeats: hasHeartbeats(route.name),
       },
       limits,

@@ -187,7 +187,7 @@ function unaryHandler(route: Route, { limits, admission }: RouteParts) {
     call.once('cancelled', () => {
       if (!responded) cancellation.abort(terminationError(call));
     });
-    const request = () => decodeRequest(route.method.requestType, call.request, route.name);
+    const request = () => decodeRequest(route.method.requestType, call.request, route.name, route.maxElements);
     const admitted = admissionOf(call, admission);
     route
       .unary(request, contextOf(call, route, cancellation, admitted), route.isOpen ? undefined : admitted)
@@ -211,7 +211,7 @@ function streamHandler(route: Route, { limits, admission }: RouteParts) {
     const stream = new GrpcServerStream(call, route, limits, cancellation);
     const request = () => {
       if (!('request' in call)) return undefined;
-      return decodeRequest(route.method.requestType, call.request, route.name);
+      return decodeRequest(route.method.requestType, call.request, route.name, route.maxElements);
     };
     try {
       stream.open();
