@@ -38,6 +38,12 @@ function show({ next, newLeaderEpoch }: PartitionChange): string {
 }
 
 describe('broker failures and restarts', () => {
+  test('a reassignment waits if its only target has lost records', () => {
+    const partition = partitionState({ replicas: [1, 2], removingReplicas: [2], isr: [1] });
+    const { next } = after(partition, { lost: { brokerId: 1, fromOffset: 0, toOffset: 5 } }, { up: [1, 2] });
+    expect(next).toMatchObject({ leader: 1, offlineReplicas: [1], removingReplicas: [2] });
+  });
+
   test('elects the first in-sync replica when the leader fails', () => {
     expect(show(after(partitionState({ replicas: [3, 1, 2] }), {}, { up: [1, 2] }))).toBe('1* isr 1,2');
     expect(show(after(partitionState({}), {}, { up: [1, 3] }))).toBe('1 isr 1,3');

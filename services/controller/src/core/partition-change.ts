@@ -149,8 +149,9 @@ class Transition {
       // If all target replicas are shutting down, postpone completion and let another replica lead.
       return completed.leader === NO_LEADER ? settled : completed;
     }
-    // A replica just elected from outside the ISR may be the entire target.
-    return isComplete(settled.isr) ? new Transition(settled, {}, this.context).next() : settled;
+    // A replica just elected from outside the ISR may be the entire target. One that leads in name only is not.
+    const usable = settled.isr.filter((id) => !settled.offlineReplicas.includes(id));
+    return isComplete(usable) ? new Transition(settled, {}, this.context).next() : settled;
   }
 
   #settle(assignment: Assignment): PartitionState {
