@@ -11,6 +11,7 @@ import type { CleanerCheckpoint } from '../compaction/cleaner-checkpoint.js';
 import { CheckpointDatabase } from './checkpoint-database.js';
 import { openCheckpointStore } from './checkpoint-repair.js';
 import type { OpenedCheckpoints } from './checkpoint-repair.js';
+import { parseDirectoryName } from './log-directory.js';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
@@ -107,6 +108,7 @@ export class Checkpoints {
     readonly markAtOpen: DiskMark | undefined,
     /** Whether the database was damaged, so that any entry may be missing or outdated. */
     readonly isRepaired: boolean,
+    private readonly listDirectory: () => Promise<readonly string[]>,
   ) {}
 
   /**
@@ -150,6 +152,7 @@ export class Checkpoints {
         isNew,
         mark,
         isRepaired,
+        () => factory.list(directory),
       );
     } catch (error) {
       await store.close();
@@ -374,7 +377,12 @@ export class Checkpoints {
 
   async #doubtAllLogs(): Promise<void> {
     const doubted = await this.database.readGroup('doubt');
-    const ids = [...(await this.readLogIds())].filter((id) => doubted.get(id) !== 'journal');
+    // A young log has no checkpoint yet.
+    const stored = (await this.listDirectory()).flatMap((name) => parseDirectoryName(name) ?? []);
+    const live = stored
+      .filter(({ isDeleted }) => !isDeleted)
+      .map(({ topicId, partition }) => `${topicId}/${partition}`);
+    const ids = [...new Set([...(await this.readLogIds()), ...live])].filter((id) => doubted.get(id) !== 'journal');
     await this.database.write(
       ids.map((id) => changeOf(Buffer.from(`doubt/${id}`), 'disk' satisfies Doubt)),
       { sync: true },

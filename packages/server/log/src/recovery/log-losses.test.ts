@@ -93,6 +93,14 @@ describe('a log that ends below its high watermark', () => {
   });
 });
 
+test('a restored log skips offsets even if the copy is older than its first checkpoint', async () => {
+  const world = new World();
+  world.append(await world.open(), ['a']);
+  await world.crash();
+  await (await world.manager()).identity?.replaceId('outdated');
+  expect((await accept(world, 3)).logEndOffset).toBe(3 * OFFSETS_PER_EPOCH);
+});
+
 test('after its disk is lost or restored, a log continues at an offset derived from its leader epoch', async () => {
   const world = new World();
   const log = await accept(world, 2);
