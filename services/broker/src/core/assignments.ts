@@ -44,7 +44,7 @@ function unassignMoved(nodeId: number, before: TopicImage, now: TopicImage, resu
     const change = { kind: 'unassign', topicId: now.id, partition: index, deleted: false } as const;
     const remaining = now.partitions[index]?.replicas ?? [];
     const isOriginal = (id: number): boolean =>
-      partition.replicas.includes(id) && !partition.addingReplicas.includes(id);
+      partition.replicas.includes(id) && (partition.isr.includes(id) || !partition.addingReplicas.includes(id));
     const leavesUnverifiedCopy = remaining.length === 1 && [nodeId, ...remaining].every(isOriginal);
     result.push(leavesUnverifiedCopy ? { ...change, leavesUnverifiedCopy } : change);
   });

@@ -77,10 +77,13 @@ export class CarelessWorld extends Cluster {
     if (typeof facts?.['action'] === 'string') this.#onAdvice(name, facts['action']);
   }
 
+  /** Voters that were rolled back can elect a leader without entries that another controller has applied. */
+  isExpectedError(error: unknown): boolean {
+    return String(error).includes('to set its log aside') && this.controllers.some(({ disk }) => disk.wasRestored);
+  }
+
   onExit(name: string, error: unknown): boolean {
-    // Voters that were rolled back have elected a leader without entries that this one has applied.
-    if (String(error).includes('to set its log aside')) return this.controllers.some(({ disk }) => disk.wasRestored);
-    if (!(error instanceof BarnabasError)) return false;
+    if (!(error instanceof BarnabasError)) return this.isExpectedError(error);
     this.#onAdvice(name, error.message);
     if (name.startsWith('broker')) return error.errorName === 'INVALID_REGISTRATION';
     if (error.errorName !== 'INVALID_CONFIG') return false;

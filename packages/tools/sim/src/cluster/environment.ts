@@ -17,6 +17,8 @@ export interface ClusterEnvironment extends BugContext {
   onNodeDown(name: string, hasLostPower: boolean): void;
   /** A node has logged a line above the debug level. */
   onLog?(name: string, message: string, facts: LogFacts | undefined): void;
+  /** Whether a node may log this internal error. */
+  isExpectedError?(error: unknown): boolean;
   /** A node exits with this error. Returns true if the scenario expects that. */
   onExit?(name: string, error: unknown): boolean;
 }

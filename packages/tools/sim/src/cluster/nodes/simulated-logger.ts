@@ -8,13 +8,17 @@ import type { ClusterEnvironment } from '../environment.js';
 
 type Facts = Readonly<Record<string, unknown>>;
 
-export function simulatedLogger(sim: Simulation & Pick<ClusterEnvironment, 'onLog'>, name: string): Logger {
+export function simulatedLogger(
+  sim: Simulation & Pick<ClusterEnvironment, 'onLog' | 'isExpectedError'>,
+  name: string,
+): Logger {
   const logAt = (level: string) => (message: string, facts?: Facts) => {
     const error = facts?.error;
     const reason = error instanceof Error ? ` (${error.message})` : '';
     sim.trace.note(`  ${name} ${level}: ${message}${reason}`);
     sim.onLog?.(name, message, facts);
     if (level === 'error') sim.counters.count(`error: ${message}`);
+    if (sim.isExpectedError?.(error) === true) return;
     if (error instanceof Error && !(error instanceof BarnabasError || error instanceof StoreError)) sim.fail(error);
   };
   const logger: Logger = {
