@@ -135,4 +135,5 @@ test('stopping the broker releases callers that wait for an in-flight heartbeat'
   await stopping;
   await settle();
   expect(isReleased).toBe(true);
+  expect(lifecycle.confirmLeadership()).toBeInstanceOf(Promise);
 });

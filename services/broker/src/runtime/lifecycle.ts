@@ -123,9 +123,10 @@ export class BrokerLifecycle {
   /** See ConfirmLeadership. */
   confirmLeadership(sinceMs?: number): ReturnType<ConfirmLeadership> {
     const { clock, heartbeatIntervalMs } = this.options;
-    const earliestMs = sinceMs ?? clock.monotonic() - LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
-    if (this.#lastAckedHeartbeatSentAtMs >= earliestMs) return undefined;
-    if (this.#over) return undefined;
+    const leaseStartMs = clock.monotonic() - LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
+    if (this.#lastAckedHeartbeatSentAtMs >= (sinceMs ?? leaseStartMs)) return undefined;
+    // A stopping broker sends no more heartbeats, so only the rest of its lease can confirm anything.
+    if (this.#over) return this.#lastAckedHeartbeatSentAtMs >= leaseStartMs ? undefined : Promise.resolve();
     const confirmed = deferred<void>();
     this.#confirmationWaiters.push(confirmed);
     this.#wake();
