@@ -386,6 +386,8 @@ export interface OpenLogOptions {
    * offsets of lost records stay empty.
    */
   readonly acceptLoss?: boolean;
+  /** With `acceptLoss`: other replicas may have continued beyond this log, so its checkpoint does not bound the loss. */
+  readonly isOutdated?: boolean;
   /** The partition's current leader epoch. A higher epoch in a batch counts as damage. */
   readonly leaderEpoch?: number;
 }

@@ -155,6 +155,11 @@ export class Partition<Token = unknown> {
   get mayRepairLog(): boolean {
     return this.isLeader && this.#assignment.lost?.isAccepted === true;
   }
+  /** Nothing is known about which records this replica has lost. */
+  get isLossUnbounded(): boolean {
+    const { lost } = this.#assignment;
+    return lost !== undefined && lost.fromOffset === undefined && lost.toOffset === undefined;
+  }
   /** This replica was elected out of sync, which its log must record before it serves. */
   get mustRecordLoss(): boolean {
     return this.isLeader && this.#assignment.isElectedOutOfSync === true && this.#lossInEpoch < this.leaderEpoch;

@@ -3,7 +3,8 @@
  * remapped in a mirror. Otherwise, after a promotion, a new producer could be mistaken for an old one whose sequence
  * numbers the partition remembers, and its batches would be acknowledged as duplicates without being written.
  *
- * Clusters allocate ids in the low 32 bits. The 20 bits above them are XORed with hashes of both cluster ids. Mapping
+ * Clusters allocate ids in the low 32 bits, or from a time-based start after a quorum recovery.
+ * The 20 bits above the low 32 are XORed with hashes of both cluster ids. Mapping
  * an id from A to B and back restores it, so markers written by B end transactions begun on A. The result of mapping
  * from A to C does not depend on the clusters in between.
  */

@@ -165,3 +165,12 @@ describe('a damaged checkpoint database', () => {
     }
   });
 });
+
+test('an intact log that other replicas may have continued skips offsets once its loss is accepted', async () => {
+  const world = new World();
+  world.append(await world.open(), ['a']);
+  await world.stop(1);
+  const options = { acceptLoss: true, isOutdated: true, leaderEpoch: 3 };
+  const log = await (await world.manager()).openLog(ORDERS, DEFAULT_LOG_CONFIG, options);
+  expect([await readAll(log), log.logEndOffset]).toEqual([['a'], 3 * OFFSETS_PER_EPOCH]);
+});
