@@ -96,7 +96,7 @@ describe('a log that ends below its high watermark', () => {
 test('a restored log skips offsets even if the copy is older than its first checkpoint', async () => {
   const world = new World();
   world.append(await world.open(), ['a']);
-  await world.crash();
+  world.crash();
   await (await world.manager()).identity?.replaceId('outdated');
   expect((await accept(world, 3)).logEndOffset).toBe(3 * OFFSETS_PER_EPOCH);
 });
