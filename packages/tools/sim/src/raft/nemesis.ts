@@ -20,7 +20,7 @@ export class QuorumNemesis {
     if (plan.faults.length === 0) return;
     scheduler.after(rng.between(1, 2 * plan.faultEveryMs), 'nemesis', () => {
       if (this.quorum.isWindingDown) return;
-      this.#inject(rng.pick(plan.faults));
+      if (plan.hasFoundingFaults || this.quorum.logs.length > 0) this.#inject(rng.pick(plan.faults));
       this.#scheduleNextAction();
     });
   }

@@ -29,6 +29,8 @@ export interface QuorumPlan {
   readonly clients: number;
   readonly faults: readonly Fault[];
   readonly faultEveryMs: number;
+  /** Founding needs all voters, so faults can delay it for a whole run. In most runs they start afterwards. */
+  readonly hasFoundingFaults: boolean;
   readonly latency: DiskLatency;
   readonly maxNetworkMs: number;
   /** Probabilities for each message. */
@@ -57,6 +59,7 @@ export function planQuorum(rng: Rng, needs: readonly Fault[]): QuorumPlan {
     clients: rng.between(2, 5),
     faults: FAULTS.filter((fault) => rng.chance(0.5) || needs.includes(fault)),
     faultEveryMs: rng.between(30, 300),
+    hasFoundingFaults: rng.chance(0.2),
     latency: { maxReadMs: rng.between(0, 2), maxWriteMs: rng.between(0, 3), maxSyncMs: rng.between(0, 10) },
     maxNetworkMs: rng.between(1, 20),
     loss: rng.pick([0, 0.01, 0.1]),

@@ -18,7 +18,7 @@ export const reuseDirectoryId: QuorumBug = {
   description: 'an empty disk gets the directory id of the disk that it replaces',
   caughtBy: LOST_STATE_CHECKS,
   needs: ['deposeLeader', 'split'],
-  tune: (plan) => ({ ...plan, changeEveryMs: 20 }),
+  tune: (plan) => ({ ...plan, nodes: 3, voters: 3, changeEveryMs: 20 }),
   initialVoters: (voters) => voters.map((voter) => ({ ...voter, directoryId: directoryIdOf('simulated', voter.id) })),
 };
 
