@@ -12,14 +12,9 @@ import type { DiskIdentity } from './directories/disk-identity.js';
 import type { LogConfig } from './log-config.js';
 import type { RetentionInput } from './retention/retention.js';
 import type { RemoteSegment, SegmentBuilder } from './tier/remote-segment.js';
+import type { TopicPartition } from './topic-partition.js';
 
-/** Permanently identifies a replica on this broker. A topic recreated under the same name has a different id. */
-export interface TopicPartition {
-  readonly topic: string;
-  /** Letters, digits, '-' and '_', 16 to 36 of them: a UUID in either of its usual spellings. */
-  readonly topicId: string;
-  readonly partition: number;
-}
+export type { TopicPartition };
 
 /** The offset at which a leader epoch starts in a log. */
 export interface EpochStart {

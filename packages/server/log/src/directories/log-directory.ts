@@ -8,7 +8,7 @@
  * is truncated to fit the file system's length limit.
  */
 import { BarnabasError } from '@barnabas/protocol';
-import type { TopicPartition } from '../types.js';
+import type { TopicPartition } from '../topic-partition.js';
 
 /** With partition, id and suffix the name stays below the 255 bytes that file systems allow. */
 const MAX_TOPIC_CHARACTERS = 180;
