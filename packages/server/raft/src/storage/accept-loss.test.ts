@@ -54,7 +54,7 @@ it('accept-loss is rejected if the quorum has several voters, and changes nothin
   await store.write([{ type: 'del', key: layout.entryKey(3) }], { sync: true });
   await expect(acceptLoss(store)).rejects.toMatchObject({
     errorName: 'INVALID_REQUEST',
-    message: expect.stringContaining('remove-voter'),
+    message: expect.stringContaining('rejoins automatically'),
   });
   expect(await store.get(layout.entryKey(5))).toBeDefined();
 });

@@ -36,7 +36,7 @@ export async function acceptLoss(store: KeyValueStore): Promise<AcceptedLoss> {
   if (others.length > 0 || voters.length === 0) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `Controller ${identity.nodeId} is not the only voter, so it must not forget entries that it has acknowledged. If a majority of the voters is running, remove it from the quorum ("barnabas quorum remove-voter"), move its directory aside, and let it rejoin. Otherwise keep the directory, which may be the only copy, and run "barnabas storage recover-quorum" (docs/recovery.md).`,
+      `Controller ${identity.nodeId} is not the only voter, so it must not forget entries that it has acknowledged. If a majority of the voters is running, move its directory aside and restart it, and it rejoins automatically. Otherwise keep the directory, which may be the only copy, and run "barnabas storage recover-quorum" (docs/recovery.md).`,
     );
   }
   const lastMark = kept.at(-1) ?? mark;
