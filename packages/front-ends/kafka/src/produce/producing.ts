@@ -18,6 +18,7 @@ import type { MessageInput } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
 import { unknownTopicIdError } from '../cluster/cluster-view.js';
+import { LedPartitions } from '../cluster/led-partitions.js';
 import type { ClusterView } from '../cluster/cluster-view.js';
 import { isStale } from '../transactions/transactions.js';
 import type { KafkaTransactions, Producer } from '../transactions/transactions.js';
@@ -70,6 +71,7 @@ const NO_RECORDS = Buffer.alloc(0);
 const NO_RESULT = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The leader returned no result');
 
 export class Producing {
+  readonly #led = new LedPartitions();
   readonly #lines = new Map<Channel, ProduceLine>();
   readonly #keptBatches: FixedEpochBatches;
   /** Keeps requests in order while their producer is looked up. */
@@ -170,7 +172,7 @@ export class Producing {
       const { cluster } = this.ports;
       const { topic, partition } = part;
       // The client may have aborted since it sent this batch, which would then join its next transaction.
-      if (cluster.isDirect(topic, partition) && cluster.newLeader(topic, partition) !== undefined) {
+      if (this.#led.observe(cluster, topic, partition) && cluster.newLeader(topic, partition) !== undefined) {
         throw new BarnabasError(
           'NOT_LEADER_OR_FOLLOWER',
           `Another broker leads ${topic}-${partition}. Refresh metadata and retry.`,
