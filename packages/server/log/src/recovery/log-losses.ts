@@ -88,7 +88,8 @@ export class LogLosses {
     const logStartOffset = checkpoint.highWatermark > 0 ? checkpoint.logStartOffset : undefined;
     const highWatermark = Math.max(checkpoint.highWatermark, sealedOffsetOf(state));
     const isDiskLost = doubt === 'disk' || (!isStored && highWatermark === 0);
-    const epochs = isDiskLost || options.isOutdated === true ? Math.min(options.leaderEpoch ?? 0, MAX_COUNTED_EPOCH) : 0;
+    const epochs =
+      isDiskLost || options.isOutdated === true ? Math.min(options.leaderEpoch ?? 0, MAX_COUNTED_EPOCH) : 0;
     const fullSteps = Math.min(epochs, FULL_STEP_EPOCHS);
     const committedTo = Math.max(
       highWatermark,
