@@ -4,7 +4,7 @@
  *
  * Invariants: segments are contiguous; a closed segment is not empty; the last segment is the active one.
  */
-import { assert } from '@barnabas/common';
+import { assert, MAX_CLOCK_SKEW_MS } from '@barnabas/common';
 import type { BatchHeader } from '@barnabas/protocol';
 
 /**
@@ -62,6 +62,15 @@ export function firstWriteMs(segment: Pick<SegmentSummary, 'firstTimestamp' | 'f
 function writtenMs({ timestampType, baseTimestamp, maxTimestamp }: BatchHeader): number {
   const mayBeDelayed = timestampType === 'CreateTime' && maxTimestamp - baseTimestamp > MAX_SPREAD_MS;
   return mayBeDelayed && baseTimestamp !== -1 ? baseTimestamp : maxTimestamp;
+}
+
+function withoutFutureAppends<T extends Pick<SegmentSummary, 'firstAppendMs' | 'lastAppendMs'>>(
+  times: T,
+  now: number,
+): T {
+  const { firstAppendMs = now, lastAppendMs = now } = times;
+  if (Math.max(firstAppendMs, lastAppendMs) <= now + MAX_CLOCK_SKEW_MS) return times;
+  return { ...times, firstAppendMs: Math.min(firstAppendMs, now), lastAppendMs: Math.min(lastAppendMs, now) };
 }
 
 export interface ActiveSegmentSnapshot extends SegmentSummary {
@@ -124,6 +133,10 @@ export class ActiveSegment {
     this.timeIndex.offer(header.maxTimestamp, header.baseOffset, this.sizeInBytes);
   }
 
+  correctAppendTimes(now: number): void {
+    this.#appendTimes &&= withoutFutureAppends(this.#appendTimes, now);
+  }
+
   /** Whether a batch must go to the next segment. */
   isFull(next: BatchHeader, limits: { readonly segmentBytes: number; readonly segmentMs: number }): boolean {
     if (this.isEmpty) return false;
@@ -157,6 +170,12 @@ export class Segments {
 
   get sizeInBytes(): number {
     return this.#closedBytes + this.active.sizeInBytes;
+  }
+
+  /** Segments that were appended while the clock was ahead age from `now` instead. */
+  correctAppendTimes(now: number): void {
+    this.active.correctAppendTimes(now);
+    for (const [index, segment] of this.#closed.entries()) this.#closed[index] = withoutFutureAppends(segment, now);
   }
 
   /** Closes the active segment and starts a new one. */
