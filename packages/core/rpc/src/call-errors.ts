@@ -59,3 +59,11 @@ export function unimplementedMethod(method: string): BarnabasError {
     method,
   });
 }
+
+/** The memory budget has rejected a request before it was processed. */
+export function memoryExhausted(): BarnabasError {
+  return new BarnabasError(
+    'THROTTLING_QUOTA_EXCEEDED',
+    'The request was rejected because the node is short of memory. Wait and retry. If this persists, give the node more memory or add nodes.',
+  );
+}

@@ -56,3 +56,4 @@ export { claimedGroups } from './sasl/token-groups.js';
 export { COORDINATOR_HEADER, forwardWrite, watchPauses } from './write-order/forward-write.js';
 export { orderWrites } from './write-order/ordered-writes.js';
 export type { WriteTarget, WriteTargets } from './write-order/ordered-writes.js';
+export { memoryExhausted } from './call-errors.js';

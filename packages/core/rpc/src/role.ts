@@ -2,7 +2,7 @@
  * A role that a process runs. The composition root binds the role's services to a server with health NOT_SERVING,
  * starts the role, reports its services as serving, and finally reports the node as serving once it is ready.
  */
-import type { Clock, Logger, Metrics, PortProbe, Random, Timers, Tracer } from '@barnabas/common';
+import type { Clock, Logger, MemoryBudget, Metrics, PortProbe, Random, Timers, Tracer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { FaultListener, Handlers, MessageStream, MethodDefinition, ServiceDefinition } from './types.js';
 
@@ -17,6 +17,8 @@ export interface Environment {
   readonly tracer?: Tracer | undefined;
   /** Without it, a dead broker is noticed only when its session expires. */
   readonly probe?: PortProbe | undefined;
+  /** The process's memory budget. Absent in clients and in the simulator, where only individual limits apply. */
+  readonly memory?: MemoryBudget | undefined;
 }
 
 /** A service and its handlers. */

@@ -23,6 +23,7 @@ import {
 import type { Assignments, ConfigLayer, ConfigOf } from '@barnabas/common/config';
 import { CIPHER_SUITES } from '@barnabas/rpc';
 import type { TlsVersion } from '@barnabas/rpc';
+import { MIN_BUDGET_BYTES } from './memory-limit.js';
 
 /** The SASL mechanisms that a listener supports. */
 const SASL_MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER', 'GSSAPI'] as const;
@@ -223,6 +224,10 @@ export const nodeConfig = defineConfig({
   'barnabas.brokers.per.machine': key(brokerCount(), {
     default: 1,
     doc: 'Number of brokers that the node runs. Each has its own process, because a broker uses about one CPU core. auto starts one per core (docs/operations.md#run-multiple-brokers-per-machine).',
+  }),
+  'barnabas.memory.budget.bytes': key(long({ min: MIN_BUDGET_BYTES }), {
+    default: null,
+    doc: 'Memory that each process may use for connections, requests, responses, caches and buffers together. The process needs about twice this much, plus 128 MiB. Default: derived from the memory limit of the container, or else from the memory of the machine.',
   }),
   'listener.security.protocol.map': key(protocolMap(), {
     default: new Map(),

@@ -8,7 +8,7 @@
 import { hostname } from 'node:os';
 import { createBroker, logDirectories } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';
-import { DestructionRule, present } from '@barnabas/common';
+import { DestructionRule, MemoryBudget, present } from '@barnabas/common';
 import type { Logger, Metrics } from '@barnabas/common';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address, ConfigLayer, Listener } from '@barnabas/common/config';
@@ -34,7 +34,7 @@ import { openLogDisks } from '@barnabas/log';
 import type { ObjectStore } from '@barnabas/store';
 import { CliError } from '@barnabas/common/exit';
 import type { MachineBrokers, RunningBroker } from './machine/brokers.js';
-import { brokersOfMachine } from './machine/broker-settings.js';
+import { brokersOfMachine, processCountOf } from './machine/broker-settings.js';
 import { brokerJoins } from './audit-topic.js';
 import { generateClusterId } from './cluster-id.js';
 import { openDataDirectory } from './data-directory.js';
@@ -46,6 +46,7 @@ import { NodeEncryption } from './encryption.js';
 import type { DiskDirectory } from './disk-metrics.js';
 import type { NodeLogLevel } from './log-level.js';
 import { KafkaPort } from './kafka-listener.js';
+import { defaultBudgetBytes } from './memory-limit.js';
 import { keepingUnreadable, openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
@@ -152,7 +153,9 @@ async function startRoles(
   const edges = await loadEdges(options.edges ?? EDGES, config);
   const ownMetrics = options.metrics ?? new PrometheusMetrics({ processMetrics: true });
   const tracer = tracerOf(config, roles, options.logger);
-  const environment: Environment = { ...createEnvironment(options.logger, ownMetrics), tracer };
+  const budgetBytes = config.node['barnabas.memory.budget.bytes'] ?? defaultBudgetBytes(processCountOf(config));
+  const memory = new MemoryBudget(budgetBytes, systemTimers);
+  const environment: Environment = { ...createEnvironment(options.logger, ownMetrics), tracer, memory };
   const logLevel = options.logLevel?.now ?? 'info';
   const brokers = options.isOneOfSeveral
     ? undefined

@@ -5,6 +5,8 @@ import type { Random } from '../random.js';
 import type { Clock, Timer, Timers } from '../time.js';
 
 export { usableProcessors } from './processors.js';
+export { cgroupsOf } from './cgroups.js';
+export { usableMemory } from './usable-memory.js';
 
 export const systemClock: Clock = {
   now: () => Date.now(),

@@ -7,13 +7,13 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import os from 'node:os';
 import path from 'node:path';
 import { Transform } from 'node:stream';
 import { getHeapStatistics } from 'node:v8';
 import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { Address } from '@barnabas/common/config';
+import { usableMemory } from '@barnabas/common/system';
 import { THREAD_POOL_SIZE } from '../runtime-tuning.js';
 import type { BrokerEvent, BrokerCommand } from './messages.js';
 
@@ -68,7 +68,7 @@ export function startBrokerProcess(order: BrokerCommand & { readonly order: 'sta
 function heapOptions(count: number): readonly string[] {
   const nodeOptions = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].join(' ');
   if (/--max[-_]old[-_]space[-_]size/.test(nodeOptions)) return [];
-  const memory = Math.min(os.totalmem(), process.constrainedMemory() || Infinity);
+  const memory = usableMemory();
   const bytes = Math.min(getHeapStatistics().heap_size_limit, Math.max(MIN_HEAP_BYTES, memory / 2 / count));
   return [`--max-old-space-size=${Math.floor(bytes / MiB)}`];
 }

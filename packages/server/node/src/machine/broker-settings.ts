@@ -22,15 +22,28 @@ export interface MachineOptions {
   readonly environment: Environment;
 }
 
+function brokerCountOf({ broker, node }: NodeConfig): number {
+  if (broker === undefined) return 0;
+  const wanted = node['barnabas.brokers.per.machine'];
+  if (wanted !== 'auto') return wanted;
+  // A machine that now has fewer processors still holds the logs of all its earlier brokers.
+  return Math.max(usableProcessors(), highestBrokerNumber(logDirectories(broker).flatMap(foldersIn)));
+}
+
+/** The number of processes that share the node's memory. A parent that only supervises its brokers needs no share. */
+export function processCountOf(config: NodeConfig): number {
+  const brokers = brokerCountOf(config);
+  if (brokers <= 1) return 1;
+  return config.gateway === undefined && config.controller === undefined ? brokers : brokers + 1;
+}
+
 /** Undefined if the node runs its broker in-process, or has no broker. */
 export function brokersOfMachine(options: MachineOptions): MachineBrokers | undefined {
   const { config, layers, dataDir, logLevel, environment } = options;
-  const { broker, node } = config;
-  const wanted = node['barnabas.brokers.per.machine'];
+  const { broker } = config;
   if (broker === undefined) return undefined;
   const folders = logDirectories(broker).flatMap(foldersIn);
-  // A machine that now has fewer processors still holds the logs of all its earlier brokers.
-  const count = wanted === 'auto' ? Math.max(usableProcessors(), highestBrokerNumber(folders)) : wanted;
+  const count = brokerCountOf(config);
   for (const id of orphanedBrokerIds(broker, count, folders)) {
     const action = `raise barnabas.brokers.per.machine, or start that broker and run "barnabas brokers decommission ${id}"; until then, its directory may hold the only copy of some partitions`;
     environment.logger.warn('Found logs of a broker that is not started on this machine', { action, nodeId: id });
@@ -41,6 +54,7 @@ export function brokersOfMachine(options: MachineOptions): MachineBrokers | unde
   const shared = {
     'cluster.id': config.clusterId,
     'barnabas.brokers.per.machine': '1',
+    'barnabas.memory.budget.bytes': environment.memory?.limitBytes,
     // The brokers have no other way to learn about a controller in this process.
     ...(voters !== null && { 'controller.quorum.voters': voters }),
   };

@@ -1,0 +1,271 @@
+/**
+ * The memory budget of a process, shared by its roles. It counts bytes and decides who may have more. It allocates
+ * nothing, and sets no timer unless memory is short.
+ *
+ * Invariants:
+ *   MB1  usedBytes is the sum of the bytes of all holders and accounts
+ *   MB2  shrinkable memory never makes a client wait
+ *   MB3  if nothing is in flight, a request of any size is granted, however much the node holds for itself
+ *   MB4  callbacks never run inside a charge, a release or a reservation
+ * Protocol: docs/protocols/memory.md.
+ */
+import { assert } from '../assert.js';
+import { atEndOfTurn } from '../time.js';
+import type { Timers } from '../time.js';
+import { MemoryAccount } from './memory-account.js';
+import type { AccountLedger, WaitRequest } from './memory-account.js';
+import { StalledTransfers } from './stalled-transfers.js';
+import type { ClientUse, MemoryClient, MemoryHolder, MemoryUse, MemoryWait, Shrinker, Transfer } from './types.js';
+
+/** A client is light while it has at most this much in flight. */
+const LIGHT_CLIENT_BYTES = 128 * 1024;
+/** The fractions of the budget up to which heavy and light clients are admitted. The rest is the reserve. */
+const HEAVY_LEVEL = 0.75;
+const LIGHT_LEVEL = 0.9;
+/** Connections may take this fraction. Together with the node's own state, they never displace more (MB3). */
+const FIXED_LEVEL = 0.5;
+/** The fraction that the buffers of waiting clients may take. Less than half of HEAVY_LEVEL - FIXED_LEVEL (MB3). */
+const WAITING_LEVEL = 0.1;
+/** The multiple of the free bytes that one client may hold. */
+const SHARE_OF_FREE = 2;
+/** Shrinking and aborting free at least this fraction, so that they are not needed again at once. */
+const RECLAIM_STEP = 1 / 32;
+const CHECK_INTERVAL_MS = 1_000;
+const DEFAULT_WAIT_MS = 10_000;
+
+interface Waiter extends WaitRequest {
+  /** The finish tag of fair queueing: lighter clients go first, but cannot overtake a heavy one for ever. */
+  readonly rank: number;
+  waitedMs: number;
+}
+
+type Verdict = 'granted' | 'over-share' | 'full';
+
+export class MemoryBudget {
+  /** Totals since the start, for metrics. */
+  readonly counts = { waits: 0, rejections: 0, aborts: 0 };
+  readonly #holders = new Map<MemoryHolder, { readonly use: MemoryUse; readonly shrink: Shrinker | undefined }>();
+  readonly #accounts = new Set<MemoryAccount>();
+  readonly #transfers = new StalledTransfers();
+  readonly #waiters = new Set<Waiter>();
+  /** The waiters by rank. It may include some that have left. Undefined if it must be sorted again. */
+  #queue: Waiter[] | undefined;
+  #stateBytes = 0;
+  #shrinkableBytes = 0;
+  #connectionBytes = 0;
+  #inFlightBytes = 0;
+  #responseBytes = 0;
+  #waitingBufferBytes = 0;
+  #grantedRank = 0;
+  /** A waiter lacks only free memory, so heavy clients must queue with it. */
+  #isQueueBlocked = false;
+  /** A reservation was denied since the last check. */
+  #hasDenied = false;
+  #isBalanceDue = false;
+  #isCheckDue = false;
+
+  readonly #ledger: AccountLedger = {
+    add: (use, bytes) => {
+      if (use === 'connections') this.#connectionBytes += bytes;
+      else this.#inFlightBytes += bytes;
+      if (use === 'responses') this.#responseBytes += bytes;
+      this.#onChange(bytes);
+    },
+    admits: (account, use, bytes) => {
+      if (this.#verdict(account, use, bytes) === 'granted') return true;
+      this.#hasDenied = true;
+      this.#scheduleCheck();
+      return false;
+    },
+    wait: (request) => this.#wait(request),
+    remove: (account) => void this.#accounts.delete(account),
+  };
+
+  constructor(
+    readonly limitBytes: number,
+    private readonly timers: Timers,
+  ) {
+    assert(limitBytes > 0, 'a memory budget must be positive', { limitBytes });
+  }
+
+  get usedBytes(): number {
+    return this.pinnedBytes + this.#shrinkableBytes;
+  }
+
+  /** The used bytes that shrinking cannot free. */
+  get pinnedBytes(): number {
+    return this.#stateBytes + this.#connectionBytes + this.#inFlightBytes;
+  }
+
+  /** The bytes that optional work, such as reading ahead, may take without causing any shrinking or waiting. */
+  get spareBytes(): number {
+    return Math.max(0, this.limitBytes * HEAVY_LEVEL - this.usedBytes);
+  }
+
+  get waitingCount(): number {
+    return this.#waiters.size;
+  }
+
+  get accounts(): ReadonlySet<MemoryAccount> {
+    return this.#accounts;
+  }
+
+  bytesOf(use: MemoryUse): number {
+    let bytes = 0;
+    if (use === 'connections') bytes = this.#connectionBytes;
+    if (use === 'requests') bytes = this.#inFlightBytes - this.#responseBytes;
+    if (use === 'responses') bytes = this.#responseBytes;
+    for (const [holder, kind] of this.#holders) if (kind.use === use) bytes += holder.bytes;
+    return bytes;
+  }
+
+  /** Registers memory of the node itself. Pass `shrink` only if it can free all of the holder's bytes. */
+  holder(use: MemoryUse, shrink?: Shrinker): MemoryHolder {
+    let isClosed = false;
+    const holder = {
+      bytes: 0,
+      charge: (bytes: number): void => {
+        if (isClosed) return;
+        holder.bytes += bytes;
+        assert(holder.bytes >= 0, 'MB1: a holder must not release more than it holds');
+        if (shrink === undefined) this.#stateBytes += bytes;
+        else this.#shrinkableBytes += bytes;
+        this.#onChange(bytes);
+      },
+      release: (bytes: number): void => holder.charge(-bytes),
+      close: (): void => {
+        holder.release(holder.bytes);
+        isClosed = true;
+        this.#holders.delete(holder);
+      },
+    };
+    this.#holders.set(holder, { use, shrink });
+    return holder;
+  }
+
+  /** Opens an account, which is listed until it is closed and empty. */
+  account(client: MemoryClient): MemoryAccount {
+    const account = new MemoryAccount(this.#ledger, client);
+    this.#accounts.add(account);
+    return account;
+  }
+
+  /** Until `unwatch`, the transfer is aborted if it stalls while memory is short. */
+  watch(transfer: Transfer): void {
+    this.#transfers.add(transfer);
+  }
+
+  unwatch(transfer: Transfer): void {
+    this.#transfers.delete(transfer);
+  }
+
+  #verdict(account: MemoryAccount, use: ClientUse, bytes: number): Verdict {
+    const { limitBytes } = this;
+    if (use === 'connections') {
+      const freeBytes = limitBytes * FIXED_LEVEL - this.#connectionBytes - bytes;
+      return account.bytesOf(use) <= freeBytes * SHARE_OF_FREE ? 'granted' : 'over-share';
+    }
+    const fixedBytes = Math.min(this.#stateBytes + this.#connectionBytes, limitBytes * FIXED_LEVEL);
+    const heldBytes = account.inFlightBytes;
+    if (heldBytes + bytes <= LIGHT_CLIENT_BYTES && fixedBytes + this.#inFlightBytes + bytes <= limitBytes * LIGHT_LEVEL)
+      return 'granted';
+    const capacity = limitBytes * HEAVY_LEVEL - fixedBytes;
+    const freeBytes = capacity - this.#inFlightBytes;
+    if (heldBytes > Math.max(bytes, freeBytes * SHARE_OF_FREE)) return 'over-share';
+    return !this.#isQueueBlocked && Math.min(bytes, capacity / 2) <= freeBytes ? 'granted' : 'full';
+  }
+
+  #wait(request: WaitRequest): MemoryWait | undefined {
+    const { account, use, bytes, bufferedBytes = 0 } = request;
+    // One client's waiting calls must leave space for those of others.
+    const level = account.waitingBytes > 0 ? WAITING_LEVEL / 2 : WAITING_LEVEL;
+    if (bufferedBytes > 0 && this.#waitingBufferBytes + bufferedBytes > this.limitBytes * level) {
+      this.counts.rejections += 1;
+      return undefined;
+    }
+    account.waitingBytes += bytes;
+    const rank = this.#grantedRank + account.inFlightBytes + account.waitingBytes;
+    const waiter: Waiter = { ...request, rank, waitedMs: 0 };
+    this.counts.waits += 1;
+    this.#waitingBufferBytes += bufferedBytes;
+    account.charge(use, bufferedBytes);
+    this.#waiters.add(waiter);
+    this.#queue = undefined;
+    this.#scheduleBalance();
+    this.#scheduleCheck();
+    return { cancel: () => this.#leave(waiter) };
+  }
+
+  #leave(waiter: Waiter): void {
+    if (!this.#waiters.delete(waiter)) return;
+    const { account, use, bytes, bufferedBytes = 0 } = waiter;
+    account.waitingBytes -= bytes;
+    this.#waitingBufferBytes -= bufferedBytes;
+    account.release(use, bufferedBytes);
+    this.#scheduleBalance();
+  }
+
+  #onChange(bytes: number): void {
+    if (bytes < 0 ? this.#waiters.size > 0 : this.#shrinkableBytes > 0 && this.spareBytes === 0)
+      this.#scheduleBalance();
+  }
+
+  #scheduleBalance(): void {
+    if (this.#isBalanceDue) return;
+    this.#isBalanceDue = true;
+    atEndOfTurn(this.timers, () => {
+      this.#shrink();
+      this.#isBalanceDue = false;
+      this.#grant();
+    });
+  }
+
+  /** Every shrinkable holder gives up the same fraction. */
+  #shrink(): void {
+    if (this.spareBytes > 0 || this.#shrinkableBytes === 0) return;
+    const excessBytes = this.usedBytes - this.limitBytes * (HEAVY_LEVEL - RECLAIM_STEP);
+    const fraction = Math.min(1, excessBytes / this.#shrinkableBytes);
+    for (const [{ bytes }, { shrink }] of this.#holders) if (bytes > 0) shrink?.(Math.ceil(bytes * fraction));
+  }
+
+  #grant(): void {
+    this.#isQueueBlocked = false;
+    if (this.#queue?.length !== this.#waiters.size)
+      this.#queue = [...this.#waiters].toSorted((one, other) => one.rank - other.rank);
+    for (const waiter of this.#queue) {
+      const { account, use, bytes } = waiter;
+      const verdict = this.#verdict(account, use, bytes);
+      if (verdict === 'full') this.#isQueueBlocked = true;
+      if (verdict !== 'granted' || !this.#waiters.has(waiter)) continue;
+      this.#grantedRank = Math.max(this.#grantedRank, waiter.rank);
+      account.charge(use, bytes);
+      this.#leave(waiter);
+      waiter.onDone(true);
+    }
+  }
+
+  #scheduleCheck(): void {
+    if (this.#isCheckDue) return;
+    this.#isCheckDue = true;
+    this.timers.after(CHECK_INTERVAL_MS, () => {
+      this.#isCheckDue = false;
+      if (this.#hasDenied || this.#waiters.size > 0) this.#check();
+    });
+  }
+
+  /** Rejects overdue waiters, and aborts stalled transfers for the others. */
+  #check(): void {
+    this.#hasDenied = false;
+    let wantedBytes = this.limitBytes * RECLAIM_STEP;
+    for (const waiter of [...this.#waiters]) {
+      wantedBytes += waiter.bytes;
+      waiter.waitedMs += CHECK_INTERVAL_MS;
+      if (waiter.waitedMs < (waiter.timeoutMs ?? DEFAULT_WAIT_MS) || !this.#waiters.has(waiter)) continue;
+      this.counts.rejections += 1;
+      this.#leave(waiter);
+      waiter.onDone(false);
+    }
+    this.counts.aborts += this.#transfers.check(wantedBytes);
+    if (this.#waiters.size > 0) this.#scheduleCheck();
+  }
+}
