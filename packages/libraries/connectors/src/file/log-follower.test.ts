@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { Folders } from './folders';
 import { logsOf } from './rotated-files';
@@ -20,23 +21,30 @@ const options: FollowOptions = {
   warn: () => undefined,
 };
 
-type Step = 'append' | 'rename' | 'copytruncate' | 'read' | 'close' | 'restart';
+type Step = 'append' | 'rename' | 'copytruncate' | 'compress' | 'move' | 'read' | 'close' | 'restart';
 
 test('the log follower reads each line exactly once across random file rotations and restarts', async () => {
+  const rotations = ['rename', 'copytruncate', 'compress', 'move'] as const;
   const steps = fc.array(
-    fc.constantFrom<Step>('append', 'append', 'rename', 'copytruncate', 'read', 'read', 'close', 'restart'),
-    { maxLength: 25 },
+    fc.constantFrom<Step>(...rotations, 'append', 'append', 'append', 'read', 'read', 'read', 'close', 'restart'),
+    { maxLength: 25, size: 'max' },
+  );
+  // The follower sees neither the second file at the log's path, nor any line after it.
+  const examples = rotations.flatMap((first) =>
+    rotations.map((second): [Step[]] => [['append', 'read', first, 'append', second]]),
   );
   await fc.assert(
     fc.asyncProperty(steps, async (some) => {
       const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-follow-'));
       const log = path.join(folder, 'a.log');
+      let nowMs = 0;
       const follow = (offset?: ConstructorParameters<typeof LogFollower>[3]) =>
-        new LogFollower(log, options, () => true, offset);
+        new LogFollower(log, { ...options, monotonic: () => nowMs }, () => true, offset);
       let follower = follow();
       const [written, read]: [string[], string[]] = [[], []];
       let offset: ConstructorParameters<typeof LogFollower>[3];
       const take = async (): Promise<void> => {
+        nowMs += 3_000;
         if (follower.isIdle && !(await follower.hasChanged())) return;
         for (const record of await follower.read()) {
           read.push(record.text);
@@ -46,37 +54,50 @@ test('the log follower reads each line exactly once across random file rotations
       const rotatedName = (number: number): string => `${log}.${number}`;
       const shift = (): void => {
         for (let number = 30; number > 0; number--) {
-          if (fs.existsSync(rotatedName(number))) fs.renameSync(rotatedName(number), rotatedName(number + 1));
+          for (const suffix of ['', '.gz']) {
+            const name = rotatedName(number) + suffix;
+            if (fs.existsSync(name)) fs.renameSync(name, rotatedName(number + 1) + suffix);
+          }
         }
       };
+      // Each change gets a later time, however quickly the test runs.
+      let seconds = 1_000;
+      const write = (file: string, data: string | Buffer, flag = 'w'): void => {
+        fs.writeFileSync(file, data, { flag });
+        fs.utimesSync(file, 0, ++seconds);
+      };
       try {
-        fs.writeFileSync(log, '');
+        write(log, '');
         for (const step of some) {
           if (step === 'append') {
             // Distinct lines of equal length.
             written.push(String(written.length + 100));
-            fs.appendFileSync(log, `${written.at(-1)}\n`);
+            write(log, `${written.at(-1)}\n`, 'a');
           } else if (step === 'read') await take();
           else if (step === 'close') await follower.close();
           else if (step === 'restart') {
             await follower.close();
             follower = follow(offset);
-          } else {
+          } else if (fs.existsSync(log)) {
             shift();
-            if (step === 'rename') fs.renameSync(log, rotatedName(1));
-            else fs.copyFileSync(log, rotatedName(1));
-            fs.writeFileSync(log, '');
+            if (step === 'copytruncate') write(rotatedName(1), fs.readFileSync(log));
+            else if (step === 'compress') {
+              write(`${rotatedName(1)}.gz`, gzipSync(fs.readFileSync(log)));
+              fs.rmSync(log);
+            } else fs.renameSync(log, rotatedName(1));
+            if (step !== 'move') write(log, '');
+            fs.utimesSync(folder, 0, ++seconds);
           }
         }
-        while (read.length < written.length) await take();
-        while (!follower.isIdle) await take();
+        for (let turn = 0; turn < 50; turn++) await take();
+        expect(follower.isIdle).toBe(true);
         expect(read).toEqual(written);
       } finally {
         await follower.close();
         fs.rmSync(folder, { recursive: true });
       }
     }),
-    { seed: 11, numRuns: 15 },
+    { seed: 11, numRuns: 40, examples },
   );
 }, 60_000);
 

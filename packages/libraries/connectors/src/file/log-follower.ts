@@ -51,6 +51,8 @@ export interface FollowOptions extends RecordOptions {
 interface OpenFile {
   readonly handle: FileHandle;
   readonly file: string;
+  /** The modification time of a compressed file. `handle` is then a copy, whose time says nothing about the log. */
+  readonly packedMs: number | undefined;
   readonly reader: FileReader;
   readonly fingerprints: Fingerprints;
   /** The file's first bytes, as far as read. */
@@ -255,7 +257,7 @@ export class LogFollower {
       offset: {
         position: end,
         file: open.file,
-        modifiedMs: Number(stat.mtimeMs),
+        modifiedMs: open.packedMs ?? Number(stat.mtimeMs),
         fingerprint: open.fingerprints.at(end, open.head, tail),
         ...(data !== undefined && { checkpoint: data.checkpoint }),
       },
@@ -286,7 +288,7 @@ export class LogFollower {
     const open = this.#open;
     if (this.#planned.steps.length > 0 || open?.reader.hasCompleteLines === true) return false;
     if (open === undefined || live === undefined) return this.#aloneIn === text;
-    return fileOf(live) === open.file || live.size === 0n;
+    return fileOf(live) === open.file || (live.size === 0n && this.#aloneIn === text);
   }
 
   async #observe(): Promise<Observation> {
@@ -318,14 +320,18 @@ export class LogFollower {
   async #hasSuccessor(open: OpenFile, { text }: Observation): Promise<boolean> {
     if (this.#planned.steps.length > 0) return true;
     const live = await fs.stat(this.path, { bigint: true }).catch(ignoreMissing);
-    if (live !== undefined) return live.size > 0n && fileOf(live) !== open.file;
-    // Without a live file, a newer rotated file may have appeared, as happens when files are numbered from creation.
+    if (live !== undefined && fileOf(live) === open.file) return false;
+    if (live !== undefined && live.size > 0n) return true;
+    // A newer rotated file may have appeared, because the log was rotated again or its files are numbered from creation.
     const now = this.options.monotonic();
     if (this.#aloneIn === text || now < this.#nextPlanMs) return false;
     this.#nextPlanMs = now + PLAN_INTERVAL_MS;
     const { steps, files } = await this.#plan();
-    const [first, ...later] = steps;
-    if (first?.generation.file === open.file) this.#planned = { steps: later, files };
+    // The open file is not among the steps if it was compressed or deleted.
+    const index = steps.findLastIndex(({ generation }) => generation.file === open.file || generation.isMatch);
+    const later = steps.slice(index + 1);
+    // The program may still be writing to the open file, so an empty live file alone is no reason to leave it.
+    if (later.some(({ generation }) => !generation.isLive)) this.#planned = { steps: later, files };
     if (this.#planned.steps.length === 0) this.#aloneIn = text;
     return this.#planned.steps.length > 0;
   }
@@ -367,7 +373,7 @@ export class LogFollower {
     const head = await bytesAt(handle, 0, Math.min(HEAD_BYTES, position));
     const last = await bytesAt(handle, Math.max(0, position - TAIL_BYTES), Math.min(TAIL_BYTES, position));
     if (this.#atEnd && position > 0) {
-      this.#offset = { position, file, modifiedMs: Number(stat.mtimeMs), fingerprint: fingerprint(head, last) };
+      this.#offset = { position, file, modifiedMs: Number(opened.mtimeMs), fingerprint: fingerprint(head, last) };
     }
     this.#atEnd = false;
     const reader = this.#readerAt(position, head, isMatch);
@@ -378,6 +384,7 @@ export class LogFollower {
     this.#open = {
       handle,
       file,
+      packedMs: isPacked(place) ? Number(opened.mtimeMs) : undefined,
       reader,
       fingerprints: new Fingerprints(),
       head: reader.readTo === position ? head : NO_BYTES,
