@@ -86,8 +86,9 @@ spec:
                       description: Compression level when compression.type is zstd. Must be a whole number from 1 to 22.
                       x-kubernetes-int-or-string: true
                     delete.retention.ms:
-                      description: How long in milliseconds a tombstone is retained after it is first compacted. A consumer must read the log
-                        from start to end within this time. Must be a whole number, at least 0.
+                      description: How long in milliseconds a tombstone or a transaction marker is retained after it is first compacted. A
+                        consumer must read the log from start to end within this time. Must be a whole number, at least
+                        0.
                       x-kubernetes-int-or-string: true
                     file.delete.delay.ms:
                       description: Delay in milliseconds before the files of a deleted topic are removed. Must be a whole number, at least 0.

@@ -226,7 +226,7 @@ export class ReplicaNode {
     });
     this.#followerSide = this.#makeFollowerSide();
     publisher.attach(this.driver, follower.image, () => this.#followerSide.reconsider());
-    const cleanup = { config, configs, logs, remote, clock, timers, logger, onFault };
+    const cleanup = { image: () => follower.image, config, configs, logs, remote, clock, timers, logger, onFault };
     this.cleanup = new LogCleanup({ ...cleanup, driver: this.driver, metrics: environment.metrics });
     this.#lookup = new LeaderLookup(this.driver, () => follower.image);
     const { router } = options;

@@ -35,6 +35,7 @@ export { ProducerPartition } from './producer/producer-partition.js';
 export type { BuiltBatch } from './producer/producer-partition.js';
 export { FetchSession } from './fetch/fetch-session.js';
 export type { FetchSessionOptions, FetchSubscription } from './fetch/fetch-session.js';
+export { removedTransactions, transactionsAtGap } from './fetch/removed-transactions.js';
 export { LeaderFetchStream } from './fetch/leader-fetch-stream.js';
 export type { LeaderFetchStreamParts, StreamSubscriber } from './fetch/leader-fetch-stream.js';
 export type { ReplicaBatches, ReplicaPosition, ReplicaReadOptions } from './fetch/replica-batches.js';

@@ -205,6 +205,7 @@ export class StoredPartitionLog implements PartitionLog {
         flush: () => this.#writer.flush(),
         runSerialized: (job) => this.#maintain(job),
         rewriting: (change) => this.#reader.rewriting(change),
+        restartReads: () => this.#reader.restartReads(),
         invalidateCache: (endOffset) => environment.tail.evictBelow(endOffset),
         abortedIn: (from, to) => this.#reader.abortedIn(from, to),
         persist: (checkpoint) => environment.persistCleaner(checkpoint),

@@ -58,7 +58,7 @@ const topicKeys = {
   }),
   'delete.retention.ms': key(long({ min: 0 }), {
     default: 24 * HOUR_MS,
-    doc: 'How long in milliseconds a tombstone is retained after it is first compacted. A consumer must read the log from start to end within this time.',
+    doc: 'How long in milliseconds a tombstone or a transaction marker is retained after it is first compacted. A consumer must read the log from start to end within this time.',
   }),
   'file.delete.delay.ms': key(long({ min: 0 }), {
     default: 60_000,

@@ -5,6 +5,8 @@
 import { expiryNow } from '@barnabas/common';
 import { BYTES_PER_KEY, KeyMap } from '@barnabas/log';
 import type { CompactionInput, PartitionLog } from '@barnabas/log';
+import { IDENTITY_METADATA_VERSION, METADATA_VERSION } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 import type { TopicConfigs } from '../runtime/topic-configs.js';
 import type { CleanupLogs } from './cleanup-logs.js';
@@ -15,6 +17,7 @@ import type { Job, Outcome, TaskEnvironment } from './partition-task.js';
 export interface LogCleanerOptions extends TaskEnvironment {
   readonly logs: CleanupLogs;
   readonly configs: Pick<TopicConfigs, 'logConfig'>;
+  readonly image: () => MetadataImage;
   readonly intervalMs: number;
   readonly maxBytesPerSecond: number;
   /** Size of the key map. A log with more keys takes several passes. */
@@ -63,6 +66,7 @@ export class LogCleaner {
       now: expiryNow(this.options.clock),
       highWatermark: partition.lastStableOffset,
       followersEndOffset: () => followersEndOffset(partition),
+      mayRemoveMarkers: (this.options.image().features.get(METADATA_VERSION) ?? 0) >= IDENTITY_METADATA_VERSION,
     };
   }
 
@@ -102,7 +106,7 @@ export class LogCleaner {
 }
 
 /**
- * Tombstones are retained for the followers that are currently fetching. A disconnected follower does not hold them
+ * Tombstones and markers are retained for the followers that are currently fetching. A disconnected follower does not hold them
  * back, and copies the log again if it has missed one (docs/protocols/replication.md, R9).
  */
 function followersEndOffset({ leading }: ReplicaPartition): number {

@@ -1,7 +1,7 @@
 /** Starts and stops a broker's retention, compaction and tiering, and reports where they are stalled. */
 import type { Metrics } from '@barnabas/common';
 import type { LogManager, RemoteStore } from '@barnabas/log';
-import type { ImageChanges } from '@barnabas/metadata';
+import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import type { BrokerConfig } from '../config.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import type { TopicConfigs } from '../runtime/topic-configs.js';
@@ -15,6 +15,7 @@ export interface LogCleanupOptions extends TaskEnvironment {
   readonly config: BrokerConfig;
   readonly configs: TopicConfigs;
   readonly driver: ReplicaDriver;
+  readonly image: () => MetadataImage;
   readonly logs: LogManager;
   readonly remote: RemoteStore | undefined;
   readonly metrics: Metrics;

@@ -22,6 +22,8 @@ export interface Follow {
   readonly logEndOffset: number;
   /** The value in the follower's log. Older releases do not send it. */
   readonly tombstonesExpiredTo?: number | undefined;
+  /** The first offset of each transaction that is open at the follower's log end. */
+  readonly openTransactionOffsets?: readonly number[] | undefined;
   /** The follower can read the partition from tiered storage. */
   readonly hasRemoteStorage?: boolean | undefined;
   /** The unclean elections that the follower's log reflects. Older releases do not send them. */

@@ -10,11 +10,13 @@
  *   MIR1  a batch has the same offset and records as in the source
  *   MIR2  a source leader epoch is recorded in the metadata log before any of its batches is appended, so that a
  *         successor can tell the source which log it has
- *   MIR3  records are truncated only if the source reports a divergence; a new leader epoch then replaces this object
+ *   MIR3  records are truncated only if the source reports a divergence, or has removed open transactions that cannot be
+ *         aborted in place; a new leader epoch then replaces this object
  * Protocol: docs/protocols/mirroring.md.
  */
 import { InvariantError, growingPauseMs } from '@barnabas/common';
 import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
+import { removedTransactions, transactionsAtGap } from '@barnabas/client/internals';
 import type { FetchSubscription, FetchedData, TopicMetadata } from '@barnabas/client/internals';
 import type { PartitionLog } from '@barnabas/log';
 import type { MirrorTopicImage, SourceEpochImage } from '@barnabas/metadata';
@@ -23,8 +25,8 @@ import type { internal, v1 } from '@barnabas/protocol';
 import type { ProduceOutcome } from '../core/index.js';
 import type { ProduceToken, ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 import { EndOffsetHistory } from './end-offset-history.js';
-import { mapProducers, producerNamespace } from './producer-id-mapping.js';
-import { continuationOf, fillers } from './source-batches.js';
+import { mapProducers, mappedProducerId, producerNamespace } from './producer-id-mapping.js';
+import { continuationOf, fillers, withAbortMarkers } from './source-batches.js';
 import type { Continuation } from './source-batches.js';
 import type { SourceCluster } from './source-cluster.js';
 import { promotedMirrorOf } from './reverse-mirrors.js';
@@ -63,6 +65,7 @@ const MAX_EPOCHS = 32;
 interface Attempt {
   readonly log: PartitionLog;
   readonly namespace: number;
+  readonly topicId: string;
   isStopped: boolean;
   readonly fail: (error: unknown) => void;
 }
@@ -73,6 +76,7 @@ export class MirrorPartition {
   readonly #parts: MirrorPartitionParts;
   #epochs: readonly SourceEpochImage[];
   #isStopped = false;
+  readonly #stopping = new AbortController();
   #attempts = 0;
   #subscription: FetchSubscription | undefined;
   /** Aborts the operation in progress. */
@@ -100,6 +104,7 @@ export class MirrorPartition {
 
   stop(): void {
     this.#isStopped = true;
+    this.#stopping.abort();
     this.#timer?.cancel();
     this.#unlisten();
     this.#unfollowEnds?.();
@@ -200,7 +205,7 @@ export class MirrorPartition {
         attempt.isStopped = true;
         reject(error instanceof Error ? error : toBarnabasError(error));
       };
-      const attempt: Attempt = { log, namespace, isStopped: false, fail };
+      const attempt: Attempt = { log, namespace, topicId, isStopped: false, fail };
       this.#interrupt = fail;
       this.#unlisten = driver.listen(partition, {
         onHighWatermark: () => this.#followLogStart(log),
@@ -211,8 +216,9 @@ export class MirrorPartition {
       const position = { offset, lastEpoch: offset === log.logEndOffset ? this.#lastEpoch : -1 };
       this.#subscription = this.source.session.subscribe(sourcePartition, position, {
         onData: (data) => {
+          const sourceEpoch = this.#sourceLeaderEpoch;
           line = line
-            .then(() => this.#take(data, attempt))
+            .then(() => this.#take(data, sourceEpoch, attempt))
             .catch((error: unknown) => {
               data.release();
               fail(error);
@@ -226,7 +232,7 @@ export class MirrorPartition {
     });
   }
 
-  async #take(data: FetchedData, attempt: Attempt): Promise<void> {
+  async #take(data: FetchedData, sourceEpoch: number | undefined, attempt: Attempt): Promise<void> {
     const { partition, driver, clock, fetched } = this.#parts;
     const { log, namespace, fail } = attempt;
     if (!attempt.isStopped) await this.#pauseFor(data.batches.length);
@@ -236,8 +242,13 @@ export class MirrorPartition {
     }
     this.#sourceEndOffset = Math.max(data.highWatermark, this.#sourceEndOffset);
     this.#error = undefined;
-    const { batches, epochs } = this.#continuation(log, data);
-    if (epochs.length > 0) await this.#learnEpochs([...this.#epochs, ...epochs]);
+    const { batches: sent, epochs } = this.#continuation(log, data);
+    const batches = await this.#endRemovedTransactions(
+      sent,
+      { startOffset: data.logStartOffset, sourceEpoch },
+      attempt,
+    );
+    if (epochs.length > 0 && !attempt.isStopped) await this.#learnEpochs([...this.#epochs, ...epochs]);
     // Once this attempt is over, the next one refetches the data. Appending it here would duplicate it.
     if (attempt.isStopped || batches.length === 0) {
       data.release();
@@ -252,6 +263,43 @@ export class MirrorPartition {
     }
     this.#sourceStartOffset = data.logStartOffset;
     this.#followLogStart(log);
+  }
+
+  /**
+   * Aborts the open transactions whose records the source has removed, since their markers may be gone too. Those records
+   * were aborted, superseded or deleted, so readers of the mirror see the same as readers of the source.
+   */
+  async #endRemovedTransactions(
+    batches: Buffer,
+    { startOffset, sourceEpoch }: { readonly startOffset: number; readonly sourceEpoch: number | undefined },
+    attempt: Attempt,
+  ): Promise<Buffer> {
+    const { log, namespace, topicId } = attempt;
+    const { partition, mirror, clock } = this.#parts;
+    const open = log
+      .openTransactions()
+      .map((one) => ({ ...one, producerId: mappedProducerId(one.producerId, namespace) }));
+    const atGap = transactionsAtGap(open, batches);
+    if (atGap.length === 0) return batches;
+    const removed = await removedTransactions(atGap, {
+      router: this.source.router,
+      partition: { topic: mirror.topic, topicId, partition: partition.partition },
+      startOffset,
+      endOffset: log.logEndOffset,
+      signal: this.#stopping.signal,
+    });
+    // Replicas compact independently, so a batch at one leader proves nothing about a gap at another.
+    if (sourceEpoch !== this.#sourceLeaderEpoch)
+      throw new BarnabasError('FENCED_LEADER_EPOCH', 'The source partition has a new leader');
+    if (removed[0] === undefined || attempt.isStopped) return batches;
+    const { firstOffset } = removed[0];
+    const epochs = this.#epochs.filter((epoch) => epoch.startOffset < firstOffset);
+    return withAbortMarkers(batches, removed, clock.now()) ?? this.#truncate(firstOffset, epochs);
+  }
+
+  get #sourceLeaderEpoch(): number | undefined {
+    const { partition, mirror } = this.#parts;
+    return this.source.router.view.topic(mirror.topic)?.partitions[partition.partition]?.leaderEpoch;
   }
 
   /** Waits as long as the link's throttle requires. */

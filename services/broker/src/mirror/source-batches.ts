@@ -5,7 +5,14 @@
  * therefore start before the mirror's end. Offsets for which the source sends nothing are filled with an empty batch.
  * If the source's log start falls inside a batch, the mirror takes the whole batch.
  */
-import { BarnabasError, MAX_OFFSET_DELTA, fillerBatch, isFiller, splitBatches } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  MAX_OFFSET_DELTA,
+  buildTransactionMarker,
+  fillerBatch,
+  isFiller,
+  splitBatches,
+} from '@barnabas/protocol';
 
 export interface Continuation {
   /** A newly allocated buffer. Empty if the mirror already has everything. */
@@ -29,6 +36,9 @@ export function continuationOf(sent: Buffer, logEndOffset: number, lastEpoch: nu
     if (baseOffset < endOffset) {
       if (!isFiller(header)) throw misalignedBatch(baseOffset, endOffset);
       chunks.push(fillers(endOffset, lastOffset + 1));
+    } else if (header.isControl && header.recordCount === 0) {
+      // Kafka keeps the header of a producer's last marker after it has removed the outcome.
+      chunks.push(fillers(baseOffset, lastOffset + 1));
     } else {
       chunks.push(bytes);
     }
@@ -39,6 +49,37 @@ export function continuationOf(sent: Buffer, logEndOffset: number, lastEpoch: nu
     endOffset = lastOffset + 1;
   }
   return { batches: Buffer.concat(chunks), endOffset, epochs };
+}
+
+/** Writes an abort marker for each producer into the first gap. Returns undefined if it has too few offsets. */
+export function withAbortMarkers(
+  batches: Buffer,
+  producers: readonly { readonly producerId: number; readonly producerEpoch: number }[],
+  timestamp: number,
+): Buffer | undefined {
+  const chunks: Buffer[] = [];
+  const waiting = [...producers];
+  for (const { header, bytes } of splitBatches(batches)) {
+    if (waiting.length === 0 || !isFiller(header)) {
+      if (waiting.length > 0 && waiting.length < producers.length) return undefined;
+      chunks.push(bytes);
+      continue;
+    }
+    let baseOffset = header.baseOffset;
+    for (const producer of waiting.splice(0, header.lastOffsetDelta + 1)) {
+      chunks.push(
+        buildTransactionMarker({
+          ...producer,
+          outcome: 'abort',
+          coordinatorEpoch: 0,
+          timestamp,
+          baseOffset: baseOffset++,
+        }),
+      );
+    }
+    chunks.push(fillers(baseOffset, header.lastOffset + 1));
+  }
+  return waiting.length === 0 ? Buffer.concat(chunks) : undefined;
 }
 
 /** Builds empty batches that cover the offsets from `from` up to `to`. */

@@ -90,7 +90,8 @@ export class FollowerLink implements ConnectionUser {
     this.#throttled.setPartitionCount(this.#throttledHandles());
     const { topicId, partition: number } = partition;
     const losses = query.losses && { losses: [...query.losses] };
-    const follow = { handle, topicId, partition: number, throttled, ...query, losses };
+    const openTransactionOffsets = [...(query.openTransactionOffsets ?? [])];
+    const follow = { handle, topicId, partition: number, throttled, ...query, losses, openTransactionOffsets };
     this.#connection.write(request({ $case: 'follow', follow }));
   }
 

@@ -21,7 +21,7 @@ import { ended, positionToProto, response } from './messages.js';
 import { ProbeSender } from './probe-sender.js';
 import { SendGate } from './follower-channel.js';
 import type { Send } from './follower-channel.js';
-import { canSkipRemotePart, mayMissTombstones, restartPosition } from './restart-position.js';
+import { canSkipRemotePart, mayMissMarkers, mayMissTombstones, restartPosition } from './restart-position.js';
 import { ServedPartition } from './served-partition.js';
 import type { ServedPartitionEvents } from './served-partition.js';
 
@@ -154,7 +154,10 @@ export class LeaderSession implements ServedPartitionEvents {
     };
     if (loss !== undefined && position.kind === 'agreed') return respond(position);
     const mayContinue = position.kind === 'agreed' && !mayMissTombstones(log, follow);
-    if (position.kind === 'diverging' || (mayContinue && !canSkipRemotePart(log, follow))) {
+    if (
+      position.kind === 'diverging' ||
+      (mayContinue && !canSkipRemotePart(log, follow) && !mayMissMarkers(log, follow))
+    ) {
       respond(position);
       return;
     }
@@ -190,8 +193,15 @@ export class LeaderSession implements ServedPartitionEvents {
 
   #followOf(request: internal.Follow): Follow {
     const { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset } = request;
-    const { tombstonesExpiredTo, hasRemoteStorage } = request;
-    const log = { lastEpoch, logStartOffset, logEndOffset, tombstonesExpiredTo, hasRemoteStorage };
+    const { tombstonesExpiredTo, hasRemoteStorage, openTransactionOffsets } = request;
+    const log = {
+      lastEpoch,
+      logStartOffset,
+      logEndOffset,
+      tombstonesExpiredTo,
+      hasRemoteStorage,
+      openTransactionOffsets,
+    };
     return { ...this.follower, leaderEpoch, partitionEpoch, ...log, losses: request.losses?.losses };
   }
 

@@ -3,6 +3,7 @@
  * starts. Protocol: docs/protocols/replication.md, rule R9 and section 3.
  */
 import type { PartitionLog } from '@barnabas/log';
+import { readBatchHeader } from '@barnabas/protocol';
 import type { Follow, FollowPosition } from '../core/index.js';
 import { baseOffsetOf } from './batch-offsets.js';
 
@@ -20,17 +21,35 @@ export function mayMissTombstones(log: CompactedLog, { logEndOffset, tombstonesE
   return logEndOffset < tombstonesExpiredTo && compactedTo(log) < tombstonesExpiredTo;
 }
 
+/**
+ * R9: the follower stopped inside a transaction, in a part of the log where markers expire. Unlike a tombstone, a marker
+ * can be missed by a follower that copied a clean log: the records of its transaction were superseded later.
+ */
+export function mayMissMarkers(log: PartitionLog, { logEndOffset, openTransactionOffsets = [] }: Follow): boolean {
+  // A follower that has adopted the remote part has the leader's own state at that offset.
+  if (log.tier?.isUsed === true && logEndOffset === log.tier.localStartOffset) return false;
+  return openTransactionOffsets.length > 0 && logEndOffset < log.tombstonesExpiredTo;
+}
+
+/** A transaction keeps its marker as long as it has a batch. */
+async function hasFirstBatches(log: PartitionLog, { openTransactionOffsets = [] }: Follow): Promise<boolean> {
+  for (const offset of openTransactionOffsets) {
+    if (offset < log.logStartOffset) return false;
+    const { batches } = await log.read({ offset, maxBytes: 1, maxOffset: log.logEndOffset, minOneBatch: true });
+    if (batches[0] === undefined || !readBatchHeader(batches[0]).isTransactional) return false;
+  }
+  return true;
+}
+
 /** The follower's next offset is only in tiered storage, which it can read itself. */
 export function canSkipRemotePart({ tier }: PartitionLog, { hasRemoteStorage, logEndOffset }: Follow): boolean {
   return hasRemoteStorage === true && tier?.isUsed === true && logEndOffset < tier.localStartOffset;
 }
 
-/** `mayContinue`: the follower's log is a valid prefix of the leader's, so emptying it is only an optimization. */
-export async function restartPosition(
-  log: PartitionLog,
-  follow: Follow,
-  mayContinue: boolean,
-): Promise<FollowPosition> {
+/** `isPrefix`: the follower's log is a prefix of the leader's, and has missed no tombstone. */
+export async function restartPosition(log: PartitionLog, follow: Follow, isPrefix: boolean): Promise<FollowPosition> {
+  const mayContinue = isPrefix && (!mayMissMarkers(log, follow) || (await hasFirstBatches(log, follow)));
+  if (mayContinue && !canSkipRemotePart(log, follow)) return { kind: 'agreed' };
   const part = follow.hasRemoteStorage === true ? await log.tier?.describeRemotePart() : undefined;
   if (part !== undefined && part.bytes.length <= MAX_REMOTE_PART_BYTES) {
     return {

@@ -207,9 +207,11 @@ export class ReplicaEffects {
   // --- follower effects ---
 
   #sendFollow(partition: ReplicaPartition, handle: number): void {
-    const { latestEpoch: lastEpoch, tombstonesExpiredTo, tier, losses } = this.options.logs.onlineLog(partition);
+    const log = this.options.logs.onlineLog(partition);
+    const { latestEpoch: lastEpoch, tombstonesExpiredTo, tier, losses } = log;
+    const openTransactionOffsets = log.openTransactions().map(({ firstOffset }) => firstOffset);
     const { leaderEpoch, partitionEpoch, logStartOffset, logEndOffset } = partition;
-    const query = { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset };
+    const query = { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset, openTransactionOffsets };
     const hasRemoteStorage = tier?.canAdoptRemotePart === true;
     this.#replication?.sendFollow(partition, handle, { ...query, tombstonesExpiredTo, hasRemoteStorage, losses });
   }

@@ -38,6 +38,8 @@ export interface TransactionsAtEnd {
   readonly segments: readonly AbortedSegment[];
 }
 
+export type TransactionLists = Pick<TransactionsAtEnd, 'open' | 'aborted'>;
+
 /** The whole transaction state. `aborted` lists those of the active segment. */
 export interface TransactionsSnapshot extends TransactionsAtEnd {
   readonly decided: readonly AbortedTransaction[];
@@ -124,7 +126,7 @@ export class LogTransactions {
     this.#aborted = [];
     this.#segments = this.#segments.filter((segment) => segment.endOffset > logStartOffset);
     if (aborted.length > 0) {
-      const firstOffset = Math.min(...aborted.map((one) => one.firstOffset));
+      const firstOffset = aborted.reduce((lowest, one) => Math.min(lowest, one.firstOffset), endOffset);
       this.#segments.push({ endOffset, firstOffset });
       this.#lists.set(endOffset, aborted);
       const [oldest] = this.#lists.keys();
@@ -133,6 +135,12 @@ export class LogTransactions {
     const { open } = this;
     if (open.length + this.#segments.length === 0) return undefined;
     return { open, aborted, segments: this.#segments };
+  }
+
+  /** Compaction has shortened the lists of these closed segments, given by end offset. */
+  shortenLists(lists: ReadonlyMap<number, TransactionLists>): void {
+    this.#segments = this.#segments.filter(({ endOffset }) => lists.get(endOffset)?.aborted.length !== 0);
+    for (const endOffset of lists.keys()) this.#lists.delete(endOffset);
   }
 
   /**

@@ -1,6 +1,7 @@
 /**
  * A log's persistent compaction state: how far it is clean, when it became clean (delete.retention.ms counts from
- * then), and where tombstones remain or have expired. Pure.
+ * then), and where tombstones remain or have expired. A transaction marker that is no longer needed counts as a
+ * tombstone. Pure.
  *
  * It is stored in the checkpoint database because it changes in place. Invariants:
  *   CL1  below `cleanedTo`, every record that a later record below it supersedes is gone, on disk

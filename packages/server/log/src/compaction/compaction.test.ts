@@ -1,8 +1,9 @@
 /** Compaction of one log, rule by rule; random histories are in compaction.model.test.ts. */
 import { BatchBuilder, decodeRecords, readBatchHeader } from '@barnabas/protocol';
 import { KeyMap } from '../index.js';
-import type { LogConfig, PartitionLog } from '../index.js';
-import { markerOf, World } from '../test-support.js';
+import type { CompactionInput, LogConfig, PartitionLog } from '../index.js';
+import { LogReader } from '../read/log-reader.js';
+import { markerOf, ORDERS_LOCATION, World } from '../test-support.js';
 import { NEVER_CLEANED, decodeCleanerCheckpoint } from './cleaner-checkpoint.js';
 
 const NOW = 1_700_000_000_000;
@@ -54,11 +55,13 @@ class CompactedLog {
     await this.reopen(config);
   }
 
-  compact(highWatermark = this.log.logEndOffset) {
+  compact(highWatermark = this.log.logEndOffset, input: Partial<CompactionInput> = {}) {
     return this.log.compact({
       now: this.world.time.now(),
       highWatermark,
       keys: this.keys,
+      mayRemoveMarkers: true,
+      ...input,
       pace: () => Promise.resolve(),
     });
   }
@@ -512,4 +515,104 @@ test('the compaction key map distinguishes keys and reports when it is full', ()
   expect(() => map.put(Buffer.from('k1'), 1)).toThrow('offsets of a key must increase');
   map.clear();
   expect([map.size, map.get(Buffer.from('k0'))]).toEqual([0, undefined]);
+});
+
+describe('transaction markers', () => {
+  const RETENTION_MS = 24 * HOUR_MS;
+
+  /** The transaction of epoch N takes offsets 2N and 2N+1. */
+  async function transact(fixture: CompactedLog, key: string, outcome: 'commit' | 'abort', spansSegments = false) {
+    const producerEpoch = fixture.log.logEndOffset / 2;
+    const options = { leaderEpoch: 0, now: NOW, origin: 'coordinator' } as const;
+    fixture.log.appendAsLeader(
+      batchOf([[key, outcome]], { producerId: 5, producerEpoch, baseSequence: 0, isTransactional: true }),
+      options,
+    );
+    if (spansSegments) await fixture.roll();
+    fixture.log.appendAsLeader(markerOf({ outcome, producerId: 5, producerEpoch: producerEpoch + 1 }), options);
+  }
+
+  async function logOf(count: number, spansSegments = false): Promise<CompactedLog> {
+    const fixture = await openLog();
+    await transact(fixture, 'live', 'commit', spansSegments);
+    for (let n = 1; n < count; n++) await transact(fixture, 'a', n % 2 === 0 ? 'commit' : 'abort', spansSegments);
+    await fixture.roll();
+    await fixture.compact();
+    return fixture;
+  }
+
+  async function markersAfter(fixture: CompactedLog, ms: number, input: Partial<CompactionInput> = {}) {
+    await fixture.compact(undefined, { now: fixture.world.time.now() + ms, ...input });
+    const headers = (await fixture.batches()).map((batch) => readBatchHeader(batch));
+    return headers.filter(({ isControl }) => isControl).map(({ baseOffset }) => baseOffset);
+  }
+
+  test.each([false, true])(
+    'expire unless they end live records or fence a producer (across segments: %s)',
+    async (spans) => {
+      const fixture = await logOf(40, spans);
+      expect(await markersAfter(fixture, RETENTION_MS - 1)).toHaveLength(40);
+      expect(await markersAfter(fixture, RETENTION_MS)).toEqual([1, 77, 79]);
+      expect(fixture.log.tombstonesExpiredTo).toBe(80);
+      expect(fixture.log.compactionPlan({ now: Infinity, highWatermark: 80 })).toBeUndefined();
+      await fixture.reopen();
+      expect(fixture.log.openTransactions()).toEqual([]);
+      fixture.put([['b', '1']]);
+      await fixture.roll();
+      await fixture.compact();
+      expect(await fixture.batches()).toHaveLength(8);
+      expect(await fixture.world.memory.sizeOf(ORDERS_LOCATION)).toBeLessThan(2_000);
+    },
+  );
+
+  test('leave no open transaction in a log that recovers from an earlier segment end', async () => {
+    const fixture = await openLog();
+    await transact(fixture, 'a', 'abort', true);
+    await transact(fixture, 'a', 'commit');
+    // Keeps the segments from being merged.
+    await fixture.roll({ segmentBytes: 100 });
+    await fixture.compact();
+    expect(await markersAfter(fixture, RETENTION_MS)).toEqual([3]);
+    await fixture.log.truncateTo(2);
+    expect(fixture.log.openTransactions()).toEqual([]);
+  });
+
+  test('wait for a fetching follower, and for the upgrade of all brokers', async () => {
+    const fixture = await logOf(6);
+    expect(await markersAfter(fixture, RETENTION_MS, { followersEndOffset: () => 5 })).toEqual([1, 5, 7, 9, 11]);
+    expect(await markersAfter(fixture, RETENTION_MS, { mayRemoveMarkers: false })).toEqual([1, 5, 7, 9, 11]);
+  });
+
+  test('do not expire under a slow reader that holds an aborted batch', async () => {
+    const fixture = await openLog();
+    await transact(fixture, 'a', 'abort');
+    await transact(fixture, 'b', 'commit');
+    await fixture.roll();
+    const spy = jest.spyOn(LogReader.prototype, 'abortedIn').mockImplementationOnce(async function (
+      this: LogReader,
+      from,
+      to,
+    ) {
+      spy.mockRestore();
+      await fixture.compact();
+      expect(await markersAfter(fixture, RETENTION_MS)).toEqual([3]);
+      return this.abortedIn(from, to);
+    });
+    const { batches } = await fixture.log.read({
+      offset: 0,
+      maxOffset: 3,
+      maxBytes: 1000,
+      minOneBatch: true,
+      committedOnly: true,
+    });
+    expect(batches.flatMap((batch) => decodeRecords(batch).map(({ offset }) => offset))).toEqual([2]);
+  });
+
+  test('outlast the pass that removes the last record of their transaction', async () => {
+    const fixture = await logOf(4);
+    await transact(fixture, 'live', 'commit');
+    await fixture.roll();
+    expect(await markersAfter(fixture, RETENTION_MS)).toEqual([1, 5, 9]);
+    expect(await markersAfter(fixture, RETENTION_MS)).toEqual([5, 9]);
+  });
 });

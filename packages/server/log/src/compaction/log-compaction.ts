@@ -5,6 +5,7 @@
  *   compaction-plan   what may be compacted       key-map             the last offset of each key
  *   segment-rewriter  removes records             cleaner-checkpoint  how far the log is clean, and since when
  *   segment-merger    stores summaries, and merges small segments
+ *   transaction-markers  which markers are still needed
  *
  * Appends and reads continue. Truncation, retention and closing get their turn between any two chunks of half a MiB, and a
  * pass is abandoned after a truncation.
@@ -13,7 +14,7 @@
  * of a key stays, unless it is an expired tombstone; a delayed record stays until it is due.
  * Protocol: docs/protocols/partition-log.md, section 8.
  */
-import { keptUntilMs } from '@barnabas/protocol';
+import { isCoordinatorsMarker, keptUntilMs } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
 import { tryDecodeRecords } from '../read/safe-decoding.js';
@@ -22,7 +23,7 @@ import type { LogConfig } from '../log-config.js';
 import type { LogDestruction } from '../log-destruction.js';
 import type { LogState } from '../log-state.js';
 import { abortedBatches } from '../append/log-transactions.js';
-import type { AbortedTransaction } from '../append/log-transactions.js';
+import type { AbortedTransaction, TransactionLists } from '../append/log-transactions.js';
 import type { StoreHandle } from '../directories/open-stores.js';
 import { MAX_SEGMENT_BYTES } from '../segments/segments.js';
 import type { SegmentSummary } from '../segments/segments.js';
@@ -34,6 +35,8 @@ import type { KeyMap } from './key-map.js';
 import { mergeSmallSegments, storeSummaries } from './segment-merger.js';
 import { SegmentRewriter } from './segment-rewriter.js';
 import type { RecordFilter } from './segment-rewriter.js';
+import { SegmentMarkers, storeTransactionLists } from './transaction-markers.js';
+import type { MarkerExpiry } from './transaction-markers.js';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './types.js';
 
 export interface CompactionParts {
@@ -49,6 +52,8 @@ export interface CompactionParts {
   readonly runSerialized: <T>(job: () => Promise<T>) => Promise<T>;
   /** Runs a rewrite of stored batches, which concurrent readers may see partially done. */
   readonly rewriting: <T>(change: () => Promise<T>) => Promise<T>;
+  /** Restarts the reads in progress, which may hold batches that have been removed since. */
+  readonly restartReads: () => void;
   /** Drops cached batches below the offset. */
   readonly invalidateCache: (endOffset: number) => void;
   /** Aborted transactions with records in the range. */
@@ -83,6 +88,13 @@ interface RetainedOffsets {
   delayedUntilMs: number;
 }
 
+/** The rules of one rewrite. */
+interface Rules {
+  readonly retains: RecordFilter['retains'];
+  /** Undefined if all markers stay. */
+  readonly markers?: MarkerExpiry | undefined;
+}
+
 interface Rewritten {
   readonly before: SegmentSummary;
   readonly after: SegmentSummary;
@@ -95,6 +107,8 @@ export class LogCompaction {
   #hold: DelayedHold | undefined;
   /** `tombstonesExpiredTo` has been raised in memory only. */
   #isUnsaved = false;
+  /** Whether the current rewrite removes markers, and has prepared for that. */
+  #markerRemoval: 'none' | 'pending' | 'prepared' = 'none';
   readonly #undecodable = new Set<number>();
 
   constructor(
@@ -159,7 +173,7 @@ export class LogCompaction {
   async pruneSegments(segments: readonly SegmentSummary[], now: number): Promise<boolean> {
     const job = this.#newJob({ pace: () => Promise.resolve() });
     const retains = (record: StoredRecord): boolean => keptUntilMs(record) > now;
-    return (await this.#exclusively(() => this.#rewrite(segments, retains, job))) === true;
+    return (await this.#exclusively(() => this.#rewrite(segments, { retains }, job))) === true;
   }
 
   #newJob({ pace, isOver }: Pick<CompactOptions, 'pace' | 'isOver'>): Job {
@@ -228,9 +242,9 @@ export class LogCompaction {
   async #pass(to: number, options: CompactOptions, job: Job): Promise<boolean> {
     const reason = { kind: 'compacted', replacedByOffset: to, committedEndOffset: options.highWatermark } as const;
     if (this.parts.destruction.permit({ baseOffset: 0, endOffset: to }, reason) === undefined) return false;
-    const { retains, kept } = this.#filter(to, options, options.keys);
+    const { rules, kept } = this.#filter(to, options, options.keys);
     const segments = this.parts.state().segments.closed.filter(({ baseOffset }) => baseOffset < to);
-    if (!(await this.#rewrite(segments, retains, job))) return false;
+    if (!(await this.#rewrite(segments, rules, job))) return false;
     return this.parts.runSerialized(async () => {
       if (job.isOver()) return false;
       const endOffset = this.#hold === undefined ? Math.min(to, kept.delayedAt) : this.cleanedTo;
@@ -248,8 +262,8 @@ export class LogCompaction {
     const [from, to] = [this.checkpoint.firstTombstone, this.#tombstonesEnd(input)];
     const { closed } = this.parts.state().segments;
     const segments = closed.filter(({ baseOffset, endOffset }) => endOffset > from && baseOffset < to);
-    const { retains, kept } = this.#filter(this.cleanedTo, input);
-    if (!(await this.#rewrite(segments, retains, job))) return;
+    const { rules, kept } = this.#filter(this.cleanedTo, input);
+    if (!(await this.#rewrite(segments, rules, job))) return;
     await this.parts.runSerialized(async () => {
       if (job.isOver()) return;
       const firstTombstone = Math.min(kept.tombstoneAt, segments.at(-1)?.endOffset ?? to, this.cleanedTo);
@@ -270,11 +284,7 @@ export class LogCompaction {
   }
 
   /** Builds the filter for the records below `to`. */
-  #filter(
-    to: number,
-    input: CompactionInput,
-    keys?: KeyMap,
-  ): { retains: RecordFilter['retains']; kept: RetainedOffsets } {
+  #filter(to: number, input: CompactionInput, keys?: KeyMap): { rules: Rules; kept: RetainedOffsets } {
     const kept: RetainedOffsets = { tombstoneAt: Infinity, delayedAt: Infinity, delayedUntilMs: Infinity };
     const tombstonesEnd = this.#tombstonesEnd(input);
     const expires = (offset: number): boolean => {
@@ -302,22 +312,37 @@ export class LogCompaction {
       kept.tombstoneAt = Math.min(kept.tombstoneAt, offset);
       return true;
     };
-    return { retains, kept };
+    const markers: MarkerExpiry = {
+      endOffset: tombstonesEnd,
+      expires: (offset) => {
+        // A follower that is copying the log needs the marker even below `tombstonesExpiredTo`.
+        if (offset >= (input.followersEndOffset?.() ?? Infinity) || !expires(offset)) return false;
+        if (this.#markerRemoval === 'none') this.#markerRemoval = 'pending';
+        return true;
+      },
+      postponed: (offset) => void (kept.tombstoneAt = Math.min(kept.tombstoneAt, offset)),
+    };
+    return { rules: { retains, markers: input.mayRemoveMarkers === true ? markers : undefined }, kept };
   }
 
   /** Rewrites the segments, frees their disk space, and syncs. False if the job is abandoned. */
-  async #rewrite(segments: readonly SegmentSummary[], retains: RecordFilter['retains'], job: Job): Promise<boolean> {
+  async #rewrite(segments: readonly SegmentSummary[], rules: Rules, job: Job): Promise<boolean> {
     const { isOver, totals } = job;
     const changed: SegmentSummary[] = [];
     let unfreed: Rewritten[] = [];
     let unfreedBytes = 0;
+    const lists = new Map<number, TransactionLists>();
+    this.#markerRemoval = 'none';
     for (const segment of segments) {
-      const rewriter = await this.#rewriteSegment(segment, retains, job);
+      const rewriter = await this.#rewriteSegment(segment, rules, job);
       if (isOver()) return false;
       totals.recordsRemoved += rewriter?.recordsRemoved ?? 0;
       totals.bytesRead += rewriter?.bytesRead ?? 0;
       totals.bytesWritten += rewriter?.bytesWritten ?? 0;
-      if (rewriter?.isDone !== true || !rewriter.hasChanged) continue;
+      if (rewriter?.isDone !== true) continue;
+      const shortened = rewriter.markers?.finish(segment.endOffset);
+      if (shortened !== undefined) lists.set(segment.endOffset, shortened);
+      if (!rewriter.hasChanged) continue;
       this.parts.invalidateCache(segment.endOffset);
       if (unfreed.at(-1)?.before.endOffset !== segment.baseOffset || unfreedBytes >= MAX_SEGMENT_BYTES) {
         await this.#free(unfreed, job);
@@ -330,6 +355,7 @@ export class LogCompaction {
     await this.#free(unfreed, job);
     return this.parts.runSerialized(async () => {
       if (isOver()) return false;
+      if (lists.size > 0) await this.#shortenLists(lists);
       await this.parts.store.use(async (store) => {
         await storeSummaries(store, this.parts.state().segments.closed, changed);
         await store.sync();
@@ -338,23 +364,47 @@ export class LogCompaction {
     });
   }
 
+  async #shortenLists(lists: ReadonlyMap<number, TransactionLists>): Promise<void> {
+    const { state, store, flush, restartReads } = this.parts;
+    restartReads();
+    state().transactions.shortenLists(lists);
+    await flush();
+    await store.use((database) => storeTransactionLists(database, state().segments.closed, lists));
+  }
+
+  async #beforeWrite(): Promise<void> {
+    if (this.#isUnsaved) await this.#remember(this.checkpoint);
+    if (this.#markerRemoval !== 'pending') return;
+    // CM1: the pass that emptied the transaction may have been abandoned before its sync.
+    await this.parts.store.use((store) => store.sync());
+    this.parts.invalidateCache(this.cleanedTo);
+    this.parts.restartReads();
+    this.#markerRemoval = 'prepared';
+  }
+
   /** Stops early, or returns undefined, if the job is abandoned or retention has deleted the segment. */
   async #rewriteSegment(
     segment: SegmentSummary,
-    retains: RecordFilter['retains'],
+    { retains, markers: expiry }: Rules,
     { isOver, pace }: Job,
   ): Promise<SegmentRewriter | undefined> {
     const isPresent = (): boolean => !isOver() && this.#has(segment);
     const isAborted = await this.#abortedIn({ from: segment.baseOffset, to: segment.endOffset }, isPresent);
     if (isAborted === undefined) return undefined;
-    const rewriter = new SegmentRewriter(segment, {
+    const markers =
+      expiry &&
+      (await this.parts.runSerialized(() =>
+        this.parts.store.use((store) => SegmentMarkers.load(store, segment, expiry)),
+      ));
+    const filter: RecordFilter = {
       retains,
       isAborted,
       isProducersLastBatch: (header) => this.#isProducersLastBatch(header),
       removed: ({ key, offset }) => (key === null ? undefined : this.parts.removed(key, offset)),
       undecodable: ({ baseOffset }, error) => this.#reportUndecodable(baseOffset, error),
-      beforeWrite: async () => (this.#isUnsaved ? this.#remember(this.checkpoint) : undefined),
-    });
+      beforeWrite: () => this.#beforeWrite(),
+    };
+    const rewriter = new SegmentRewriter(segment, filter, markers);
     while (!rewriter.isDone) {
       const before = rewriter.bytesRead + rewriter.bytesWritten;
       const hasStepped = await this.parts.runSerialized(async () => {
@@ -398,9 +448,12 @@ export class LogCompaction {
     });
   }
 
-  #isProducersLastBatch({ producerId, producerEpoch, lastOffset }: BatchHeader): boolean {
+  #isProducersLastBatch(header: BatchHeader): boolean {
+    const { producerId, producerEpoch, lastOffset } = header;
     const entry = producerId === -1 ? undefined : this.parts.state().producers.entry(producerId);
-    return entry?.producerEpoch === producerEpoch && entry.batches.at(-1)?.lastOffset === lastOffset;
+    if (entry?.producerEpoch !== producerEpoch) return false;
+    // The marker that began the producer's epoch fences its earlier epochs, also on a new replica.
+    return isCoordinatorsMarker(header) || entry.batches.at(-1)?.lastOffset === lastOffset;
   }
 
   #reportUndecodable(baseOffset: number, error: Error): void {

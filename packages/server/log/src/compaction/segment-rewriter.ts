@@ -23,6 +23,7 @@ import { keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
 import { ActiveSegment } from '../segments/segments.js';
 import type { SegmentSummary } from '../segments/segments.js';
 import { CorruptEntry, batchOf, keyOf } from '../read/stored-batches.js';
+import type { SegmentMarkers } from './transaction-markers.js';
 
 /** Decides which records to keep. */
 export interface RecordFilter {
@@ -66,6 +67,8 @@ export class SegmentRewriter {
   constructor(
     private readonly segment: SegmentSummary,
     private readonly recordFilter: RecordFilter,
+    /** Undefined if all markers stay. */
+    readonly markers: SegmentMarkers | undefined,
   ) {
     this.#after = new ActiveSegment(segment.baseOffset);
     this.#position = segment.baseOffset;
@@ -131,8 +134,17 @@ export class SegmentRewriter {
 
   /** Returns the remainder of a batch, or undefined if it can be merged into a filler batch. */
   #restOf(header: BatchHeader, bytes: Buffer): Buffer | undefined {
-    // Keep markers: a replica that has only the preceding records would otherwise wait for the marker forever.
-    if (header.isControl) return bytes;
+    if (header.isControl) {
+      return this.markers?.retains(header, this.recordFilter.isProducersLastBatch(header)) === false
+        ? undefined
+        : bytes;
+    }
+    const rest = this.#restOfRecords(header, bytes);
+    this.markers?.batch(header, rest !== undefined);
+    return rest;
+  }
+
+  #restOfRecords(header: BatchHeader, bytes: Buffer): Buffer | undefined {
     const hasNone = header.recordCount === 0 || this.recordFilter.isAborted(header);
     const rest = hasNone ? undefined : this.#retained(header, bytes);
     this.recordsRemoved += header.recordCount - (rest === undefined ? 0 : readBatchHeader(rest).recordCount);

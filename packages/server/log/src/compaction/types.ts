@@ -8,6 +8,8 @@ export interface CompactionInput {
   readonly highWatermark: number;
   /** On a leader: the lowest log end of the followers that are fetching now. Tombstones at or above it stay. */
   readonly followersEndOffset?: () => number;
+  /** Every broker can detect that it has missed a transaction marker, so markers may expire. */
+  readonly mayRemoveMarkers?: boolean;
 }
 
 export interface CompactionPlan {

@@ -51,6 +51,7 @@ export class LogReader {
   #changes = 0;
   /** Incremented at the start and end of each compaction step. */
   #rewrites = 0;
+  #restarts = 0;
   #rewriting: Promise<unknown> = Promise.resolve();
   /** The most recently loaded list, cached because a reader needs many reads per segment. */
   #listed: { readonly endOffset: number; readonly aborted: readonly AbortedTransaction[] } | undefined;
@@ -80,6 +81,16 @@ export class LogReader {
     return changing;
   }
 
+  /**
+   * Called before compaction forgets how transactions ended. Otherwise:
+   *   1. A slow read gets a batch of an aborted transaction from the disk.
+   *   2. One pass removes the batch, and the next one its marker and its entry in the list of aborted transactions.
+   *   3. The read consults the list, and returns the batch as committed.
+   */
+  restartReads(): void {
+    this.#restarts++;
+  }
+
   read(request: ReadRequest): Promise<ReadResult> {
     const cached = this.#readCached(request);
     return cached === undefined ? this.#read(request) : Promise.resolve(cached);
@@ -97,6 +108,14 @@ export class LogReader {
   }
 
   async #read(request: ReadRequest): Promise<ReadResult> {
+    for (;;) {
+      const restarts = this.#restarts;
+      const result = await this.#readOnce(request);
+      if (restarts === this.#restarts) return result;
+    }
+  }
+
+  async #readOnce(request: ReadRequest): Promise<ReadResult> {
     const { health, tail, state, writtenTo } = this.options;
     health.checkUsable();
     const { offset } = request;

@@ -60,7 +60,8 @@ export async function loadAborted(
   return transactions.closeSegment(endOffset, logStartOffset)?.aborted ?? [];
 }
 
-async function segmentEndAt(store: KeyValueStore, offset: number): Promise<SegmentEnd | undefined> {
+/** Returns undefined if the segment end is missing or damaged. */
+export async function segmentEndAt(store: KeyValueStore, offset: number): Promise<SegmentEnd | undefined> {
   const bytes = await store.get(keyAt(offset));
   return bytes === undefined ? undefined : decodeSegmentEnd(bytes);
 }

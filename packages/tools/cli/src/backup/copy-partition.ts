@@ -2,7 +2,7 @@
  * Copies one partition into segments. It builds on the previous generation's segments if the cluster's log still
  * continues them, and otherwise copies the whole partition again.
  */
-import { FetchSession } from '@barnabas/client/internals';
+import { FetchSession, removedTransactions, transactionsAtGap } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { BarnabasError, splitBatches, v1, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
@@ -13,6 +13,7 @@ import type { PartitionBackup } from './generation.js';
 const MiB = 1024 * 1024;
 const SEGMENT_BYTES = 8 * MiB;
 export const STALL_TIMEOUT_MS = 60_000;
+const MAX_WHOLE_COPIES = 5;
 const FETCH = {
   windowBytes: 4 * MiB,
   maxBytes: MiB,
@@ -45,15 +46,21 @@ export async function copyPartition(copy: PartitionCopy): Promise<PartitionBacku
   ) {
     try {
       if (await hasLastBatch(copy, previous)) {
-        const { backup, hasGaps } = await extend(copy, previous);
+        const extended = await extend(copy, previous);
         // A gap may have been a tombstone for a record in the earlier segments.
-        if (!(hasGaps && copy.isCompacted && copy.mayHaveMissedTombstones)) return backup;
+        if (extended && !(extended.hasGaps && copy.isCompacted && copy.mayHaveMissedTombstones)) return extended.backup;
       }
     } catch (error) {
       if (!(error instanceof BarnabasError) || error.facts?.['divergingOffset'] === undefined) throw error;
     }
   }
-  return (await extend(copy, { startOffset, endOffset: startOffset, segments: [] })).backup;
+  for (let attempt = 0; attempt < MAX_WHOLE_COPIES; attempt++) {
+    const whole = await extend(copy, { startOffset, endOffset: startOffset, segments: [] });
+    if (whole !== undefined) return whole.backup;
+  }
+  throw new CliError(
+    `Compaction overtook the copy of ${copy.place.topic}-${copy.place.partition} ${MAX_WHOLE_COPIES} times. Run the backup again, or raise the topic's min.compaction.lag.ms.`,
+  );
 }
 
 /** Leader epochs alone do not detect a cluster whose disks were rolled back. */
@@ -66,21 +73,32 @@ async function hasLastBatch(copy: PartitionCopy, { endOffset, lastBatch }: Parti
   return false;
 }
 
+/** Returns undefined if compaction has removed a transaction of which the copy has only the start. */
 async function extend(
   copy: PartitionCopy,
   base: PartitionBackup,
-): Promise<{ backup: PartitionBackup; hasGaps: boolean }> {
+): Promise<{ backup: PartitionBackup; hasGaps: boolean } | undefined> {
   const { directory, startOffset } = copy;
   const segments = base.segments.filter((segment) => segment.endOffset > startOffset);
   let { endOffset, lastBatch } = base;
   let hasGaps = false;
+  const open = new Map(base.openTransactions?.map((one) => [one.producerId, one]));
   const pending: Buffer[] = [];
   let pendingBytes = 0;
   const flush = async (): Promise<void> => {
     segments.push(await directory.writeSegment(Buffer.concat(pending.splice(0)), endOffset));
     pendingBytes = 0;
   };
-  for await (const { header, bytes } of readBatches(copy, endOffset, lastBatch?.leaderEpoch ?? -1)) {
+  for await (const { header, bytes, firstOf } of readBatches(copy, endOffset, lastBatch?.leaderEpoch ?? -1)) {
+    if (firstOf !== undefined && open.size > 0) {
+      const source = { ...copy, partition: copy.place, startOffset: firstOf.logStartOffset, endOffset };
+      const removed = await removedTransactions(transactionsAtGap([...open.values()], firstOf.batches), source);
+      if (removed.length > 0) return undefined;
+    }
+    const { producerId, baseOffset: firstOffset } = header;
+    if (header.isControl) open.delete(producerId);
+    else if (copy.isCompacted && header.isTransactional && !open.has(producerId))
+      open.set(producerId, { producerId, firstOffset });
     const { crc, partitionLeaderEpoch: leaderEpoch, recordCount, lastOffset } = header;
     validateBatch(bytes);
     hasGaps ||= recordCount < lastOffset + 1 - endOffset;
@@ -91,15 +109,16 @@ async function extend(
     if (pendingBytes >= SEGMENT_BYTES) await flush();
   }
   if (pendingBytes > 0) await flush();
-  return { backup: { startOffset, endOffset: Math.max(endOffset, copy.endOffset), segments, lastBatch }, hasGaps };
+  const backup = { startOffset, endOffset: Math.max(endOffset, copy.endOffset), segments, lastBatch };
+  return { backup: open.size === 0 ? backup : { ...backup, openTransactions: [...open.values()] }, hasGaps };
 }
 
-/** Yields the batches from `offset` up to the copy's end offset. */
+/** Yields the batches from `offset` up to the copy's end offset. The first batch of a response comes with that response. */
 async function* readBatches(
   { router, place, endOffset, signal }: PartitionCopy,
   offset: number,
   lastEpoch: number,
-): AsyncGenerator<{ readonly header: BatchHeader; readonly bytes: Buffer }> {
+): AsyncGenerator<{ readonly header: BatchHeader; readonly bytes: Buffer; readonly firstOf: FetchedData | undefined }> {
   if (offset >= endOffset) return;
   const events: (FetchedData | Error)[] = [];
   let wake = (): void => {};
@@ -128,8 +147,11 @@ async function* readBatches(
         clearTimeout(timer);
         continue;
       }
+      let firstOf: FetchedData | undefined = event;
       for (const batch of splitBatches(Buffer.from(event.batches))) {
-        if (batch.header.lastOffset >= offset && batch.header.baseOffset < endOffset) yield batch;
+        if (batch.header.lastOffset < offset || batch.header.baseOffset >= endOffset) continue;
+        yield { ...batch, firstOf };
+        firstOf = undefined;
       }
       event.release();
       if (event.nextOffset >= endOffset) return;

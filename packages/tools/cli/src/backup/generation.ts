@@ -18,6 +18,8 @@ const partition = z.object({
   segments: z.array(segment),
   /** The next backup looks for this batch in the cluster before it builds on these segments. */
   lastBatch: z.object({ crc: z.number(), leaderEpoch: z.number(), recordCount: z.number() }).optional(),
+  /** The transactions of a compacted topic that are open at `endOffset`. */
+  openTransactions: z.array(z.object({ producerId: z.number(), firstOffset: z.number() })).optional(),
 });
 
 const topic = clusterStateSchema.shape.topics.element.extend({

@@ -104,6 +104,7 @@ describe('replicas of a compacted topic', () => {
     ['values that each has removed at another time', '. a a', 'a . a'],
     ['an expired tombstone', '. . b', 'a a- b'],
     ['an aborted transaction', 'a . abort', 'a a? abort'],
+    ['expired markers', '. . . . a', 'a? commit a? abort a'],
   ])('replicas of a compacted topic are not reported if they differ in %s', (_, one, other) => {
     expect([places(one, other), places(other, one)]).toEqual([[], []]);
   });

@@ -34,6 +34,8 @@ interface Progress {
   readonly entries: Entry[];
   /** All lower offsets have been read. */
   nextOffset: number;
+  /** The producers with records on this side that await a marker. */
+  readonly undecided: Set<number>;
 }
 
 export class ReplicaComparison {
@@ -46,8 +48,8 @@ export class ReplicaComparison {
     private readonly isCompacted: boolean,
   ) {
     this.#sides = {
-      leader: { entries: [], nextOffset: fromOffset },
-      replica: { entries: [], nextOffset: fromOffset },
+      leader: { entries: [], nextOffset: fromOffset, undecided: new Set() },
+      replica: { entries: [], nextOffset: fromOffset, undecided: new Set() },
     };
   }
 
@@ -141,12 +143,19 @@ export class ReplicaComparison {
     const event = (leaderEntry ?? other)?.event;
     const onlyAt = leaderEntry === undefined ? 'replica' : other === undefined ? 'leader' : undefined;
     if (event !== undefined) this.#unmatched.add(event, fromOffset, onlyAt);
+    if (event?.producerId === undefined) return;
+    for (const side of ['leader', 'replica'] as const) {
+      if (!('key' in event)) this.#sides[side].undecided.delete(event.producerId);
+      else if ((onlyAt ?? side) === side) this.#sides[side].undecided.add(event.producerId);
+    }
   }
 
   #difference(leaderEntry: Entry | undefined, other: Entry | undefined): string | undefined {
-    const kind = (leaderEntry ?? other)?.event?.kind;
-    // Compaction never removes a transaction marker.
-    const mayBeMissing = this.isCompacted && kind !== 'commit' && kind !== 'abort';
+    const event = (leaderEntry ?? other)?.event;
+    // Compaction removes a marker only after the records of its transaction.
+    const { undecided } = this.#sides[leaderEntry === undefined ? 'leader' : 'replica'];
+    const mayBeMissing =
+      this.isCompacted && (event === undefined || 'key' in event || !undecided.has(event.producerId));
     if (leaderEntry === undefined) return mayBeMissing ? undefined : 'the leader has no such batch';
     if (other === undefined) return mayBeMissing ? undefined : 'the replica has no such batch';
     if (leaderEntry.digest !== other.digest) return 'their contents differ';

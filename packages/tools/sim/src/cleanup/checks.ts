@@ -3,14 +3,15 @@
  *
  *   same-keys    it has the latest committed value of every key, and no other; tiered records can all be read
  *   compaction   a compacted log has one record for each live key, and no tombstone
+ *   hanging      it has no open transaction
+ *   markers      it has no marker without a batch of its transaction, other than each producer's last two
  *   retention    a log with a finite retention is empty
  *   tiering      a tiered log has nothing left on the disk
  *   disk-use     the log takes little more disk space than its live records
  *   stall        no broker reports stalled cleanup
  */
 import type { PartitionLog } from '@barnabas/log';
-import { decodeRecords } from '@barnabas/protocol';
-import type { StoredRecord } from '@barnabas/protocol';
+import { decodeRecords, readBatchHeader } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
 import { ARCHIVE, EVENTS, TABLE } from './plan.js';
 import { applyRecord } from './world.js';
@@ -35,7 +36,10 @@ async function checkReplica(replica: Replica, committed: ReadonlyMap<string, str
   const violation = (check: string, what: string, facts: Readonly<Record<string, string | number | undefined>> = {}) =>
     new Violation(check, what, { topic, brokerId, logStartOffset, logEndOffset, ...facts });
   if (topic === EVENTS && logStartOffset < logEndOffset) return violation('retention', 'expired records remain');
-  const records = await readRecords(log);
+  const [open] = log.openTransactions();
+  if (open !== undefined) return violation('hanging', 'a transaction stays open', { firstOffset: open.firstOffset });
+  const batches = await readBatches(log);
+  const records = batches.flatMap((batch) => (readBatchHeader(batch).isControl ? [] : decodeRecords(batch)));
   const state = new Map<string, string>();
   for (const record of records) applyRecord(state, topic, record);
   for (const key of topic === EVENTS ? [] : new Set([...committed.keys(), ...state.keys()])) {
@@ -46,6 +50,8 @@ async function checkReplica(replica: Replica, committed: ReadonlyMap<string, str
   if (topic === TABLE && records.length > state.size) {
     return violation('compaction', 'obsolete records remain', { records: records.length, keys: state.size });
   }
+  const markers = unneededMarkers(batches);
+  if (markers.length > 0) return violation('markers', 'unneeded markers remain', { offsets: markers.join() });
   if (topic === ARCHIVE && tier?.localStartOffset !== logEndOffset) {
     return violation('tiering', 'records remain on the disk', { localStartOffset: tier?.localStartOffset });
   }
@@ -55,14 +61,26 @@ async function checkReplica(replica: Replica, committed: ReadonlyMap<string, str
   return violation('disk-use', 'disk space was not freed', { liveBytes, diskBytes });
 }
 
-async function readRecords(log: PartitionLog): Promise<StoredRecord[]> {
-  const records: StoredRecord[] = [];
+/** A producer's state is in its coordinator's last marker and in its own last one. */
+function unneededMarkers(batches: readonly Buffer[]): number[] {
+  const open = new Set<number>();
+  const unneeded = new Map<number, number[]>();
+  for (const { producerId, baseOffset, isControl, isTransactional } of batches.map((one) => readBatchHeader(one))) {
+    if (!isTransactional) continue;
+    if (!isControl) open.add(producerId);
+    else if (!open.delete(producerId)) unneeded.set(producerId, [...(unneeded.get(producerId) ?? []), baseOffset]);
+  }
+  return [...unneeded.values()].flatMap((offsets) => offsets.slice(0, -2));
+}
+
+async function readBatches(log: PartitionLog): Promise<Buffer[]> {
+  const all: Buffer[] = [];
   const request = { maxBytes: 4_000_000, maxOffset: log.logEndOffset, minOneBatch: true };
   for (let offset = log.logStartOffset; offset < request.maxOffset; ) {
     const { batches, nextOffset } = await log.read({ ...request, offset });
     if (nextOffset === offset) throw new Violation('same-keys', 'a log cannot be read to its end', { offset });
-    for (const batch of batches) records.push(...decodeRecords(batch));
+    all.push(...batches);
     offset = nextOffset;
   }
-  return records;
+  return all;
 }

@@ -49,8 +49,14 @@ export const CLEANUP_BUGS: readonly ClusterBug[] = [
   {
     name: 'missed-tombstone',
     description: 'a follower continues its log although a tombstone expired while it was away',
-    caughtBy: ['same-keys'],
+    caughtBy: ['same-keys', 'hanging'],
     logs: eachLog(() => ({ tombstonesExpiredTo: 0 })),
+  },
+  {
+    name: 'markers-stay',
+    description: 'compaction never removes a transaction marker',
+    caughtBy: ['markers'],
+    logs: eachLog((log) => ({ compact: (options) => log.compact({ ...options, mayRemoveMarkers: false }) })),
   },
   {
     name: 'large-batch-stops-compaction',

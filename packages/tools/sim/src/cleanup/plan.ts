@@ -77,6 +77,7 @@ export function planCleanup(rng: Rng, needs: readonly RunRequirement[]): Cluster
       ...base.brokerConfig,
       'controller.quorum.voters': voters,
       'log.retention.check.interval.ms': rng.between(500, 1500),
+      'transaction.state.log.num.partitions': 1,
       'log.cleaner.backoff.ms': rng.between(500, 1500),
       'remote.log.manager.task.interval.ms': rng.between(500, 1500),
     },

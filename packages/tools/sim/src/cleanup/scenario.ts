@@ -28,6 +28,8 @@ export const cleanupScenario: Scenario = {
   minCounts: {
     'records acknowledged': 1000,
     tombstones: 200,
+    'transactions committed': 40,
+    'transactions aborted': 30,
     'odd timestamps': 400,
     'batches near the size limit': 30,
     'brokers away beyond retention': 30,

@@ -1,6 +1,6 @@
 /** A cluster with remote storage, its committed records, and brokers that stay down for long periods. */
 import type { PartitionLog } from '@barnabas/log';
-import { decodeRecords } from '@barnabas/protocol';
+import { decodeRecords, readBatchHeader, readControlRecord } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import { MemoryObjects } from '@barnabas/store';
 import { Cluster } from '../cluster/cluster.js';
@@ -22,6 +22,10 @@ export class CleanupWorld extends Cluster {
   readonly #objects: MemoryObjects;
   /** By topic: a description of each committed record, by key in a compacted topic and else by offset. */
   readonly #committed = new Map<string, Map<string, string>>();
+  /** The records of each producer's open transaction. */
+  readonly #undecided = new Map<number, StoredRecord[]>();
+  /** The offset of each key's latest visible record in the compacted topic. */
+  readonly #latest = new Map<string, number>();
 
   constructor(seed: number, bug: ClusterBug) {
     const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
@@ -29,12 +33,7 @@ export class CleanupWorld extends Cluster {
     super(seed, { ...bug, objects }, planCleanup, observer);
     this.#objects = objects;
     for (const { name } of this.plan.topics) this.truth.mayDelete(`${name}-0`, Infinity);
-    observer.committed = ({ topic }, { bytes, baseOffset }) => {
-      const state = this.committed(topic);
-      for (const [index, record] of decodeRecords(bytes).entries()) {
-        applyRecord(state, topic, { ...record, offset: baseOffset + index });
-      }
-    };
+    observer.committed = ({ topic }, { bytes, baseOffset }) => this.#onCommitted(topic, bytes, baseOffset);
     this.#scheduleLongOutage();
     this.#scheduleRemoteStorageOutage();
   }
@@ -60,6 +59,28 @@ export class CleanupWorld extends Cluster {
         return [{ topic, brokerId, log, diskBytes: () => broker.disk.files.sizeOf(`logs/${topic}-0.${id}`) }];
       });
     });
+  }
+
+  #onCommitted(topic: string, batch: Buffer, baseOffset: number): void {
+    const { producerId, isTransactional, isControl } = readBatchHeader(batch);
+    const records = decodeRecords(batch).map((record, index) => ({ ...record, offset: baseOffset + index }));
+    const earlier = this.#undecided.get(producerId) ?? [];
+    if (!isTransactional) this.#apply(topic, records);
+    else if (!isControl) this.#undecided.set(producerId, [...earlier, ...records]);
+    else {
+      this.#undecided.delete(producerId);
+      if (records.some((marker) => readControlRecord(marker).kind === 'commit')) this.#apply(topic, earlier);
+    }
+  }
+
+  #apply(topic: string, records: readonly StoredRecord[]): void {
+    for (const record of records) {
+      if (topic === TABLE) {
+        if (record.offset < (this.#latest.get(String(record.key)) ?? -1)) continue;
+        this.#latest.set(String(record.key), record.offset);
+      }
+      applyRecord(this.committed(topic), topic, record);
+    }
   }
 
   #scheduleLongOutage(): void {

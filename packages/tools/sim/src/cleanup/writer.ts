@@ -2,6 +2,7 @@
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../cluster/clients/client-process.js';
 import { ARCHIVE, EVENTS, TABLE } from './plan.js';
+import { writeTransactions } from './transactional-writer.js';
 import type { CleanupWorld } from './world.js';
 
 const MINUTE_MS = 60_000;
@@ -42,6 +43,13 @@ export class CleanupWriter {
       });
     };
     next();
+    for (const id of ['first-transactor', 'second-transactor']) {
+      this.#pending += 1;
+      writeTransactions(world, id).then(
+        () => (this.#pending -= 1),
+        (error: unknown) => world.fail(error),
+      );
+    }
   }
 
   get isDone(): boolean {

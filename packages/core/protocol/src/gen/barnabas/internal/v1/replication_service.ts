@@ -114,7 +114,11 @@ export interface Follow {
     | boolean
     | undefined;
   /** The unclean elections that the follower's log reflects. Absent in older releases. */
-  losses?: AcceptedLosses | undefined;
+  losses?:
+    | AcceptedLosses
+    | undefined;
+  /** The first offset of each transaction that is open at the follower's log end. Empty in older releases. */
+  openTransactionOffsets: number[];
 }
 
 /** Stops replicating a partition. There is no response, and batches in flight may still arrive. */
@@ -845,6 +849,7 @@ function createBaseFollow(): Follow {
     tombstonesExpiredTo: undefined,
     hasRemoteStorage: undefined,
     losses: undefined,
+    openTransactionOffsets: [],
   };
 }
 
@@ -886,6 +891,11 @@ export const Follow = {
     if (message.losses !== undefined) {
       AcceptedLosses.encode(message.losses, writer.uint32(98).fork()).ldelim();
     }
+    writer.uint32(106).fork();
+    for (const v of message.openTransactionOffsets) {
+      writer.int64(v);
+    }
+    writer.ldelim();
     return writer;
   },
 
@@ -980,6 +990,23 @@ export const Follow = {
 
           message.losses = AcceptedLosses.decode(reader, reader.uint32());
           continue;
+        case 13:
+          if (tag === 104) {
+            message.openTransactionOffsets.push(longToNumber(reader.int64() as Long));
+
+            continue;
+          }
+
+          if (tag === 106) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.openTransactionOffsets.push(longToNumber(reader.int64() as Long));
+            }
+
+            continue;
+          }
+
+          break;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1008,6 +1035,7 @@ export const Follow = {
     message.losses = (object.losses !== undefined && object.losses !== null)
       ? AcceptedLosses.fromPartial(object.losses)
       : undefined;
+    message.openTransactionOffsets = object.openTransactionOffsets?.map((e) => e) || [];
     return message;
   },
 };
