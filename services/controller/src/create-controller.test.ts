@@ -121,10 +121,14 @@ test('allocates producer id blocks that never overlap, even across a restart', a
   controller = await startController({ store });
   const brokerEpoch = await join(3);
   const request = { brokerId: 3, brokerEpoch };
-  expect(await controller.client.allocateProducerIds(request)).toEqual({ firstProducerId: 0, count: 1000 });
+  const first = await controller.client.allocateProducerIds(request);
+  expect(first.count).toBe(1000);
   await controller.stop();
   controller = await startController({ store });
-  expect(await controller.client.allocateProducerIds(request)).toEqual({ firstProducerId: 1000, count: 1000 });
+  const second = await controller.client.allocateProducerIds(request);
+  // The restart may have been a rollback, so the blocks after the first one may be in use.
+  expect(second.firstProducerId).toBeGreaterThan(first.firstProducerId + 1000);
+  expect((await controller.client.allocateProducerIds(request)).firstProducerId).toBe(second.firstProducerId + 1000);
   await expect(controller.client.allocateProducerIds({ brokerId: 3, brokerEpoch: 0 })).rejects.toMatchObject({
     errorName: 'STALE_BROKER_EPOCH',
   });

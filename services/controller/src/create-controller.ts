@@ -38,6 +38,9 @@ import { RecoveryFence, superseded } from './runtime/recovery-fence.js';
 import { setAsideLog } from './set-aside-log.js';
 import type { BrokerRoute } from './runtime/unclean-elections.js';
 
+/** Well below the margin by which a recovery raises the term. */
+const MAX_SKIPPED_TERMS = 1_000;
+
 export interface ControllerOptions {
   readonly config: ControllerConfig;
   readonly environment: Environment;
@@ -157,6 +160,7 @@ class ControllerRole implements Role {
       nodeId,
       ...membership,
       joinsOnly: part === 'observer',
+      maxSkippedTerms: MAX_SKIPPED_TERMS,
       setAside: () => setAsideLog(store, log, config['metadata.log.dir'], environment.clock.now()),
       store: log,
       transport: this.#quorum.transport,

@@ -43,6 +43,7 @@ export async function startRaft(options: RaftOptions, parts: RaftParts = {}): Pr
       electionTicks,
       heartbeatTicks,
       random,
+      skippedTerms: options.maxSkippedTerms === undefined ? 0 : random.below(options.maxSkippedTerms),
       maxAppendBytes: config.maxAppendBytes,
       maxInflightAppends: config.maxInflightAppends,
       maxInflightBytes: config.maxInflightBytes,

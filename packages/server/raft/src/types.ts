@@ -218,6 +218,8 @@ export interface RaftOptions {
   readonly initialVoters?: readonly Voter[];
   /** The quorum is known to exist, so this node founds none, even if it was formatted as an initial voter. */
   readonly joinsOnly?: boolean;
+  /** The first election after a restart skips a random number of terms below this, in case of a rollback. Default: none. */
+  readonly maxSkippedTerms?: number;
   /**
    * Copies the store durably and returns the copy's location. Called before a leader overwrites committed entries. If
    * it is missing, the node fails instead.

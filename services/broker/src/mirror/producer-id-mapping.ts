@@ -3,7 +3,7 @@
  * remapped in a mirror. Otherwise, after a promotion, a new producer could be mistaken for an old one whose sequence
  * numbers the partition remembers, and its batches would be acknowledged as duplicates without being written.
  *
- * Clusters allocate ids in the low 32 bits, or from a time-based start after a quorum recovery.
+ * Clusters allocate short runs of ids from random starts, so a remapped id is very unlikely to meet one.
  * The 20 bits above the low 32 are XORed with hashes of both cluster ids. Mapping
  * an id from A to B and back restores it, so markers written by B end transactions begun on A. The result of mapping
  * from A to C does not depend on the clusters in between.

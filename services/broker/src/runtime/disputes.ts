@@ -4,7 +4,7 @@
  */
 import { partitionDataId } from '@barnabas/common';
 import type { LogConfig } from '@barnabas/log';
-import { isIncompleteIn } from '@barnabas/metadata';
+import { ACTIVATIONS_KEY, historyOf, isIncompleteIn } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 
 const LIMITS = ['retentionMs', 'retentionBytes', 'deleteRetentionMs', 'minCompactionLagMs'] as const;
@@ -79,11 +79,17 @@ export function incompleteReplicas(
 export function incompletePeers(nodeId: number, forgotten: MetadataImage, image: MetadataImage): string[] {
   return [...image.topics.values()].flatMap(({ id: topicId, partitions }) =>
     partitions.flatMap(({ replicas }, partition) => {
+      if (isIncompleteIn(forgotten, topicId, partition, nodeId)) return [];
       const incomplete = replicas.filter((id) => isIncompleteIn(forgotten, topicId, partition, id));
-      if (!replicas.includes(nodeId) || incomplete.includes(nodeId)) return [];
       return incomplete.map((id) => `${partitionDataId({ topicId, partition })}/${id}`);
     }),
   );
+}
+
+/** The activation in which the two histories parted. */
+export function sharedActivationId(forgotten: MetadataImage, image: MetadataImage): string | undefined {
+  const known = new Set(historyOf(forgotten, ACTIVATIONS_KEY).map(({ id }) => id));
+  return historyOf(image, ACTIVATIONS_KEY).findLast(({ id }) => known.has(id))?.id;
 }
 
 /** Undefined if `current` retains at least as much as `forgotten`. */

@@ -16,7 +16,15 @@ import { compareImages, decodeImageFile, encodeImageFile, fateInRecovery, recove
 import type { ImageChanges, MetadataImage, MetadataPublisher } from '@barnabas/metadata';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import type { ObjectStore } from '@barnabas/store';
-import { NO_DISPUTES, cleanupHold, disputedLogs, incompletePeers, incompleteReplicas, withHold } from './disputes.js';
+import {
+  NO_DISPUTES,
+  cleanupHold,
+  disputedLogs,
+  incompletePeers,
+  incompleteReplicas,
+  sharedActivationId,
+  withHold,
+} from './disputes.js';
 import type { Disputes, LogInventory } from './disputes.js';
 import { metadataRolledBack, seenIn } from './restore-detector.js';
 import type { PreviousRun } from './restore-detector.js';
@@ -104,6 +112,7 @@ export class MetadataCopy implements MetadataPublisher {
         isCertain,
         incompleteReplicas: incompleteReplicas(broker, previous, image),
         incompletePeers: previous ? incompletePeers(nodeId, previous, image) : [],
+        sharedActivationId: previous && sharedActivationId(previous, image),
       },
     };
   }

@@ -22,12 +22,15 @@ interface Session {
 
 export class BrokerSessions {
   readonly #sessions = new Map<number, Session>();
+  /** The brokers that have contacted this active controller, in any registration. */
+  readonly #contacted = new Set<number>();
 
   constructor(private readonly timeoutMs: number) {}
 
   /** Called when this controller becomes active. Discards all sessions and starts one for each unfenced broker. */
   activate(image: MetadataImage, nowMs: number): void {
     this.#sessions.clear();
+    this.#contacted.clear();
     for (const broker of image.brokers.values()) {
       if (!broker.fenced) this.#sessions.set(broker.id, this.#newSession(broker.epoch, nowMs));
     }
@@ -41,6 +44,11 @@ export class BrokerSessions {
     current.deadlineMs = nowMs + this.timeoutMs;
     current.metadataOffset = Math.max(current.metadataOffset, metadataOffset);
     this.#sessions.set(broker.id, current);
+    this.#contacted.add(broker.id);
+  }
+
+  hasHadContact(brokerId: number): boolean {
+    return this.#contacted.has(brokerId);
   }
 
   /** Expires the session immediately, because the broker's process is gone. */

@@ -16,6 +16,7 @@
  * DUPLICATE_BROKER_REGISTRATION, BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH.
  */
 import { partitionDataId, present } from '@barnabas/common';
+import { completeReplicasOf } from '@barnabas/metadata';
 import type { BrokerImage, EndpointImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
@@ -25,7 +26,7 @@ import { checkRegistration } from './broker-registration.js';
 import { Plan, reply } from './decision.js';
 import type { Decision } from './decision.js';
 import { DiskGenerations } from './disk-generations.js';
-import { isRolledBack, skipAhead } from './metadata-rollback.js';
+import { isFirstActivationAfter, isRolledBack, skipAhead } from './metadata-rollback.js';
 import { changePartitions, reelect } from './leader-election.js';
 import type { FullReplicas } from './full-disk-replicas.js';
 import type { ControllerSettings } from './settings.js';
@@ -60,7 +61,8 @@ export class ClusterControl {
     const { brokerId, incarnationId, rack, endpoints, features, flushIntervalMessages } = request;
     const { logDirectoryId, machine, seen, forgotten } = request;
     const isForgotten = seen !== undefined && (forgotten?.isCertain === true || isRolledBack(image, brokerId, seen));
-    if (isForgotten && isSameDisk) this.#dropIncompletePeers(plan, brokerId, new Set(forgotten?.incompletePeers));
+    if (isForgotten && forgotten !== undefined && (isSameDisk || existing === undefined))
+      this.#dropIncompletePeers(plan, brokerId, forgotten);
     const brokerEpoch = plan.nextOffset;
     const registration = { endpoints, rack, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
     const registerBroker = { brokerId, incarnationId, brokerEpoch, fenced: true, ...registration };
@@ -207,16 +209,24 @@ export class ClusterControl {
    * Runs before the registration, which takes the broker out of every ISR that has another member. Otherwise:
    *   1. The ISR shrinks from {1, 2} to {1}, and the controllers forget that.
    *   2. Broker 1 restarts, and leaves the ISR to broker 2, which lacks committed records.
+   *
+   * If the broker is not in the ISR, as after a forgotten reassignment, the peers count as lost, so that they do not
+   * assign offsets again. That is too late for a peer that may have served since.
    */
-  #dropIncompletePeers(plan: Plan, brokerId: number, peers: ReadonlySet<string>): void {
+  #dropIncompletePeers(plan: Plan, brokerId: number, forgotten: internal.ForgottenMetadata): void {
+    const peers = new Set(forgotten.incompletePeers);
     if (peers.size === 0) return;
+    const isRecent = isFirstActivationAfter(plan.image, forgotten.sharedActivationId);
     for (const peer of plan.image.brokers.keys()) {
       changePartitions(
         plan,
         this.settings.defaults,
-        ({ topic, number, partition: { isr } }) => {
+        ({ topic, number, partition }) => {
           const id = `${partitionDataId({ topicId: topic.id, partition: number })}/${peer}`;
-          return isr.includes(brokerId) && peers.has(id) ? { mayMissRecords: peer } : undefined;
+          if (!peers.has(id)) return undefined;
+          if (partition.isr.includes(brokerId)) return { mayMissRecords: peer };
+          const isLost = isRecent && !this.sessions.hasHadContact(peer) && completeReplicasOf(partition).includes(peer);
+          return isLost ? { lost: { brokerId: peer, fromOffset: undefined, toOffset: undefined } } : undefined;
         },
         this.full,
       );

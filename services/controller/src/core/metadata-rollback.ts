@@ -5,7 +5,7 @@
  * Partition logs contain leader epochs and producer ids that the lost records had assigned. Reusing them would make
  * different records look identical to replicas, and new records look like duplicates. Both therefore skip ahead.
  */
-import { lacksPosition } from '@barnabas/metadata';
+import { ACTIVATIONS_KEY, historyOf, lacksPosition } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import type { Plan, Unit } from './decision.js';
@@ -22,6 +22,14 @@ export function isRolledBack(image: MetadataImage, brokerId: number, seen: inter
     seen.nextProducerId > image.nextProducerId ||
     seen.brokerEpoch > (image.brokers.get(brokerId)?.epoch ?? Infinity)
   );
+}
+
+/** Whether no other controller has been active since the given activation. A recovery is not an active controller. */
+export function isFirstActivationAfter(image: MetadataImage, activationId: string | undefined): boolean {
+  const activations = historyOf(image, ACTIVATIONS_KEY);
+  const recoveries = new Set(historyOf(image).map(({ id }) => id));
+  const index = activations.findIndex(({ id }) => id === activationId);
+  return index >= 0 && activations.slice(index + 1, -1).every(({ id }) => recoveries.has(id));
 }
 
 export function skipAhead(

@@ -1,5 +1,7 @@
 /** How the controller handles a broker's disk, or its own metadata log, being restored from a backup. */
 import { CoreCluster, SESSION_TIMEOUT_MS } from '../test-kit/core-cluster.js';
+import { reply } from './decision.js';
+import { withActivation } from './history-control.js';
 import { reportOffline } from './isr-control.js';
 
 let core: CoreCluster;
@@ -90,4 +92,27 @@ test.each([[[1, 2]], [[2, 1]]])('a forgotten ISR shrink is restored when brokers
   // Broker 2 was down, and knows nothing of the change.
   for (const id of order) cluster.join(id, id === 1 ? { seen, forgotten } : {});
   expect(cluster.partition('shrunk', 0)).toMatchObject({ leader: 1, isr: [1], eligibleLeaderReplicas: [] });
+});
+
+test.each([
+  ['is lost if it has not served since', ['second'], false, [2]],
+  ['keeps leading if it has contacted this controller', ['second'], true, []],
+  ['keeps leading if it may have contacted an earlier controller', ['second', 'third'], false, []],
+])('the source of a forgotten reassignment %s', (_, activations, hasContact, offlineReplicas) => {
+  core.join(2);
+  core.writeTopic('moved', [2]);
+  for (const id of ['first', ...activations]) core.run(withActivation(core.image, reply(undefined), id));
+  core.sessions.activate(core.image, core.now);
+  if (hasContact) core.heartbeat(2);
+  core.join(1, {
+    logDirectoryId: 'one',
+    seen: { metadataOffset: 0, brokerEpoch: 0, highestLeaderEpoch: 0, nextProducerId: 0 },
+    forgotten: {
+      isCertain: true,
+      incompleteReplicas: [],
+      incompletePeers: ['id of moved/0/2'],
+      sharedActivationId: 'first',
+    },
+  });
+  expect(core.partition('moved', 0)).toMatchObject({ offlineReplicas });
 });

@@ -41,7 +41,8 @@ export function controllerService(
     },
     allocateProducerIds: ({ brokerId, brokerEpoch }, context) =>
       runtime.submit(
-        (image) => allocateProducerIds(image, runtime.cluster.registered(image, brokerId, brokerEpoch)),
+        (image) =>
+          allocateProducerIds(image, runtime.cluster.registered(image, brokerId, brokerEpoch), runtime.minProducerId),
         timeoutOf(context),
       ),
     autoCreateTopics: async ({ names }, context) => {

@@ -28,6 +28,7 @@ import {
   electionsIn,
   leaderlessIn,
   rebalanceLeaders,
+  firstProducerIdOfActivation,
   withActivation,
 } from '../core/index.js';
 import type { CommittedBatch, ControllerSettings, Decision, FirstUser, Rebalance } from '../core/index.js';
@@ -90,6 +91,7 @@ export class ControllerRuntime implements StateMachine {
   #clusterId = '';
   /** The address at which the other controllers reach this one. */
   #endpoint: string | undefined;
+  #minProducerId = 0;
 
   constructor(private readonly options: ControllerRuntimeOptions) {
     const { settings, environment } = options;
@@ -302,9 +304,14 @@ export class ControllerRuntime implements StateMachine {
     this.feeds.stop();
   }
 
+  get minProducerId(): number {
+    return this.#minProducerId;
+  }
+
   #activate(term: number): void {
     this.#queue.activate(term);
     this.sessions.activate(this.timeline.committed, this.now());
+    this.#minProducerId = firstProducerIdOfActivation(this.timeline.committed, this.random);
     this.tenants.forget();
     this.clocks.forget();
     this.full.forget();

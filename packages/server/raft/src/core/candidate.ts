@@ -75,7 +75,8 @@ export class Candidate implements Role {
     const { node } = this;
     node.leaderId = undefined;
     node.resetElectionTimer();
-    node.beginTerm(node.term + 1, node.id);
+    node.beginTerm(node.term + 1 + node.termsToSkip, node.id);
+    node.termsToSkip = 0;
     // Both the self-vote and the vote requests wait for the disk. A node that forgot its vote could vote again. The
     // requests advertise the end of the log: votes granted for entries that a crash then loses could elect this node,
     // restarted in the same term, although it lacks a committed entry.

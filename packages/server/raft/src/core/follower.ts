@@ -61,6 +61,7 @@ export class Follower implements Role {
       other: leaderId,
     });
     node.leaderId = leaderId;
+    node.termsToSkip = 0;
     node.electionElapsed = 0;
   }
 

@@ -25,6 +25,11 @@ export interface CoreOptions {
   readonly maxInflightBytes: number;
   /** Bytes of already snapshotted log to keep in memory. */
   readonly keepBehindSnapshotBytes: number;
+  /**
+   * The terms that the first election after a restart skips, unless another node has been heard of as leader. If the
+   * disk was rolled back, the next terms may have been used, and followers would take different entries for the same.
+   */
+  readonly skippedTerms?: number | undefined;
   readonly random: Random;
 }
 
@@ -60,6 +65,8 @@ export class NodeState implements ReplicaId {
   electionElapsed = 0;
   /** The current randomized election timeout, in ticks. */
   electionTimeout = 0;
+  /** See `CoreOptions.skippedTerms`. */
+  termsToSkip: number;
   #term: number;
   #votedFor: NodeId | undefined;
   #voters: Voters;
@@ -77,6 +84,7 @@ export class NodeState implements ReplicaId {
     assert(options.electionTicks > options.heartbeatTicks, 'the election timeout must exceed the heartbeat interval');
     this.log = new RaftLog(recovered.snapshot, recovered.entries, recovered.configuration);
     this.persistence = new Persistence(this.id, this.log);
+    this.termsToSkip = this.log.lastIndex > 0 ? (options.skippedTerms ?? 0) : 0;
     this.#term = recovered.hardState.term;
     this.#votedFor = recovered.hardState.votedFor;
     this.#votersOf = this.log.configuration;

@@ -67,10 +67,11 @@ export const CARELESS_BUGS: readonly CarelessBug[] = [
   },
   {
     name: 'recovery-reuses-producer-ids',
-    description: 'a recovered quorum assigns producer ids from the start',
+    description: 'every quorum assigns producer ids from the start',
     caughtBy: ['producer-id-reuse'],
     actions: ['loseQuorum', 'strandFollowers'],
-    recoveredImage: ({ image }) => ({ ...image, nextProducerId: 0 }),
+    onReceive: ({ method, isRequest, message }) =>
+      method === 'AllocateProducerIds' && !isRequest ? { ...(message as object), firstProducerId: 0 } : message,
   },
   {
     name: 'recover-without-asking',

@@ -96,6 +96,8 @@ export interface ForgottenMetadata {
   incompleteReplicas: string[];
   /** Other brokers' replicas that were incomplete while this broker's was complete, as TOPIC_ID/PARTITION/BROKER_ID. */
   incompletePeers: string[];
+  /** The last activation that the broker's copy has in common with the controllers' metadata. */
+  sharedActivationId?: string | undefined;
 }
 
 /** The result of a registration. The broker starts out fenced. */
@@ -1008,7 +1010,7 @@ export const MetadataSeen = {
 };
 
 function createBaseForgottenMetadata(): ForgottenMetadata {
-  return { isCertain: false, incompleteReplicas: [], incompletePeers: [] };
+  return { isCertain: false, incompleteReplicas: [], incompletePeers: [], sharedActivationId: undefined };
 }
 
 export const ForgottenMetadata = {
@@ -1021,6 +1023,9 @@ export const ForgottenMetadata = {
     }
     for (const v of message.incompletePeers) {
       writer.uint32(26).string(v!);
+    }
+    if (message.sharedActivationId !== undefined) {
+      writer.uint32(34).string(message.sharedActivationId);
     }
     return writer;
   },
@@ -1053,6 +1058,13 @@ export const ForgottenMetadata = {
 
           message.incompletePeers.push(reader.string());
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.sharedActivationId = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1070,6 +1082,7 @@ export const ForgottenMetadata = {
     message.isCertain = object.isCertain ?? false;
     message.incompleteReplicas = object.incompleteReplicas?.map((e) => e) || [];
     message.incompletePeers = object.incompletePeers?.map((e) => e) || [];
+    message.sharedActivationId = object.sharedActivationId ?? undefined;
     return message;
   },
 };
