@@ -209,12 +209,11 @@ export class BatchSender implements Throttled {
   /** Returns true if the result was queued for sending. */
   #take(served: ServedPartition, credit: Credit, result: ReadResult): boolean {
     const [stored, ...others] = result.batches;
-    if (stored === undefined) {
-      // The log start has moved past the requested data. That move triggers its own notification.
+    if (stored === undefined && served.position >= (served.log?.logStartOffset ?? 0)) {
       served.state = 'waiting';
       return false;
     }
-    const first = alignBatchTo(served.position, stored);
+    const first = stored && alignBatchTo(served.position, stored);
     if (first === undefined) {
       // Retention deleted the records before the follower fetched them.
       served.ended(replicaErrors.replicaNotReady(served.partition, 'its log start offset has changed'));
