@@ -592,9 +592,8 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   async closeSegmentIfDue(input: RetentionInput): Promise<void> {
-    // `now` is 0 while the clock is suspect. Retention keeps the later times, in case it is `now` that is wrong.
-    if (input.now > 0 && !this.config.cleanupPolicy.includes('delete'))
-      this.#state.segments.correctAppendTimes(input.now);
+    // `now` is 0 while the clock is suspect.
+    if (input.now > 0) this.#state.segments.correctAppendTimes(input.now);
     const isDue = (): boolean => isDueToClose(this.#state.segments.active, this.#rollConfig, input);
     if (isDue()) await this.#maintain(async () => (isDue() ? this.#closeSegment() : undefined));
   }

@@ -1,4 +1,4 @@
-import { Segments } from './segments.js';
+import { Segments, lastWriteMs } from './segments.js';
 
 test('a segment that was appended while the clock was ahead ages from the correction', () => {
   const segment = {
@@ -11,5 +11,7 @@ test('a segment that was appended while the clock was ahead ages from the correc
   };
   const segments = new Segments([{ ...segment, firstAppendMs: 5, lastAppendMs: 86_400_000 }], 1);
   for (const now of [1000, 2000]) segments.correctAppendTimes(now);
-  expect(segments.closed).toEqual([{ ...segment, firstAppendMs: 5, lastAppendMs: 1000 }]);
+  expect(segments.closed.map((closed) => lastWriteMs(closed, 3000))).toEqual([1000]);
+  // It was the later clock that was wrong, so the stored time applies again.
+  expect(segments.closed.map((closed) => lastWriteMs(closed, 86_500_000))).toEqual([86_400_000]);
 });

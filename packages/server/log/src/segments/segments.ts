@@ -39,6 +39,11 @@ export interface SegmentSummary {
    */
   readonly firstAppendMs?: number;
   readonly lastAppendMs?: number;
+  /**
+   * When the append times were first found to be in the future. It replaces them only for as long as they are, because
+   * the wrong clock may be the present one. Not stored.
+   */
+  readonly futureSinceMs?: number | undefined;
   /** Records, not counting transaction markers. Absent in segments that an older release closed. */
   readonly recordCount?: number;
 }
@@ -47,15 +52,21 @@ export interface SegmentSummary {
  * The time from which the age of a segment's newest record counts. The broker's clock is used only if the timestamp is
  * missing or still in the future, so a clock that was once wrong does not expire records with valid timestamps.
  */
-export function lastWriteMs(segment: Pick<SegmentSummary, 'maxTimestamp' | 'lastAppendMs'>, now: number): number {
+export function lastWriteMs(
+  segment: Pick<SegmentSummary, 'maxTimestamp' | 'lastAppendMs' | 'futureSinceMs'>,
+  now: number,
+): number {
   const { maxTimestamp, lastAppendMs = now } = segment;
-  return maxTimestamp === -1 || maxTimestamp > now ? lastAppendMs : maxTimestamp;
+  return maxTimestamp === -1 || maxTimestamp > now ? appendMs(lastAppendMs, segment, now) : maxTimestamp;
 }
 
 /** The time from which segment.ms and max.compaction.lag.ms count. */
-export function firstWriteMs(segment: Pick<SegmentSummary, 'firstTimestamp' | 'firstAppendMs'>, now: number): number {
+export function firstWriteMs(
+  segment: Pick<SegmentSummary, 'firstTimestamp' | 'firstAppendMs' | 'futureSinceMs'>,
+  now: number,
+): number {
   const { firstTimestamp, firstAppendMs = now } = segment;
-  return firstTimestamp === -1 ? firstAppendMs : Math.min(firstTimestamp, firstAppendMs);
+  return Math.min(firstTimestamp === -1 ? Infinity : firstTimestamp, appendMs(firstAppendMs, segment, now));
 }
 
 /** A batch's write time: its largest timestamp or, if that may be a delayed record's deadline, its first. */
@@ -64,13 +75,17 @@ function writtenMs({ timestampType, baseTimestamp, maxTimestamp }: BatchHeader):
   return mayBeDelayed && baseTimestamp !== -1 ? baseTimestamp : maxTimestamp;
 }
 
-function withoutFutureAppends<T extends Pick<SegmentSummary, 'firstAppendMs' | 'lastAppendMs'>>(
-  times: T,
-  now: number,
-): T {
+type AppendTimes = Pick<SegmentSummary, 'firstAppendMs' | 'lastAppendMs' | 'futureSinceMs'>;
+
+function appendMs(storedMs: number, { futureSinceMs = storedMs }: AppendTimes, now: number): number {
+  return storedMs > now + MAX_CLOCK_SKEW_MS ? futureSinceMs : storedMs;
+}
+
+function withFutureSince<T extends AppendTimes>(times: T, now: number): T {
   const { firstAppendMs = now, lastAppendMs = now } = times;
-  if (Math.max(firstAppendMs, lastAppendMs) <= now + MAX_CLOCK_SKEW_MS) return times;
-  return { ...times, firstAppendMs: Math.min(firstAppendMs, now), lastAppendMs: Math.min(lastAppendMs, now) };
+  const isInFuture = Math.max(firstAppendMs, lastAppendMs) > now + MAX_CLOCK_SKEW_MS;
+  const futureSinceMs = isInFuture ? (times.futureSinceMs ?? now) : undefined;
+  return futureSinceMs === times.futureSinceMs ? times : { ...times, futureSinceMs };
 }
 
 export interface ActiveSegmentSnapshot extends SegmentSummary {
@@ -89,7 +104,7 @@ export class ActiveSegment {
   maxTimestampBatch: number;
   endOffset: number;
   recordCount = 0;
-  #appendTimes: { firstAppendMs: number; lastAppendMs: number } | undefined;
+  #appendTimes: { firstAppendMs: number; lastAppendMs: number; futureSinceMs?: number } | undefined;
 
   constructor(
     readonly baseOffset: number,
@@ -109,7 +124,8 @@ export class ActiveSegment {
 
   snapshot(): ActiveSegmentSnapshot {
     const { batches, writtenMs: latestWriteMs, timeIndex } = this;
-    return { ...this.summary(), batches, writtenMs: latestWriteMs, timeIndex: timeIndex.snapshot() };
+    const { futureSinceMs: _, ...summary } = this.summary();
+    return { ...summary, batches, writtenMs: latestWriteMs, timeIndex: timeIndex.snapshot() };
   }
 
   get isEmpty(): boolean {
@@ -118,7 +134,14 @@ export class ActiveSegment {
 
   /** `now` is left out when a summary is derived from stored batches. */
   appended(header: BatchHeader, now?: number): void {
-    if (now !== undefined) (this.#appendTimes ??= { firstAppendMs: now, lastAppendMs: now }).lastAppendMs = now;
+    if (now !== undefined) {
+      const times = (this.#appendTimes ??= { firstAppendMs: now, lastAppendMs: now });
+      times.lastAppendMs = now;
+      // This batch must not age from a time before it was written.
+      if (times.futureSinceMs !== undefined) {
+        this.#appendTimes = { firstAppendMs: appendMs(times.firstAppendMs, times, now), lastAppendMs: now };
+      }
+    }
     if (!header.isControl) this.recordCount += header.recordCount;
     this.endOffset = header.lastOffset + 1;
     this.sizeInBytes += header.sizeInBytes;
@@ -134,7 +157,7 @@ export class ActiveSegment {
   }
 
   correctAppendTimes(now: number): void {
-    this.#appendTimes &&= withoutFutureAppends(this.#appendTimes, now);
+    this.#appendTimes &&= withFutureSince(this.#appendTimes, now);
   }
 
   /** Whether a batch must go to the next segment. */
@@ -175,7 +198,7 @@ export class Segments {
   /** Segments that were appended while the clock was ahead age from `now` instead. */
   correctAppendTimes(now: number): void {
     this.active.correctAppendTimes(now);
-    for (const [index, segment] of this.#closed.entries()) this.#closed[index] = withoutFutureAppends(segment, now);
+    for (const [index, segment] of this.#closed.entries()) this.#closed[index] = withFutureSince(segment, now);
   }
 
   /** Closes the active segment and starts a new one. */
