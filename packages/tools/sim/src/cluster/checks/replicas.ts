@@ -40,8 +40,15 @@ export class ReplicaChecks {
 
   runChecks({ id, node }: CheckedBroker): void {
     for (const replica of node.driver.partitions()) {
-      if (replica.log.kind === 'online') this.#runChecks(id, replica);
+      if (replica.log.kind === 'online' || this.#hasCommittedBeforeFailing(replica)) this.#runChecks(id, replica);
     }
+  }
+
+  /** One event can complete a write and fail the next one. */
+  #hasCommittedBeforeFailing(replica: ReplicaPartition): boolean {
+    const before = this.#seen.get(replica);
+    if (replica.log.kind !== 'offline' || before?.isLeader !== true) return false;
+    return before.leaderEpoch === replica.leaderEpoch && before.highWatermark < replica.highWatermark;
   }
 
   #runChecks(brokerId: number, replica: ReplicaPartition): void {

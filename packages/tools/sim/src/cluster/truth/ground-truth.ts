@@ -173,7 +173,10 @@ export class GroundTruth {
         const leader = this.parts.leaderOf(brokerId, topicId, partition);
         const source = leader === undefined ? undefined : this.replica(leader, topicId, partition);
         replica.appendedAsFollower(before, source, (batch) => {
-          if (source?.hasEverHeld(batch) !== false) return;
+          if (source === undefined || source.hasEverHeld(batch)) return;
+          // A leader also serves the tiered segments that it has adopted without copying them.
+          const isTiered = log.config.remoteStorageEnable === true && batch.endOffset <= source.startOffset;
+          if (isTiered && this.find(topicId, partition)?.isCommitted(batch) === true) return;
           const facts = { brokerId, leader, topicId, partition, batch: batch.fingerprint };
           this.parts.fail(new Violation('replicated', 'a follower appended a batch that its leader never had', facts));
         });

@@ -73,6 +73,10 @@ export class PartitionTruth {
     return batch?.values[offset - batch.baseOffset];
   }
 
+  isCommitted({ baseOffset, fingerprint }: ShadowBatch): boolean {
+    return this.#batchAt(baseOffset)?.fingerprint === fingerprint;
+  }
+
   /** Whether the record is committed at this offset, or was until a permitted loss. */
   hasHeld(offset: number, tag: string): boolean {
     if (this.tagAt(offset) === tag) return true;
