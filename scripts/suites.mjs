@@ -24,6 +24,8 @@ export const suites = {
     sim: ['whole clusters in virtual time', [...YOUNG_HEAP, 'packages/tools/sim/dist/main.js']],
     'injected-bugs': ['the simulator detects each injected bug', [...YOUNG_HEAP, 'scripts/injected-bugs.mjs']],
     crash: ['acknowledged records survive SIGKILL', program('faults/crash/main')],
+    fuzz: ['every parser and port under generated input', program('faults/fuzz/main')],
+    'fuzz:large': ['how long the largest requests block the event loop', program('faults/fuzz/large-main')],
     recovery: ['the runbooks for lost controllers, and a careless operator', program('faults/recovery/disasters')],
     backups: ['backups and restores by a careless operator', program('faults/backups/main')],
     power: ['power cuts on real ext4 and XFS, as root', program('faults/power/main')],
