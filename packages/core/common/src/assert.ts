@@ -31,3 +31,14 @@ export function present<T>(value: T | undefined | null, what: string, facts?: Fa
 export function unreachable(value: never): never {
   throw new InvariantError('unreachable', { value: String(value) });
 }
+
+/** Runs `work` without capturing stack traces, which are most of the cost of an error. */
+export function withoutStackTraces<Result>(work: () => Result): Result {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  try {
+    return work();
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit;
+  }
+}

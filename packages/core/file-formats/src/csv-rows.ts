@@ -2,6 +2,7 @@
  * Turns lines into rows of cells with csv-parse. Keeps track of the lines that each row covers, and resumes at the next
  * line after a malformed row.
  */
+import { withoutStackTraces } from '@barnabas/common';
 import { CsvError, parse } from 'csv-parse/sync';
 import type { Options } from 'csv-parse/sync';
 import type { Quoting } from './types.js';
@@ -41,7 +42,10 @@ export function splitRows(
   let window = lines.length;
   for (let next = 0; next < lines.length; ) {
     const to = Math.min(lines.length, next + window);
-    const { records, error } = parseUntilError(`${lines.slice(next, to).join('\n')}\n`, options);
+    // csv-parse creates an error for each row whose length differs from that of the first, even if it accepts the row.
+    const { records, error } = withoutStackTraces(() =>
+      parseUntilError(`${lines.slice(next, to).join('\n')}\n`, options),
+    );
     const isMultiline = error !== undefined || records.length !== to - next;
     for (const cells of records) {
       const last = isMultiline ? next + lineBreaksIn(cells) : next;

@@ -5,6 +5,7 @@
  * Invariant violations use InvariantError from @barnabas/common instead. Those never reach a client, and no handler
  * converts them to a response.
  */
+import { withoutStackTraces } from '@barnabas/common';
 import type { Facts } from '@barnabas/common';
 import { ERRORS } from './error-table.js';
 import type { ClientAction, ErrorName, GrpcStatusName } from './error-table.js';
@@ -43,13 +44,7 @@ export class BarnabasError extends Error {
  * server that loses leadership of thousands of partitions creates that many errors in one event loop iteration.
  */
 export function refusal(errorName: ErrorName, message: string, facts?: Facts): BarnabasError {
-  const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = 0;
-  try {
-    return new BarnabasError(errorName, message, facts);
-  } finally {
-    Error.stackTraceLimit = stackTraceLimit;
-  }
+  return withoutStackTraces(() => new BarnabasError(errorName, message, facts));
 }
 
 /** Creates the error for a request that names a nonexistent partition of a topic. */
@@ -57,7 +52,7 @@ export function noSuchPartition(
   { topic, partition }: { topic: string; partition: number },
   count: number,
 ): BarnabasError {
-  return new BarnabasError(
+  return refusal(
     'UNKNOWN_TOPIC_OR_PARTITION',
     `Topic ${topic} has no partition ${partition} (its partition count is ${count})`,
     { topic, partition, count },

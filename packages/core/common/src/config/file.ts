@@ -3,6 +3,7 @@
  * the same rules as environment variables, and values such as 007 or 1.10 are preserved.
  */
 import type * as Yaml from 'yaml';
+import { withoutStackTraces } from '../assert.js';
 import { TextFileError, readTextFile } from '../text/text-file.js';
 import { ConfigError } from './error.js';
 import { flattenKeys } from './layers.js';
@@ -47,9 +48,16 @@ export function propertiesLayer(text: string, name: string): ConfigLayer {
 export function parseYaml(text: string, name: string): ConfigLayer {
   const excess = yamlLimitProblem(text);
   if (excess !== undefined) throw fileError(name, excess);
-  const document = yaml().parseDocument(text, { schema: 'failsafe', prettyErrors: true });
+  const lineCounter = new (yaml().LineCounter)();
+  // `prettyErrors` would copy the line of each error, which is quadratic for a long line.
+  const document = withoutStackTraces(() =>
+    yaml().parseDocument(text, { schema: 'failsafe', prettyErrors: false, lineCounter }),
+  );
   const [problem] = document.errors;
-  if (problem !== undefined) throw fileError(name, `is not valid YAML: ${problem.message.split('\n')[0] ?? ''}`);
+  if (problem !== undefined) {
+    const { line, col } = lineCounter.linePos(problem.pos[0]);
+    throw fileError(name, `is not valid YAML: ${problem.message.split('\n')[0] ?? ''} at line ${line}, column ${col}`);
+  }
   const where = `file ${name}`;
   let tree: unknown;
   try {

@@ -104,7 +104,7 @@ function check(reader: protobuf.Reader, end: number, shape: Shape, depth: number
       throw new RangeError(`field ${field.name} has wire type ${wireType} instead of ${field.wireType}`);
     }
     if (wireType !== LENGTH_DELIMITED) {
-      reader.skipType(wireType);
+      skipScalar(reader, field);
       continue;
     }
     const last = reader.uint32() + reader.pos;
@@ -114,10 +114,21 @@ function check(reader: protobuf.Reader, end: number, shape: Shape, depth: number
     else {
       while (reader.pos < last) {
         budget.charge('values', 1);
-        reader.skipType(field.wireType);
+        skipScalar(reader, field);
       }
     }
     if (reader.pos !== last) throw new RangeError(`field ${field.name} does not match its declared length`);
   }
   if (reader.pos !== end) throw new RangeError('a field is longer than its message');
+}
+
+function skipScalar(reader: protobuf.Reader, { name, type, wireType }: Field): void {
+  const start = reader.pos;
+  reader.skipType(wireType);
+  if (wireType !== 0) return;
+  // A 32-bit reader takes ten bytes if there are more than five, and would continue in the middle of another field.
+  const length = reader.pos - start;
+  if (length > 10 || (length > 5 && length < 10 && type !== 'int64' && type !== 'uint64')) {
+    throw new RangeError(`field ${name} is out of range`);
+  }
 }

@@ -27,7 +27,7 @@ const QUOTED_VALUE = new RegExp(String.raw`^(?:${DOUBLE_QUOTED}|'(?:[^']|'')*'|[
 const QUOTED_PART = new RegExp(String.raw`(?<![\p{L}\p{N}])(?:${DOUBLE_QUOTED}|'(?:[^']|'')*')`, 'suy');
 const CONNECTIVE = /(?<=[\s)'"])(?:and|or)(?=[\s(]|$)/iy;
 /** An unquoted value that is more likely a mistyped second condition, or that has an unclosed quote. */
-const NOT_A_VALUE = /^['"`!]|\s.*[=<>~]|&&|\|\||^(?:any|all|some)\s*\(|^case\s/is;
+const NOT_A_VALUE = /^['"`!]|^\S*\s.*[=<>~]|&&|\|\||^(?:any|all|some)\s*\(|^case\s/is;
 const GROUPED_NUMBER = /^-?\d{1,3}(?:[, ]\d{3})+(?:\.\d+)?$/;
 /** Such as 12,5 or $100 or 10k, which would be compared as text. */
 const ALMOST_NUMBER = /^(?:-?[\d.]+,\d+|[$€£]\s*[\d.,]+|-?[\d.,]+\s*[\p{L}%$€£]+)$/u;

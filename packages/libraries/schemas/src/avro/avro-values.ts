@@ -14,6 +14,7 @@ import {
 } from '../codec/value-codec.js';
 import type { FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
+import { decodeAvro } from './avro-counts.js';
 import { parseAvro } from './avro-model.js';
 import type { AvroType } from './avro-model.js';
 import { exactLongs } from './exact-longs.js';
@@ -35,7 +36,7 @@ export function avroCodec(source: SchemaSource): ValueCodec {
   const own = make(text);
   return {
     encode: (value) => own.toBuffer(toAvro(type, value, '')),
-    decode: (bytes, { hasDates = false } = {}) => fromAvro(type, own.fromBuffer(bytes), hasDates),
+    decode: (bytes, { hasDates = false } = {}) => fromAvro(type, decodeAvro(own, bytes), hasDates),
     fields: () =>
       new Map(type.kind === 'record' ? type.fields.map((field) => [field.name, fieldTypeOf(field.type)]) : []),
   };

@@ -3,6 +3,7 @@
  * may also contain documents of other API groups. These are counted and skipped, except that Secrets supply passwords.
  * A Kafka Connect connector file is also accepted as a declaration of that connector.
  */
+import { withoutStackTraces } from '@barnabas/common';
 import { looksLikeProperties, parseProperties, yamlLimitProblem } from '@barnabas/common/config';
 import { decodeText } from '@barnabas/common/text';
 import { LineCounter, isMap, isNode, isScalar, isSeq, parseAllDocuments } from 'yaml';
@@ -69,7 +70,8 @@ class Reader implements ReadDocuments {
       return;
     }
     const lines = new LineCounter();
-    const documents = parseAllDocuments(text, { lineCounter: lines });
+    // `prettyErrors` would copy the line of each error, which is quadratic for a long line.
+    const documents = withoutStackTraces(() => parseAllDocuments(text, { lineCounter: lines, prettyErrors: false }));
     // An empty stream is an array with an extra property.
     for (const document of Array.isArray(documents) ? documents : []) this.#document(file, document, lines);
   }
@@ -78,8 +80,9 @@ class Reader implements ReadDocuments {
     const [error] = document.errors;
     if (error !== undefined) {
       const [problem = ''] = error.message.split('\n');
-      const where = `${file}:${lines.linePos(error.pos[0]).line}`;
-      this.problems.push({ where, object: undefined, text: `invalid YAML: ${problem.replace(/:$/, '')}` });
+      const { line, col } = lines.linePos(error.pos[0]);
+      const where = `${file}:${line}`;
+      this.problems.push({ where, object: undefined, text: `invalid YAML: ${problem} at line ${line}, column ${col}` });
       return;
     }
     const whereOf = (path: Path) => `${file}:${lineOf(document, path, lines)}`;

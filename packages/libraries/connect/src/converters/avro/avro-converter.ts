@@ -4,6 +4,7 @@
  */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { Type } from 'avsc';
+import { decodeAvro } from '@barnabas/schemas/avro-counts';
 import { exactLongs } from '@barnabas/schemas/exact-longs';
 import type { ConnectorConfig, Schema } from '../../api.js';
 import { ConfigReader } from '../../config/keys.js';
@@ -98,5 +99,5 @@ function encode(form: Form | undefined, value: unknown): Buffer {
 
 function decode(form: Form | undefined, bytes: Buffer): SchemaAndValue {
   if (form === undefined) throw new Error('No Avro schema is available for the record');
-  return { schema: form.codec.schema, value: form.codec.read(form.type.fromBuffer(bytes)) };
+  return { schema: form.codec.schema, value: form.codec.read(decodeAvro(form.type, bytes)) };
 }

@@ -51,6 +51,8 @@ export class MysqlGtids implements Gtids {
     for (const part of listOf(text)) {
       const [server = '', ...ranges] = part.split(':');
       for (const range of ranges) {
+        if (!/^\s*\d+(?:-\d+)?\s*$/.test(range))
+          throw new Error(`Invalid GTID set: "${range.slice(0, 50)}" is not a number or a range such as 1-5`);
         const [first = '0', last = first] = range.split('-');
         this.#add(server.toLowerCase(), [BigInt(first), BigInt(last)]);
       }
