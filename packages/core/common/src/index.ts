@@ -16,6 +16,7 @@ export type * from './port-probe.js';
 export * from './purgatory.js';
 export * from './random.js';
 export * from './time.js';
+export * from './time-slicer.js';
 export * from './tracing.js';
 export * from './message-batcher.js';
 
@@ -24,3 +25,4 @@ export { assert, InvariantError, present } from './assert.js';
 export { firstNotBefore } from './binary-search.js';
 export { deferred } from './deferred.js';
 export { atEndOfTurn } from './time.js';
+export { runSliced } from './time-slicer.js';

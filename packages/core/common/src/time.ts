@@ -1,4 +1,5 @@
 /** The time interface. Production code uses the system clock, while tests and the simulator use a virtual one. */
+import type { TimeSlicer } from './time-slicer.js';
 
 export interface Clock {
   /** Milliseconds since the Unix epoch, which may jump. For timestamps that are displayed or stored in records. */
@@ -24,6 +25,8 @@ export interface Timers {
   after(delayMs: number, callback: () => void): Timer;
   /** Runs `callback` after the I/O events that are ready now. Use it through `atEndOfTurn`. */
   afterIo?(callback: () => void): void;
+  /** Spreads long work over turns of the event loop. Use it through `runSliced`. */
+  readonly slicer?: TimeSlicer;
 }
 
 /**

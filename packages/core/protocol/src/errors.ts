@@ -14,6 +14,16 @@ const NAMES_BY_CODE: ReadonlyMap<number, ErrorName> = new Map(
   (Object.keys(ERRORS) as ErrorName[]).map((name) => [ERRORS[name].code, name]),
 );
 
+const MAX_TRACES_PER_SECOND = 500;
+const traces = { second: 0, count: 0 };
+
+/** A request can cause an error for each of its entries, and capturing the stack is most of an error's cost. */
+function mayCaptureStack(): boolean {
+  const second = Math.floor(Date.now() / 1000);
+  if (second !== traces.second) Object.assign(traces, { second, count: 0 });
+  return ++traces.count <= MAX_TRACES_PER_SECOND;
+}
+
 /** An error with a name from the error table. `message` describes the problem and the remedy. */
 export class BarnabasError extends Error {
   override readonly name = 'BarnabasError';
@@ -28,7 +38,12 @@ export class BarnabasError extends Error {
   readonly facts: Facts | undefined;
 
   constructor(errorName: ErrorName, message: string, facts?: Facts, options?: { readonly cause?: unknown }) {
+    const { stackTraceLimit } = Error;
+    const skipsStack = stackTraceLimit > 0 && !mayCaptureStack();
+    // `Reflect.set` does not throw in an application that has frozen the built-in objects.
+    if (skipsStack) Reflect.set(Error, 'stackTraceLimit', 0);
     super(message, options);
+    if (skipsStack) Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
     const entry = ERRORS[errorName];
     this.errorName = errorName;
     this.code = entry.code;
@@ -52,7 +67,7 @@ export function noSuchPartition(
   { topic, partition }: { topic: string; partition: number },
   count: number,
 ): BarnabasError {
-  return refusal(
+  return new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
     `Topic ${topic} has no partition ${partition} (its partition count is ${count})`,
     { topic, partition, count },

@@ -7,12 +7,13 @@
  * leader-lookup.ts, POLICY_VIOLATION (the tenant is over its storage limit) and INVALID_RECORD (schema-validation.ts). For
  * individual records, MESSAGE_TOO_LARGE and INVALID_TIMESTAMP reject the whole entry.
  */
-import type { Clock } from '@barnabas/common';
-import { toBatchRecord } from '@barnabas/api/log';
+import { runToEnd } from '@barnabas/common';
+import type { Clock, Steps } from '@barnabas/common';
+import { endOfStep, toBatchRecord } from '@barnabas/api/log';
 import type { Receipt, WritePort, Writer, WriteTerms } from '@barnabas/api/log';
 import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import type { TopicConfig } from '@barnabas/metadata';
-import { BarnabasError, BatchBuilder, v1 } from '@barnabas/protocol';
+import { BarnabasError, BatchBudget, BatchBuilder, v1 } from '@barnabas/protocol';
 import type { CompressionType } from '@barnabas/protocol';
 import { replicaErrors } from '../core/index.js';
 import type { Acks, ProduceInput } from '../core/index.js';
@@ -22,6 +23,7 @@ import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import type { ProduceToken, ReplicaPartition } from '../runtime/replica-partition.js';
 import type { TenantMeter } from '../runtime/tenant-meter.js';
 import type { TopicConfigs } from '../runtime/topic-configs.js';
+import { SchemaIds } from './schema-validation.js';
 import type { SchemaGate } from './schema-validation.js';
 import type { TransactionGate } from '../transaction/transaction-verifier.js';
 
@@ -53,8 +55,37 @@ export class ReplicaWriter implements WritePort, Writer {
   appendRecords(entry: v1.ProduceEntry, records: readonly v1.Record[], terms: WriteTerms, receipt: Receipt): void {
     const { configs, clock } = this.parts;
     const leader = this.#leader(entry);
-    const batches = batchRecords(records, configs.topicConfig(entry.topic), clock.now());
+    const batches = runToEnd(batchRecords(records, configs.topicConfig(entry.topic), clock.now()));
     this.#append(leader, batches, true, terms, receipt);
+  }
+
+  appendInSteps(
+    entry: v1.ProduceEntry,
+    data: Buffer | readonly v1.Record[],
+    terms: WriteTerms,
+    receipt: Receipt,
+  ): Steps | undefined {
+    const isShort = Buffer.isBuffer(data) ? BatchBudget.isTrivial(data) : endOfStep(data, 0) === data.length;
+    return isShort ? undefined : this.#checkAndAppend(entry, data, terms, receipt);
+  }
+
+  *#checkAndAppend(
+    entry: v1.ProduceEntry,
+    data: Buffer | readonly v1.Record[],
+    terms: WriteTerms,
+    receipt: Receipt,
+  ): Steps {
+    const { configs, clock, schemas } = this.parts;
+    const leader = this.#leader(entry);
+    const batches = Buffer.isBuffer(data)
+      ? data
+      : yield* batchRecords(data, configs.topicConfig(entry.topic), clock.now());
+    const ids = schemas !== undefined && wantsSchemas(leader) ? new SchemaIds(leader) : undefined;
+    // Without schemas, the log reports an error in the records, after those in the batch's size and CRC.
+    if (ids !== undefined) yield* ids.collect(batches, terms.budget);
+    else if (terms.budget !== undefined) yield* terms.budget.checkInSteps(batches);
+    // The leadership may have changed in the meantime.
+    this.#append(this.#leader(entry), batches, terms.isHandedOver || batches !== data, terms, receipt, ids);
   }
 
   #append(
@@ -63,6 +94,7 @@ export class ReplicaWriter implements WritePort, Writer {
     ownsBuffer: boolean,
     { acks, deadlineMs, transactionalId, registersPartitions, condition, budget }: WriteTerms,
     token: Receipt,
+    ids?: SchemaIds,
   ): void {
     const { metrics, tenants, schemas } = this.parts;
     metrics.produceEntry(leader.topic);
@@ -77,10 +109,8 @@ export class ReplicaWriter implements WritePort, Writer {
       condition: condition && { endOffset: condition.expectedEndOffset, keys: condition.keys },
     };
     if (schemas !== undefined && wantsSchemas(leader)) {
-      // The gate decodes the batches first, so it charges the request's budget instead of the log.
-      const produce = (): void =>
-        this.#produce(leader, { ...input, budget: undefined }, transactionalId, registersPartitions);
-      schemas.pass(leader, batches, produce, (error) => token.answer({ kind: 'refused', error }), budget);
+      const produce = (): void => this.#produce(leader, input, transactionalId, registersPartitions);
+      schemas.pass(leader, batches, produce, (error) => token.answer({ kind: 'refused', error }), budget, ids);
     } else this.#produce(leader, input, transactionalId, registersPartitions);
   }
 
@@ -127,11 +157,15 @@ function acksOf(acks: v1.Acks): Acks {
 }
 
 /** Builds one or more concatenated batches, none larger than max.message.bytes. */
-function batchRecords(records: readonly v1.Record[], config: TopicConfig, now: number): Buffer {
+function* batchRecords(records: readonly v1.Record[], config: TopicConfig, now: number): Steps<Buffer> {
   const batches: Buffer[] = [];
   let builder = newBuilder(config);
-  for (const record of records) {
-    const input = toBatchRecord(record, now);
+  for (let index = 0, end = endOfStep(records, 0); index < records.length; index++) {
+    if (index === end) {
+      yield;
+      end = endOfStep(records, index);
+    }
+    const input = toBatchRecord(records[index] as v1.Record, now);
     if (builder.tryAppend(input)) continue;
     batches.push(builder.build());
     builder = newBuilder(config);

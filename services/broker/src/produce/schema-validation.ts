@@ -4,8 +4,9 @@
  *
  * Invariant: entries for one partition are appended in arrival order.
  */
-import { InvariantError } from '@barnabas/common';
-import { BarnabasError, BatchBudget, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
+import { InvariantError, runToEnd } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
+import { BarnabasError, BatchBudget, toBarnabasError } from '@barnabas/protocol';
 import { headerOf } from '@barnabas/schemas/registry';
 import type { SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ReplicaPartition } from '../runtime/replica-partition.js';
@@ -18,21 +19,49 @@ export interface SchemaGateParts {
   readonly onFault: (error: InvariantError) => void;
 }
 
+/** The schema ids in the keys and values of one entry. */
+export class SchemaIds {
+  readonly rules: readonly { part: 'key' | 'value'; validation: Validation; ids: Set<number> }[];
+  readonly #topic: string;
+
+  constructor({ topic, config }: ReplicaPartition) {
+    this.#topic = topic;
+    this.rules = (['key', 'value'] as const)
+      .map((part) => ({ part, validation: config[`${part}.schema.validation`] ?? 'none', ids: new Set<number>() }))
+      .filter(({ validation }) => validation !== 'none');
+  }
+
+  /** Throws if a record is not valid or has no id. The budget keeps the result of the check for the log. */
+  *collect(batches: Buffer, budget = new BatchBudget()): Steps<this> {
+    const error = yield* budget.checkInSteps(batches, (span, { header, content }) => {
+      if (header.isControl) return;
+      for (const { part, ids } of this.rules) {
+        const at = part === 'key' ? span.keyAt : span.valueAt;
+        const length = part === 'key' ? span.keyLength : span.valueLength;
+        if (length !== -1) ids.add(idOf(content.subarray(at, at + length), part, this.#topic));
+      }
+    });
+    if (error !== undefined) throw error;
+    return this;
+  }
+}
+
 export class SchemaGate {
   /** The last entry being validated for each partition. */
   readonly #turns = new Map<ReplicaPartition, Promise<void>>();
 
   constructor(private readonly parts: SchemaGateParts) {}
 
-  /** Calls `append` if all schema ids are valid, and `reject` otherwise. */
+  /** Calls `append` if all schema ids are valid, and `reject` otherwise. Collects the ids unless they are given. */
   pass(
     partition: ReplicaPartition,
     batches: Buffer,
     append: () => void,
     reject: (error: BarnabasError) => void,
-    budget: BatchBudget = new BatchBudget(),
+    budget?: BatchBudget,
+    collected?: SchemaIds,
   ): void {
-    const checked = this.#check(partition, batches, budget);
+    const checked = this.#check(partition, batches, budget, collected);
     const turn: Promise<void> = Promise.allSettled([checked, this.#turns.get(partition)])
       .then(() => checked)
       .then(append)
@@ -46,26 +75,14 @@ export class SchemaGate {
     this.#turns.set(partition, turn);
   }
 
-  async #check({ topic, config }: ReplicaPartition, batches: Buffer, budget: BatchBudget): Promise<void> {
-    const [keys, values] = [new Set<number>(), new Set<number>()];
-    const rules = [
-      { part: 'key', validation: config['key.schema.validation'] ?? 'none', ids: keys },
-      { part: 'value', validation: config['value.schema.validation'] ?? 'none', ids: values },
-    ] as const;
-    for (let at = 0; at < batches.length; ) {
-      const header = readBatchHeader(batches, at);
-      const reader = budget.open(batches, at, header);
-      while (reader.remaining > 0) {
-        const record = reader.read();
-        if (!header.isControl) {
-          for (const { part, validation, ids } of rules) {
-            const bytes = record[part];
-            if (validation !== 'none' && bytes !== null) ids.add(idOf(bytes, part, topic));
-          }
-        }
-      }
-      at += header.sizeInBytes;
-    }
+  async #check(
+    partition: ReplicaPartition,
+    batches: Buffer,
+    budget?: BatchBudget,
+    collected?: SchemaIds,
+  ): Promise<void> {
+    const { topic } = partition;
+    const { rules } = collected ?? runToEnd(new SchemaIds(partition).collect(batches, budget));
     for (const { part, validation, ids } of rules) {
       for (const id of ids) await this.#requireKnownSchema(id, validation, part, topic);
     }

@@ -9,8 +9,9 @@
  */
 import { LingerQueue } from '@barnabas/client/internals';
 import type { BatchForwarder, ClusterRouter, TopicMetadata } from '@barnabas/client/internals';
-import { InvariantError } from '@barnabas/common';
-import { toBatchRecord } from '@barnabas/api/log';
+import { InvariantError, runSliced } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
+import { endOfStep, toBatchRecord } from '@barnabas/api/log';
 import type { Receipt, WriteTerms } from '@barnabas/api/log';
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -48,6 +49,7 @@ export class RecordQueues {
   readonly #sticky: StickyTopics;
   readonly #buffers = new BatchBuffers();
   readonly #pools = new Map<v1.Acks, QueuePool>();
+  #closedWith: BarnabasError | undefined;
 
   constructor(parts: RecordQueuesParts) {
     this.#parts = parts;
@@ -56,33 +58,49 @@ export class RecordQueues {
   }
 
   /**
-   * Queues all records immediately. Responds when every record has an outcome, or when the client's timeout expires.
+   * Queues the records in order. Responds when every record has an outcome, or when the client's timeout expires.
    */
-  append(caller: Caller, { topic, partition, records }: RecordsToAppend, terms: WriteTerms, receipt: Receipt): void {
-    const { router, configOf, messageMaxBytes } = this.#parts;
-    const { clock, timers } = router.environment;
-    const now = clock.now();
+  append(caller: Caller, entry: RecordsToAppend, terms: WriteTerms, receipt: Receipt): void {
+    const { partition, records } = entry;
+    const { clock, timers } = this.#parts.router.environment;
     const timeoutMs = terms.deadlineMs - clock.monotonic();
     const outcomes = new RecordOutcomes(records.length, partition ?? -1, receipt, timers, timeoutMs, terms.traceparent);
+    // Only an invariant violation rejects, and it must end the process.
+    void runSliced(timers, this.#queue(caller, entry, terms.acks, outcomes), caller);
+  }
+
+  *#queue(
+    caller: Caller,
+    { topic, partition, records }: RecordsToAppend,
+    acks: v1.Acks,
+    outcomes: RecordOutcomes,
+  ): Steps {
+    const { router, configOf, messageMaxBytes } = this.#parts;
+    const now = router.environment.clock.now();
     const rules = recordRules(topic.name, configOf(topic.name), messageMaxBytes);
-    const queues = this.#pool(terms.acks).of(caller);
-    queues.keepWhile(() => {
-      records.forEach((source, index) => {
-        const record = toBatchRecord(source, now);
-        try {
-          const rejection = rules.refusal(record, now);
-          if (rejection === undefined) queues.append(topic, partition, record, rules, outcomes, index);
-          else outcomes.failed(index, rejection);
-        } catch (error) {
-          if (error instanceof InvariantError) throw error;
-          outcomes.failed(index, toBarnabasError(error));
+    for (let start = 0, end = 0; start < records.length; start = end) {
+      if (start > 0) yield;
+      end = endOfStep(records, start);
+      const queues = this.#pool(acks).of(caller);
+      queues.keepWhile(() => {
+        for (let index = start; index < end; index++) {
+          try {
+            const record = toBatchRecord(records[index] as v1.Record, now);
+            const rejection = this.#closedWith ?? rules.refusal(record, now);
+            if (rejection === undefined) queues.append(topic, partition, record, rules, outcomes, index);
+            else outcomes.failed(index, rejection);
+          } catch (error) {
+            if (error instanceof InvariantError) throw error;
+            outcomes.failed(index, toBarnabasError(error));
+          }
         }
       });
-    });
+    }
   }
 
   /** Fails all unacknowledged batches. */
   close(error: BarnabasError): void {
+    this.#closedWith = error;
     for (const pool of this.#pools.values()) for (const queues of pool.inUse()) queues.abort(error);
   }
 

@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Random } from '../random.js';
 import type { Clock, Timer, Timers } from '../time.js';
+import { TimeSlicer } from '../time-slicer.js';
 
 export { usableProcessors } from './processors.js';
 export { cgroupsOf } from './cgroups.js';
@@ -23,6 +24,10 @@ export const systemTimers: Timers = {
     return { cancel: () => clearTimeout(handle) };
   },
   afterIo: (callback) => void setImmediate(callback),
+  slicer: new TimeSlicer(
+    () => performance.now(),
+    (callback) => void setImmediate(callback),
+  ),
 };
 
 export const systemRandom: Random = {

@@ -5,9 +5,15 @@
  * A gateway sends the batches of many clients in one request. An entry therefore fails permanently only if it exceeds a
  * limit by itself. If earlier entries have used up the budget, the error is retriable.
  */
+import { KEEP_TURN } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import { DEFAULT_MAX_DECOMPRESSED_BYTES } from '../compression/index.js';
 import { BarnabasError } from '../errors.js';
 import { REQUEST_LIMITS, tooManyElements } from '../request-limits.js';
+import { CHECKED_HEADERS, checkNextRecords, checkRecords, NO_RECORDS } from './check-records.js';
+import type { RecordsSummary, RecordVisitor } from './check-records.js';
+import { readBatchHeader } from './header.js';
+import * as layout from './layout.js';
 import { RecordReader } from './records.js';
 import type { BatchHeader } from './types.js';
 
@@ -15,6 +21,11 @@ import type { BatchHeader } from './types.js';
 const MIN_CHARGED_BYTES = 8 * 1024;
 /** The highest ratio of any codec: a zstd block of 4 bytes can repeat one byte for 128 KiB. */
 const MAX_COMPRESSION_RATIO = 32 * 1024;
+/** A request is checked without yielding up to this many records and decompressed bytes. */
+const SHORT = { records: 50_000, bytes: 4 * 1024 * 1024 };
+/** Opening a batch takes as long as checking about this many records. */
+const RECORDS_PER_BATCH = 20;
+const STEP_BYTES = 128 * 1024;
 
 /** Counts the contents of the batches of one produce request against `REQUEST_LIMITS`. */
 export class BatchBudget {
@@ -22,39 +33,112 @@ export class BatchBudget {
   #elements = 0;
   #bytesBeforeEntry = 0;
   #elementsBeforeEntry = 0;
-  #batchElements = 0;
-  #isCompressed = false;
-  readonly #options = { onHeaders: (count: number): void => this.#chargeElements(count) };
+  #shortRecords = 0;
+  /** The outcomes of `checkInSteps`, by entry and position. */
+  #checked: WeakMap<Buffer, Map<number, RecordsSummary | BarnabasError>> | undefined;
+
+  /** Whether the entry is one small uncompressed batch, for which `checkInSteps` is not worth its cost. */
+  static isTrivial(batches: Buffer): boolean {
+    if (batches.length < layout.RECORDS_AT) return true;
+    return (
+      batches.length <= STEP_BYTES &&
+      batches.readInt32BE(layout.BATCH_LENGTH_AT) + layout.LENGTH_OVERHEAD_BYTES === batches.length &&
+      (batches.readUInt16BE(layout.ATTRIBUTES_AT) & layout.COMPRESSION_MASK) === 0
+    );
+  }
+
+  /** Like `checkRecords`, within the limits. Returns or throws the outcome of `checkInSteps`, if there is one. */
+  check(batches: Buffer, at: number, header: BatchHeader): RecordsSummary {
+    const outcome = this.#checked?.get(batches)?.get(at);
+    if (outcome instanceof BarnabasError) throw outcome;
+    return outcome ?? checkRecords(batches, at, () => this.open(batches, at, header));
+  }
 
   /**
-   * Opens the batch at position `at` of an entry. Read an entry's batches in order, before those of another entry.
-   * This method and the reader throw MESSAGE_TOO_LARGE or THROTTLING_QUOTA_EXCEEDED at a limit.
+   * Does the work of `check` for an entry in advance, because an append cannot yield. Stops at the first error, and
+   * returns it. `visit` may see a record twice.
    */
-  open(batches: Buffer, at: number, { compression, recordCount, sizeInBytes }: BatchHeader): RecordReader {
+  *checkInSteps(batches: Buffer, visit?: RecordVisitor): Steps<BarnabasError | undefined> {
+    const outcomes = new Map<number, RecordsSummary | BarnabasError>();
+    let failure: BarnabasError | undefined;
+    let at = 0;
+    try {
+      while (at < batches.length) {
+        const header = readBatchHeader(batches, at);
+        outcomes.set(
+          at,
+          this.#checkIfShort(batches, at, header, visit) ?? (yield* this.#checkLong(batches, at, header, visit)),
+        );
+        at += header.sizeInBytes;
+      }
+    } catch (error) {
+      if (!(error instanceof BarnabasError)) throw error;
+      failure = error;
+      outcomes.set(at, error);
+    }
+    (this.#checked ??= new WeakMap()).set(batches, outcomes);
+    return failure;
+  }
+
+  /** Returns undefined, and charges nothing, if the batch is too large to check at once or is not valid. */
+  #checkIfShort(batches: Buffer, at: number, header: BatchHeader, visit?: RecordVisitor): RecordsSummary | undefined {
+    const [bytes, elements] = [this.#bytes, this.#elements];
+    this.#shortRecords += header.recordCount + RECORDS_PER_BATCH;
+    if (this.#shortRecords > SHORT.records || bytes + batches.length > SHORT.bytes) return undefined;
+    try {
+      return checkNextRecords(() => this.open(batches, at, header, SHORT.bytes), NO_RECORDS, Infinity, visit);
+    } catch (error) {
+      if (!(error instanceof BarnabasError)) throw error;
+      [this.#bytes, this.#elements, this.#shortRecords] = [bytes, elements, Infinity];
+      return undefined;
+    }
+  }
+
+  *#checkLong(batches: Buffer, at: number, header: BatchHeader, visit?: RecordVisitor): Steps<RecordsSummary> {
+    // Only the request whose turn it is holds a large decompressed batch (SLI3).
+    yield;
+    let reader: RecordReader | undefined;
+    const open = (): RecordReader => (reader ??= this.open(batches, at, header));
+    for (let summary = NO_RECORDS; ; yield KEEP_TURN) {
+      summary = checkNextRecords(open, summary, STEP_BYTES, visit);
+      if (open().remaining === 0) return summary;
+    }
+  }
+
+  /**
+   * Opens the batch at position `at` of an entry, for a check: the reader omits most headers. Read an entry's batches in
+   * order. This method and the reader throw MESSAGE_TOO_LARGE or THROTTLING_QUOTA_EXCEEDED at a limit.
+   */
+  open(
+    batches: Buffer,
+    at: number,
+    { compression, recordCount, sizeInBytes }: BatchHeader,
+    maxDecompressedBytes = DEFAULT_MAX_DECOMPRESSED_BYTES,
+  ): RecordReader {
     if (at === 0) {
       this.#bytesBeforeEntry = this.#bytes;
       this.#elementsBeforeEntry = this.#elements;
     }
-    this.#isCompressed = compression !== 'none';
-    if (this.#isCompressed && isExhausted(this.#bytes, this.#elements)) throw this.#exhaustedError();
-    this.#batchElements = 0;
-    this.#chargeElements(recordCount);
-    if (!this.#isCompressed) return new RecordReader(batches, at, this.#options);
+    const isCompressed = compression !== 'none';
+    if (isCompressed && isExhausted(this.#bytes, this.#elements)) throw this.#exhaustedError();
+    let batchElements = 0;
+    const charge = (count: number): void => {
+      batchElements += count;
+      if (batchElements > REQUEST_LIMITS.elements) throw tooManyElements();
+      if (isCompressed) this.#elements += count;
+    };
+    charge(recordCount);
+    const options = { onHeaders: charge, headerNames: CHECKED_HEADERS, maxDecompressedBytes };
+    if (!isCompressed) return new RecordReader(batches, at, options);
     // A decompression that fails may have done this much work.
-    let bytes = Math.min(DEFAULT_MAX_DECOMPRESSED_BYTES, sizeInBytes * MAX_COMPRESSION_RATIO);
+    let bytes = Math.min(maxDecompressedBytes, sizeInBytes * MAX_COMPRESSION_RATIO);
     try {
-      const reader = new RecordReader(batches, at, this.#options);
+      const reader = new RecordReader(batches, at, options);
       bytes = Math.max(MIN_CHARGED_BYTES, reader.content.length);
       return reader;
     } finally {
       this.#bytes += bytes;
     }
-  }
-
-  #chargeElements(count: number): void {
-    this.#batchElements += count;
-    if (this.#batchElements > REQUEST_LIMITS.elements) throw tooManyElements();
-    if (this.#isCompressed) this.#elements += count;
   }
 
   #exhaustedError(): BarnabasError {

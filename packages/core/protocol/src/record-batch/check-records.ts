@@ -6,7 +6,7 @@
 import { BarnabasError } from '../errors.js';
 import { RecordReader } from './records.js';
 import type { RecordSpan } from './records.js';
-import { keptUntilMs } from './delayed-records.js';
+import { DELIVER_AT_HEADER, keptUntilMs } from './delayed-records.js';
 
 export interface RecordsSummary {
   /** The earliest and the latest record timestamp. Both are -1 if no record has one. */
@@ -17,6 +17,13 @@ export interface RecordsSummary {
   readonly hasNullKey: boolean;
 }
 
+/** The only headers that the check needs. */
+export const CHECKED_HEADERS: readonly Buffer[] = [Buffer.from(DELIVER_AT_HEADER)];
+export const NO_RECORDS: RecordsSummary = { earliestMs: -1, latestMs: -1, maxTimestamp: -1, hasNullKey: false };
+
+/** Sees each record, as positions in `reader.content`. It may throw to reject the batch. */
+export type RecordVisitor = (span: RecordSpan, reader: RecordReader) => void;
+
 const span: RecordSpan = { offset: 0, timestamp: 0, keyAt: 0, keyLength: 0, valueAt: 0, valueLength: 0, headers: [] };
 
 /**
@@ -25,21 +32,34 @@ const span: RecordSpan = { offset: 0, timestamp: 0, keyAt: 0, keyLength: 0, valu
  * example with that of a `BatchBudget`.
  */
 export function checkRecords(batch: Buffer, at = 0, open?: () => RecordReader): RecordsSummary {
-  let earliestMs = -1;
-  let latestMs = -1;
-  let keptUntil = -1;
-  let hasNullKey = false;
+  return checkNextRecords(
+    open ?? (() => new RecordReader(batch, at, { headerNames: CHECKED_HEADERS })),
+    NO_RECORDS,
+    Infinity,
+  );
+}
+
+/** Continues a check for about `maxBytes` of records. It is complete when the reader has none remaining. */
+export function checkNextRecords(
+  open: () => RecordReader,
+  before: RecordsSummary,
+  maxBytes: number,
+  visit?: RecordVisitor,
+): RecordsSummary {
+  let { earliestMs, latestMs, maxTimestamp: keptUntil, hasNullKey } = before;
   try {
-    const reader = open?.() ?? new RecordReader(batch, at);
-    while (reader.remaining > 0) {
+    const reader = open();
+    const end = reader.position + maxBytes;
+    while (reader.remaining > 0 && reader.position < end) {
       reader.readSpan(span);
+      visit?.(span, reader);
       const { timestamp } = span;
       if (timestamp > latestMs) latestMs = timestamp;
       if (timestamp !== -1 && (earliestMs === -1 || timestamp < earliestMs)) earliestMs = timestamp;
       if (span.keyLength === -1) hasNullKey = true;
       if (span.headers.length > 0) keptUntil = Math.max(keptUntil, keptUntilMs(span));
     }
-    reader.finish();
+    if (reader.remaining === 0) reader.finish();
   } catch (error) {
     // Clients retry CORRUPT_MESSAGE, but the CRC shows that the batch was built this way.
     if (!(error instanceof BarnabasError) || error.errorName !== 'CORRUPT_MESSAGE') throw error;

@@ -7,17 +7,21 @@
  *         leader epoch at which it continues
  *   FIL3  a batch that cannot be decoded is passed on unchanged, so that the reader reports it at its offset
  */
+import { runToEnd } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import { compress } from '../compression/index.js';
 import { BarnabasError } from '../errors.js';
 import type * as v1 from '../messages/v1.js';
 import { emptyBatch, sealed } from './compacted.js';
 import { splitBatches, validateBatch } from './header.js';
 import * as layout from './layout.js';
-import { RecordReader, newSpan } from './records.js';
+import { hasAt, RecordReader, newSpan } from './records.js';
 import type { RecordSpan } from './records.js';
 
 const MAX_HEADERS = 16;
 const MAX_BYTES = 4_096;
+const STEP_BYTES = 2 * 1024 * 1024;
+const STEP_BATCHES = 1_000;
 
 /** Throws INVALID_REQUEST if the filter exceeds the limits. */
 export function checkFilter({ key, keyPrefix, headers }: v1.RecordFilter): void {
@@ -41,14 +45,26 @@ export interface FilteredBatches {
 
 /** Set `checkCrcs` unless the batches have been verified, because the result gets new checksums. */
 export function filterBatches(batches: Buffer, filter: v1.RecordFilter, checkCrcs: boolean): FilteredBatches {
+  return runToEnd(filterBatchesInSteps(batches, filter, checkCrcs));
+}
+
+/** Like `filterBatches`, for `runSliced`. A megabyte of compressed batches can take minutes. */
+export function* filterBatchesInSteps(
+  batches: Buffer,
+  filter: v1.RecordFilter,
+  checkCrcs: boolean,
+): Steps<FilteredBatches> {
+  const options = { headerNames: filter.headers.map(({ key }) => Buffer.from(key)) };
+  let count = 0;
   const kept: Buffer[] = [];
   let isEmpty = true;
   let scannedBytes = 0;
   for (const { header, bytes, at } of splitBatches(batches)) {
+    if (scannedBytes > STEP_BYTES || ++count % STEP_BATCHES === 0) yield;
     let rest: Buffer | undefined = bytes;
     try {
       if (checkCrcs) validateBatch(bytes);
-      const reader = new RecordReader(bytes);
+      const reader = new RecordReader(bytes, 0, options);
       scannedBytes += reader.content.length;
       rest = header.isControl ? undefined : filterBatch(bytes, reader, filter);
     } catch (error) {
@@ -96,10 +112,4 @@ function matches({ key, keyPrefix, headers }: v1.RecordFilter, span: RecordSpan,
       (header) => header.key === name && (value === undefined || (header.value !== null && value.equals(header.value))),
     ),
   );
-}
-
-/** Faster than Buffer.compare for short keys, most of which differ in their first bytes. */
-function hasAt(content: Buffer, at: number, wanted: Buffer): boolean {
-  for (let index = 0; index < wanted.length; index++) if (content[at + index] !== wanted[index]) return false;
-  return true;
 }

@@ -21,6 +21,8 @@ export interface DecodeOptions {
   readonly maxDecompressedBytes?: number;
   /** Called with the number of a record's headers before they are decoded. It may throw to reject them. */
   readonly onHeaders?: (count: number) => void;
+  /** Decodes only the headers with these names. The others are validated and omitted, which is much faster. */
+  readonly headerNames?: readonly Buffer[];
 }
 
 /** The positions of a record's fields in a reader's `content`. One object can be reused for many records. */
@@ -73,6 +75,7 @@ export class RecordReader {
   readonly #varints: VarintReader;
   readonly #hasOwnTimestamps: boolean;
   readonly #onHeaders: DecodeOptions['onHeaders'];
+  readonly #headerNames: DecodeOptions['headerNames'];
   #remaining: number;
   #lastDelta = -1;
 
@@ -83,6 +86,7 @@ export class RecordReader {
     this.header = header;
     this.#hasOwnTimestamps = header.timestampType === 'CreateTime';
     this.#onHeaders = options.onHeaders;
+    this.#headerNames = options.headerNames;
     this.#remaining = recordCount;
     if (compression === 'none' || recordCount === 0) {
       this.#bytes = batch;
@@ -210,6 +214,7 @@ export class RecordReader {
       throw invalid('it declares more headers than its bytes can hold', varints.position);
     }
     this.#onHeaders?.(count);
+    if (this.#headerNames !== undefined) return this.#namedHeaders(count, end, this.#headerNames);
     const headers = new Array<RecordHeader>(count);
     for (let index = 0; index < count; index++) {
       headers[index] = { key: this.#headerName(end), value: this.#nullableBytes(end) };
@@ -217,16 +222,40 @@ export class RecordReader {
     return headers;
   }
 
+  #namedHeaders(count: number, end: number, names: readonly Buffer[]): readonly RecordHeader[] {
+    let headers: RecordHeader[] | undefined;
+    for (let index = 0; index < count; index++) {
+      const start = this.#skipHeaderName(end);
+      const length = this.#varints.position - start;
+      let found: Buffer | undefined;
+      for (const name of names) if (name.length === length && hasAt(this.#bytes, start, name)) found = name;
+      if (found === undefined) this.#skipNullableBytes(end);
+      else (headers ??= []).push({ key: found.toString(), value: this.#nullableBytes(end) });
+    }
+    return headers ?? NO_HEADERS;
+  }
+
   #headerName(end: number): string {
+    return this.#bytes.toString('utf8', this.#skipHeaderName(end), this.#varints.position);
+  }
+
+  /** Returns the position of the name. */
+  #skipHeaderName(end: number): number {
     const varints = this.#varints;
     const length = varints.readVarint();
     const start = varints.position;
     if (length < 0 || length > end - start) throw invalid('the length of a header name is invalid', start);
     varints.position = start + length;
-    return this.#bytes.toString('utf8', start, start + length);
+    return start;
   }
 }
 
 function invalid(reason: string, position: number): BarnabasError {
   return new BarnabasError('INVALID_RECORD', `Invalid record before byte ${position}: ${reason}`, { position });
+}
+
+/** Faster than Buffer.compare for short keys, most of which differ in their first bytes. */
+export function hasAt(content: Buffer, at: number, wanted: Buffer): boolean {
+  for (let index = 0; index < wanted.length; index++) if (content[at + index] !== wanted[index]) return false;
+  return true;
 }

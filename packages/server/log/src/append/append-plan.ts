@@ -10,7 +10,6 @@ import { assert } from '@barnabas/common';
 import {
   BarnabasError,
   BatchBudget,
-  checkRecords,
   isCoordinatorsMarker,
   iterateRecords,
   keptUntilMs,
@@ -181,9 +180,7 @@ function checkProducedBatch(
 ): number {
   const mayCommit = inTransaction?.mayCommit === true && belongsTo(inTransaction, header);
   validateProducerBatch(header, { mayCommit });
-  const { earliestMs, latestMs, maxTimestamp, hasNullKey } = checkRecords(batches, at, () =>
-    budget.open(batches, at, header),
-  );
+  const { earliestMs, latestMs, maxTimestamp, hasNullKey } = budget.check(batches, at, header);
   if (header.isControl) {
     if (header.recordCount === 1 && outcomeOf(header, batches.subarray(at)) === 'commit') return maxTimestamp;
     throw new BarnabasError(

@@ -137,3 +137,14 @@ export function toBatchRecord({ key, value, headers, timestampMs }: v1.Record, n
     headers: headers.length === 0 ? NO_HEADERS : headers.map((header) => toStoredHeader(header, now)),
   };
 }
+
+const STEP_ELEMENTS = 10_000;
+
+/** The end of the records from `start` on that can be batched without yielding. It includes at least one. */
+export function endOfStep(records: readonly v1.Record[], start: number): number {
+  let end = start;
+  for (let elements = 0; end < records.length && elements < STEP_ELEMENTS; end++) {
+    elements += 1 + (records[end] as v1.Record).headers.length;
+  }
+  return end;
+}

@@ -9,8 +9,8 @@
  * entries are not affected.
  * Protocol: docs/protocols/produce.md.
  */
-import { deferred, InvariantError, TRACEPARENT } from '@barnabas/common';
-import type { Clock, Deferred, Logger, Timer, Timers, Tracer } from '@barnabas/common';
+import { deferred, InvariantError, runSliced, TRACEPARENT } from '@barnabas/common';
+import type { Clock, Deferred, Logger, Span, Steps, Timer, Timers, Tracer } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
 import { BarnabasError, BatchBudget, toBarnabasError, v1 } from '@barnabas/protocol';
 import { LOCAL_PEER } from '@barnabas/rpc';
@@ -30,6 +30,8 @@ import type { WritePort, Writer, WriteTerms } from './write-port.js';
 const DEFAULT_TIMEOUT_MS = 30_000;
 /** After this long a request counts as slow, and gets partial responses if its client accepts them. */
 const SLOW_AFTER_MS = 20;
+/** A request may yield once it has dispatched this many entries or bytes. */
+const SHORT = { entries: 500, bytes: 2 * 1024 * 1024 };
 
 export interface ProduceHandlerParts {
   readonly port: WritePort;
@@ -149,7 +151,10 @@ export class ProduceHandler {
     return checkRequest(request, this.#parts.limits);
   }
 
-  /** Dispatches every entry of a validated request, synchronously and in order. */
+  /**
+   * Charges every entry of a validated request, and dispatches them in order. That is synchronous unless this request,
+   * or an earlier one of the same account, is large.
+   */
   submit(request: v1.ProduceRequest, submission: Submission, internalTopic?: string): void {
     const {
       writer,
@@ -177,18 +182,18 @@ export class ProduceHandler {
       isHandedOver: ownsBuffers && fillsItsBuffer(request),
       budget: new BatchBudget(),
     };
-    request.entries.forEach((entry, index) => {
+    const entries = request.entries.map((entry, index): ChargedEntry => {
       const span = tracer && beginEntry(tracer, entry, traceparent);
-      const receipt = new EntryReceipt(call, index, entry, entryWeight(entry), account, metrics, clock, span);
-      try {
-        if (isInternalTopic(entry.topic) && entry.topic !== internalTopic) throw internal(entry.topic);
-        if (span === undefined) write(entry, writer, terms, receipt);
-        else write(withContext(entry, span.traceparent), writer, { ...terms, traceparent: span.traceparent }, receipt);
-      } catch (caught) {
-        if (caught instanceof InvariantError) throw caught;
-        receipt.answer({ kind: 'refused', error: toBarnabasError(caught) });
-      }
+      const bytes = entryWeight(entry);
+      return {
+        entry,
+        span,
+        bytes,
+        receipt: new EntryReceipt(call, index, entry, bytes, account, metrics, clock, span),
+      };
     });
+    // Only an invariant violation rejects, and it must end the process.
+    void runSliced(timers, dispatch(entries, writer, terms, internalTopic), account);
   }
 
   /** Reading headers has a cost. */
@@ -216,12 +221,45 @@ function waitedTooLong(timeoutMs: number): BarnabasError {
   );
 }
 
-function write(entry: v1.ProduceEntry, writer: Writer, terms: WriteTerms, receipt: EntryReceipt): void {
+interface ChargedEntry {
+  readonly entry: v1.ProduceEntry;
+  readonly span: Span | undefined;
+  readonly bytes: number;
+  readonly receipt: EntryReceipt;
+}
+
+function* dispatch(
+  entries: readonly ChargedEntry[],
+  writer: Writer,
+  terms: WriteTerms,
+  internalTopic: string | undefined,
+): Steps {
+  let dispatchedBytes = 0;
+  for (let index = 0; index < entries.length; index++) {
+    const { entry, span, bytes, receipt } = entries[index] as ChargedEntry;
+    if (index >= SHORT.entries || dispatchedBytes >= SHORT.bytes) yield;
+    dispatchedBytes += bytes;
+    try {
+      if (isInternalTopic(entry.topic) && entry.topic !== internalTopic) throw internal(entry.topic);
+      const steps =
+        span === undefined
+          ? write(entry, writer, terms, receipt)
+          : write(withContext(entry, span.traceparent), writer, { ...terms, traceparent: span.traceparent }, receipt);
+      if (steps !== undefined) yield* steps;
+    } catch (caught) {
+      if (caught instanceof InvariantError) throw caught;
+      receipt.answer({ kind: 'refused', error: toBarnabasError(caught) });
+    }
+  }
+}
+
+/** Returns the remaining work, if the writer has not accepted the entry yet. */
+function write(entry: v1.ProduceEntry, writer: Writer, terms: WriteTerms, receipt: EntryReceipt): Steps | undefined {
   const { payload } = entry;
   if (payload?.$case !== 'conditional') return writePayload(entry, payload, writer, terms, receipt);
   const { conditional } = payload;
   checkCondition(conditional);
-  writePayload(entry, conditional.payload, writer, { ...terms, condition: conditional }, receipt);
+  return writePayload(entry, conditional.payload, writer, { ...terms, condition: conditional }, receipt);
 }
 
 function writePayload(
@@ -230,12 +268,15 @@ function writePayload(
   writer: Writer,
   terms: WriteTerms,
   receipt: EntryReceipt,
-): void {
+): Steps | undefined {
   switch (payload?.$case) {
     case 'batch':
       if (payload.batch.length === 0)
         throw new BarnabasError('INVALID_REQUEST', 'An entry must contain at least one batch');
-      return writer.appendBatches(entry, payload.batch, terms, receipt);
+      return (
+        writer.appendInSteps?.(entry, payload.batch, terms, receipt) ??
+        void writer.appendBatches(entry, payload.batch, terms, receipt)
+      );
     case 'records':
       if (payload.records.records.length === 0) {
         throw new BarnabasError('INVALID_REQUEST', 'An entry must contain at least one record');
@@ -247,7 +288,10 @@ function writePayload(
           'This RPC cannot write individual records in a transaction. Use TransactionService/Transact, or send transactional batches.',
         );
       }
-      return writer.appendRecords(entry, payload.records.records, terms, receipt);
+      return (
+        writer.appendInSteps?.(entry, payload.records.records, terms, receipt) ??
+        void writer.appendRecords(entry, payload.records.records, terms, receipt)
+      );
     default:
       throw new BarnabasError('INVALID_REQUEST', 'An entry must contain either a batch or records');
   }

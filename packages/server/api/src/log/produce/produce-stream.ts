@@ -3,8 +3,7 @@
  * order of completion. A slow request gets several partial responses if the client accepts them.
  *
  * A rejected request gets an error response, and the stream continues. Entries for one partition are appended in
- * request order, because a stream's messages arrive in order (RPC1) and each is dispatched in the event loop turn in
- * which it arrives.
+ * request order, because a stream's messages arrive in order (RPC1) and the handler dispatches them in that order.
  *
  * Backpressure: the server stops reading while the stream or its caller has too many bytes waiting to be written
  * (write-budget.ts), and while the client is not reading responses. A client that disconnects loses its responses, but

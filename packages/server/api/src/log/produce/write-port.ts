@@ -2,6 +2,7 @@
  * The interface through which the produce handler writes. A broker implements it with its replicas, and a gateway by
  * routing to the leaders. This package's gRPC handlers use it, and other protocols can too.
  */
+import type { Steps } from '@barnabas/common';
 import type { BarnabasError, BatchBudget, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 
@@ -19,6 +20,13 @@ export interface Writer {
   appendBatches(entry: v1.ProduceEntry, batches: Buffer, terms: WriteTerms, receipt: Receipt): void;
   /** Records that are still to be batched; at least one. */
   appendRecords(entry: v1.ProduceEntry, records: readonly v1.Record[], terms: WriteTerms, receipt: Receipt): void;
+  /** Replaces both methods for an entry that may take long to accept. Returns undefined for any other entry. */
+  appendInSteps?(
+    entry: v1.ProduceEntry,
+    data: Buffer | readonly v1.Record[],
+    terms: WriteTerms,
+    receipt: Receipt,
+  ): Steps | undefined;
 }
 
 /** The settings of a write. All but the condition are shared by the entries of a request. */
