@@ -2,7 +2,7 @@
 import { appendFile, mkdtemp, open, readdir, rm, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SeededRandom } from '@barnabas/common';
+import { SeededRandom, deferred } from '@barnabas/common';
 import * as fc from 'fast-check';
 import {
   findJournal,
@@ -24,6 +24,7 @@ import type {
 import { readJournal } from './journal-content.js';
 import { findLosses } from './journal-losses.js';
 import { encodeJournalRecord } from './journal-records.js';
+import { JournaledStore } from './journaled-store.js';
 import { writeLog } from '../write-ahead-log.js';
 
 const LIMITS = { maxBytes: 1_000_000, maxPutBytes: 100_000, minAppends: 1 };
@@ -631,4 +632,27 @@ describe('a journal over LevelDB', () => {
     await stores.close();
     await lock.close();
   });
+});
+
+test('a direct append does not overtake one that waits for its database', async () => {
+  const pending = { length: 0 };
+  const order: string[] = [];
+  const opened = deferred<void>();
+  const database = {
+    pending,
+    isIdle: true,
+    isOpen: false,
+    isResumed: true,
+    appendDirectly: () => opened.promise.then(() => order.push('first')),
+    write: async () => order.push('second'),
+  };
+  const store = new JournaledStore(database as never, {
+    isJournaled: () => false,
+    flushSoon: jest.fn(),
+    close: jest.fn(),
+  });
+  const writes = [store.write([put(1, 'a')], SYNCED), store.write([put(2, 'b')], SYNCED)];
+  opened.resolve();
+  await Promise.all(writes);
+  expect(order).toEqual(['first', 'second']);
 });

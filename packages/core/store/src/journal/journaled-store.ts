@@ -26,6 +26,8 @@ const MAX_CLOSED_APPEND_BYTES = 8 * 1024;
 export class JournaledStore implements KeyValueStore {
   /** Direct appends in flight. Later appends follow them directly, so that the database gets its keys in order. */
   #directAppends = 0;
+  /** Set while a direct append has not reached an open database. Later ones must not overtake it. */
+  #delayedAppend: Promise<void> | undefined;
   /** Unsynced appends so far, and how many of them were synced since. The previous process may have left one. */
   #unsynced: number;
   #syncedCount = 0;
@@ -141,16 +143,34 @@ export class JournaledStore implements KeyValueStore {
     // A synced append also promises the appends before it. The journal's are synced by the flush.
     const sync = options.sync === false ? false : this.#syncedCount < unsynced ? true : 'this';
     const isOnly = ++this.#directAppends === 1;
+    const previous = this.#delayedAppend;
+    const needsFlush = database.pending.length > 0 || !database.isIdle;
+    const admitNext = previous !== undefined || needsFlush || !database.isOpen ? this.#delayLaterAppends() : undefined;
     try {
-      if (database.pending.length > 0 || !database.isIdle) await this.#flush();
-      if (isOnly && sync === 'this')
-        await database.appendDirectly(operations, options.beginsStretch === true, MAX_CLOSED_APPEND_BYTES);
-      else await database.write((store) => store.write(operations, { ...options, sync }), operations);
+      if (previous !== undefined) await previous;
+      if (needsFlush) await this.#flush();
+      const { isOpen } = database;
+      const written =
+        isOnly && sync === 'this'
+          ? database.appendDirectly(operations, options.beginsStretch === true, MAX_CLOSED_APPEND_BYTES)
+          : database.write((store) => store.write(operations, { ...options, sync }), operations);
+      if (isOpen) admitNext?.();
+      await written;
     } finally {
+      admitNext?.();
       this.#directAppends--;
     }
     if (sync === false) this.#unsynced++;
     else if (sync === true) this.#syncedCount = unsynced;
+  }
+
+  #delayLaterAppends(): () => void {
+    const { promise, resolve } = deferred<void>();
+    this.#delayedAppend = promise;
+    return () => {
+      if (this.#delayedAppend === promise) this.#delayedAppend = undefined;
+      resolve();
+    };
   }
 
   async #change(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {

@@ -33,6 +33,7 @@ import type { Put } from './frames.js';
 import { nameOf } from './names.js';
 import type { ValueFileName } from './names.js';
 import { DeferredEntries } from './deferred-entries.js';
+import { withAdjacentPointers } from './file-range.js';
 import { LostValues } from './lost-values.js';
 import { encodeLiteral, encodePointer, pointerOf } from './pointers.js';
 import { ValueReader } from './value-reader.js';
@@ -389,7 +390,8 @@ export class ValueFileStore implements KeyValueStore {
       const own = this.#ownRange(name);
       if (!overlap(own, range) && !this.#postponed.has(name.number) && !examined.has(name.number)) continue;
       this.#unexaminedFiles.delete(name.number);
-      const left = await this.#countLiveValues(name, own);
+      const keys = await withAdjacentPointers(this.#store, name.number, own);
+      const left = await this.#countLiveValues(name, keys);
       if (left.count === 0) {
         removed.push(name);
         continue;
@@ -404,7 +406,7 @@ export class ValueFileStore implements KeyValueStore {
         this.#postponed.add(name.number);
         continue;
       }
-      await this.#moveValues(name, own);
+      await this.#moveValues(name, keys);
       removed.push(name);
       await remove();
     }

@@ -4,7 +4,8 @@
  * Owns the limit on open databases, eviction (least recently used first, and never one in use), and the division of the
  * write buffer budget. It knows nothing about their contents.
  *
- * Invariant: at most `maxOpen` databases are open, opening or closing at any time.
+ * Invariants: at most `maxOpen` databases are open, opening or closing at any time; the users of a database start in the
+ * order of their calls, because a value file covers a range of keys.
  */
 import { deferred } from '@barnabas/common';
 import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
@@ -52,6 +53,8 @@ export class OpenStores {
   readonly #open = new Map<string, OpenStore>();
   /** Closing syncs, and a failed sync is final: the next use of the database fails with the error, until `close`. */
   readonly #closeErrors = new Map<string, unknown>();
+  /** By location: the last user that is waiting for a place in the pool. */
+  readonly #lastWaiting = new Map<string, Promise<OpenStore>>();
   #change: Deferred<void> | undefined;
   /**
    * Avoids rescanning while every database is in use. Thousands of callers may be waiting, and each change wakes them
@@ -88,8 +91,8 @@ export class OpenStores {
   /** See StoreHandle. */
   async use<T>(location: string, work: (store: KeyValueStore) => Promise<T>): Promise<T> {
     let open = this.#open.get(location);
-    if (open?.ready !== undefined && open.closed === undefined) open.users++;
-    else open = await this.#acquire(location);
+    if (open?.ready !== undefined && open.closed === undefined && !this.#lastWaiting.has(location)) open.users++;
+    else open = await this.#acquireInOrder(location);
     try {
       const store = open.ready ?? (await open.store);
       const result = await work(store);
@@ -112,6 +115,19 @@ export class OpenStores {
   async closeAll(): Promise<void> {
     this.#idleTimer?.cancel();
     await Promise.all([...this.#open.keys()].map((location) => this.close(location)));
+  }
+
+  #acquireInOrder(location: string): Promise<OpenStore> {
+    const previous = this.#lastWaiting.get(location);
+    const acquire = (): Promise<OpenStore> => this.#acquire(location);
+    const acquired = previous === undefined ? acquire() : previous.then(acquire, acquire);
+    if (previous === undefined && this.isOpen(location)) return acquired;
+    this.#lastWaiting.set(location, acquired);
+    const forget = (): void => {
+      if (this.#lastWaiting.get(location) === acquired) this.#lastWaiting.delete(location);
+    };
+    acquired.then(forget, forget);
+    return acquired;
   }
 
   async #acquire(location: string): Promise<OpenStore> {
