@@ -226,7 +226,7 @@ class Broker implements Role {
       }),
     });
     const makeTopic = () => makeSchemasTopic({ source, controller: this.#controller });
-    this.#schemas = new SchemaRegistry({ router: this.#routing.router, makeTopic });
+    this.#schemas = new SchemaRegistry({ router: this.#routing.router, makeTopic, memory: this.#environment.memory });
     this.#follower.addPublisher(this.#routing.view);
     this.#follower.addPublisher(this.#metadataService.publisher);
     options.observer?.onMetadata(source);

@@ -137,7 +137,8 @@ export class ReplicaNode {
     const opened: { node?: ReplicaNode } = {};
     const { objects, environment, follower } = options;
     const { clusterId } = follower.image;
-    const remote = objects && new RemoteStore({ objects, clusterId, metrics: environment.metrics });
+    const remote =
+      objects && new RemoteStore({ objects, clusterId, metrics: environment.metrics, memory: environment.memory });
     const diskSpace = new DiskSpaceMonitor({
       nodeId: options.config['node.id'],
       minFreeBytes: options.config['barnabas.log.min.free.bytes'],
@@ -227,7 +228,7 @@ export class ReplicaNode {
     this.#followerSide = this.#makeFollowerSide();
     publisher.attach(this.driver, follower.image, () => this.#followerSide.reconsider());
     const cleanup = { image: () => follower.image, config, configs, logs, remote, clock, timers, logger, onFault };
-    this.cleanup = new LogCleanup({ ...cleanup, driver: this.driver, metrics: environment.metrics });
+    this.cleanup = new LogCleanup({ ...cleanup, driver: this.driver, metrics: environment.metrics, memory: environment.memory });
     this.#lookup = new LeaderLookup(this.driver, () => follower.image);
     const { router } = options;
     const routing = router && { driver: this.driver, router, image: () => follower.image, clock, timers, onFault };
@@ -521,6 +522,7 @@ export class ReplicaNode {
       image: () => follower.image,
       logConfig: (name) => configs.logConfig(name),
       metrics: new ShareMetrics(metrics),
+      memory: environment.memory,
     });
   }
 
@@ -626,6 +628,7 @@ function logManagerOptions(
     timers,
     logger,
     metrics,
+    memory: environment.memory,
     directory,
     moreDirectories,
     clusterId: follower.image.clusterId,

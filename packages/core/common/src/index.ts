@@ -10,6 +10,8 @@ export * from './logger.js';
 export * from './broker-machines.js';
 export type { MemoryAccount } from './memory/memory-account.js';
 export * from './memory/memory-budget.js';
+export * from './memory/read-ahead-memory.js';
+export * from './memory/shrinkable-memory.js';
 export * from './memory/types.js';
 export * from './metrics.js';
 export type * from './port-probe.js';

@@ -42,7 +42,7 @@ const directorySyncs = new SharedSync((path) => syncFile(path, 'all'));
 
 export const levelStoreFactory: StoreFactory = {
   async open(location: string, options: OpenOptions = {}): Promise<KeyValueStore> {
-    return new LevelStore(await openDatabase(location, options), undefined, options.isCached);
+    return new LevelStore(await openDatabase(location, options), undefined, options.isCached, options.onBuffered);
   },
 
   async reserve(location: string): Promise<void> {

@@ -13,6 +13,7 @@ import { FailureLatch } from './failure-latch.js';
 import type { Level } from './leveldb-class.js';
 import { asBuffer, bounds, readChunk, remainder } from './level-chunks.js';
 import { toStoreError } from './level-errors.js';
+import { sizeOf } from './operations.js';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from './types.js';
 import { newestLogFile, syncFile, syncLogFiles } from './write-ahead-files.js';
 
@@ -21,6 +22,8 @@ const FILE_TIME_TICK_MS = 20;
 
 /** From this many operations, LevelDB's chained batch takes a third of the time because it copies none of them. */
 const LARGE_BATCH_OPERATIONS = 32;
+/** The sequence number, lengths and skip list node of an entry in the write buffer. */
+const ENTRY_OVERHEAD_BYTES = 32;
 
 const LOWEST = Buffer.alloc(0);
 /** Higher than every key in use. LevelDB's range calls do not accept an open end. */
@@ -51,6 +54,7 @@ export class LevelStore implements KeyValueStore {
     private readonly onClosed: () => Promise<void> = async () => undefined,
     /** See OpenOptions. */
     private readonly isCached = false,
+    private readonly onBuffered?: (bytes: number) => void,
   ) {
     // The database may have been opened with the log of a killed process, whose last writes may be unsynced.
     this.#unsynced = true;
@@ -99,6 +103,7 @@ export class LevelStore implements KeyValueStore {
     return this.#guard(async () => {
       const { sync } = options;
       if (operations.length === 0) return sync !== false ? this.#syncAll() : undefined;
+      this.onBuffered?.(sizeOf(operations) + operations.length * ENTRY_OVERHEAD_BYTES);
       // LevelDB's own sync covers only the current log file. It could overtake writes in an earlier file whose table is
       // not finished, so earlier unsynced writes are synced file by file.
       const simple = sync === 'this' || (sync && !this.#unsynced);

@@ -104,6 +104,8 @@ export interface KeyValueStore {
 export interface OpenOptions {
   /** The bytes buffered in memory before they are flushed to a table. Allocated on demand; up to twice this is held. */
   readonly writeBufferBytes?: number;
+  /** Called with the memory that each write adds to the write buffer. */
+  readonly onBuffered?: (bytes: number) => void;
   /** The size of the block cache. */
   readonly cacheBytes?: number;
   /** If false, opening fails when the location has no store. */

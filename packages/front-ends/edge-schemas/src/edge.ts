@@ -7,7 +7,11 @@ import { schemaRegistrySites } from './schema-registry.js';
 
 export function makeSchemas(parts: EdgeParts, { config, isLocal }: EdgeSettings<SchemasConfig>): Edge {
   const { router, makeTopic, hosts, onFault } = parts;
-  const registry = new SchemaRegistry({ router, makeTopic: () => makeTopic(SCHEMAS_TOPIC) });
+  const registry = new SchemaRegistry({
+    router,
+    memory: parts.environment.memory,
+    makeTopic: () => makeTopic(SCHEMAS_TOPIC),
+  });
   const isOverHttp = config['schema.registry.enable'] ?? isLocal;
   return {
     services: [schemaService(registry, onFault)],

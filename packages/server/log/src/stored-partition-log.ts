@@ -16,6 +16,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { KeyValueStore, NewSeal } from '@barnabas/store';
 import { planFollowerAppend, planLeaderAppend } from './append/append-plan.js';
 import type { PlannedBatch } from './append/append-plan.js';
+import type { ProducerMemory } from './append/producer-memory.js';
 import { NEVER_CLEANED, truncatedTo } from './compaction/cleaner-checkpoint.js';
 import type { CleanerCheckpoint } from './compaction/cleaner-checkpoint.js';
 import { LogCompaction } from './compaction/log-compaction.js';
@@ -83,6 +84,7 @@ export interface LogEnvironment {
   readonly limits: LogLimits;
   readonly store: StoreHandle;
   readonly tail: LogTail;
+  readonly producerMemory?: ProducerMemory | undefined;
   readonly keyIndex: KeyIndexStore;
   /** Persists the log start offset, so that deleted records do not reappear. */
   readonly persistLogStart: () => Promise<void>;
@@ -387,6 +389,18 @@ export class StoredPartitionLog implements PartitionLog {
     }));
   }
 
+  get producerCount(): number {
+    return this.#state.producers.size;
+  }
+
+  get keyCacheBytes(): number {
+    return this.#keys?.cacheBytes ?? 0;
+  }
+
+  clearKeyCache(): void {
+    this.#keys?.clearCache();
+  }
+
   configure(config: LogConfig): void {
     this.currentConfig = config;
     this.#rollConfig = this.#rollConfigOf(config);
@@ -429,6 +443,7 @@ export class StoredPartitionLog implements PartitionLog {
       this.#lastLossEpoch,
     );
     if (plan.kind === 'append') {
+      if ((options.origin ?? 'client') === 'client') this.#admitProducers(plan.batches);
       if (this.tombstonesExpiredTo > this.logEndOffset) this.#leadWithPartialCopy();
       const { baseOffset, lastOffset, stable } = this.#append(plan.batches, options.now, true);
       return { baseOffset, lastOffset, logAppendTime: plan.logAppendTime, duplicate: false, stable };
@@ -436,6 +451,14 @@ export class StoredPartitionLog implements PartitionLog {
     const { baseOffset, lastOffset } = plan;
     const stable = lastOffset < this.stableEndOffset ? Promise.resolve() : this.#writer.whenStable();
     return { baseOffset, lastOffset, logAppendTime: -1, duplicate: true, stable };
+  }
+
+  #admitProducers(batches: readonly PlannedBatch[]): void {
+    const { producers } = this.#state;
+    for (const { header } of batches) {
+      if (header.producerId !== -1 && producers.entry(header.producerId) === undefined)
+        this.environment.producerMemory?.admit(header.producerId, producers.size);
+    }
   }
 
   /** After an unclean election, new records take offsets that the copied log had already compacted. */
@@ -693,13 +716,17 @@ export class StoredPartitionLog implements PartitionLog {
     return { baseOffset: first.header.baseOffset, lastOffset: last.header.lastOffset, logAppendTime: -1, stable };
   }
 
-  #encodedSegmentEnd(now: number): Buffer {
+  expireProducers(now: number): void {
     const { producers, transactions } = this.#state;
     producers.expire(
       Math.min(now, this.environment.clock.expiryNow?.() ?? now),
       this.environment.limits.producerIdExpirationMs,
       transactions,
     );
+  }
+
+  #encodedSegmentEnd(now: number): Buffer {
+    this.expireProducers(now);
     return encodeSegmentEnd(this.#state.closeSegment(this.#compaction.mayMergeSegments ? 1 : SUMMARIES));
   }
 

@@ -2,7 +2,15 @@
  * The partition log's interface to brokers. It uses Kafka's terms, and every …EndOffset is exclusive.
  * For the layout, recovery and invariants, see docs/protocols/partition-log.md.
  */
-import type { Clock, DestructionPermit, DestructionRule, Logger, Metrics, Timers } from '@barnabas/common';
+import type {
+  Clock,
+  DestructionPermit,
+  DestructionRule,
+  Logger,
+  MemoryBudget,
+  Metrics,
+  Timers,
+} from '@barnabas/common';
 import type { BarnabasError, BatchBudget } from '@barnabas/protocol';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
@@ -462,6 +470,8 @@ export interface LogManagerOptions {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly metrics: Metrics;
+  /** Without it, only `limits` apply. */
+  readonly memory?: MemoryBudget | undefined;
   /** Kafka's log.dir. */
   readonly directory: string;
   /** The other directories of Kafka's log.dirs. */

@@ -3,6 +3,7 @@
  * faster than log.cleaner.io.max.bytes.per.second. @barnabas/log decides what is due and does the work.
  */
 import { expiryNow } from '@barnabas/common';
+import type { MemoryBudget } from '@barnabas/common';
 import { BYTES_PER_KEY, KeyMap } from '@barnabas/log';
 import type { CompactionInput, PartitionLog } from '@barnabas/log';
 import { IDENTITY_METADATA_VERSION, METADATA_VERSION } from '@barnabas/metadata';
@@ -22,12 +23,16 @@ export interface LogCleanerOptions extends TaskEnvironment {
   readonly maxBytesPerSecond: number;
   /** Size of the key map. A log with more keys takes several passes. */
   readonly maxMapBytes: number;
+  readonly memory?: MemoryBudget | undefined;
 }
 
 /** Map slots per offset, so that the map does not fill up even if every record has a distinct key. */
 const MAP_SLACK = 1.5;
 /** The share of maxMapBytes for a job that starts while a long one is still running. */
 const SIDE_MAP_SHARE = 1 / 8;
+/** The share of the budget's unpinned memory that a map may take, and the size that it may always have. */
+const BUDGET_SHARE = 1 / 8;
+const MIN_MAP_BYTES = 1024 * 1024;
 
 export class LogCleaner {
   readonly task: PartitionTask;
@@ -71,25 +76,40 @@ export class LogCleaner {
   }
 
   async #clean(partition: ReplicaPartition, job: Job): Promise<Outcome> {
-    const { logs, logger, maxMapBytes } = this.options;
+    const { logs, logger, memory } = this.options;
     const log = await logs.open(partition);
     if (log === undefined) return 'done';
     await log.closeSegmentIfDue(this.#inputOf(partition));
     const input = this.#inputOf(partition);
     const plan = log.compactionPlan(input);
     if (plan?.isDue === true) {
-      const maxBytes = job.isAlone ? maxMapBytes : maxMapBytes * SIDE_MAP_SHARE;
-      const result = await log.compact({
-        ...input,
-        timestampMs: this.options.clock.now(),
-        keys: new KeyMap(Math.min(maxBytes, Math.ceil((plan.to - plan.from) * MAP_SLACK) * BYTES_PER_KEY)),
-        pace: (bytes) => this.#pacer.take(bytes).then(job.progressed),
-        isOver: () => this.task.isStopped,
-      });
+      const mapBytes = this.#mapBytes(plan.to - plan.from, job);
+      const keys = new KeyMap(mapBytes);
+      const holder = memory?.holder('storage');
+      holder?.charge(mapBytes);
+      const result = await log
+        .compact({
+          ...input,
+          timestampMs: this.options.clock.now(),
+          keys,
+          pace: (bytes) => this.#pacer.take(bytes).then(job.progressed),
+          isOver: () => this.task.isStopped,
+        })
+        .finally(() => holder?.close());
       logger.debug('Compacted log', { topic: partition.topic, partition: partition.partition, ...result });
     }
     const blockedBy = this.#blockingReason(partition, log);
     return blockedBy === undefined ? 'done' : { blockedBy };
+  }
+
+  #mapBytes(offsets: number, { isAlone }: Job): number {
+    const { maxMapBytes, memory } = this.options;
+    const unpinnedBytes = memory === undefined ? Infinity : memory.limitBytes - memory.pinnedBytes;
+    const maxBytes = Math.min(
+      isAlone ? maxMapBytes : maxMapBytes * SIDE_MAP_SHARE,
+      Math.max(MIN_MAP_BYTES, unpinnedBytes * BUDGET_SHARE),
+    );
+    return Math.min(Math.floor(maxBytes), Math.ceil(offsets * MAP_SLACK) * BYTES_PER_KEY);
   }
 
   #blockingReason(partition: ReplicaPartition, log: PartitionLog): string | undefined {

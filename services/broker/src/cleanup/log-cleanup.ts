@@ -1,5 +1,5 @@
 /** Starts and stops a broker's retention, compaction and tiering, and reports where they are stalled. */
-import type { Metrics } from '@barnabas/common';
+import type { MemoryBudget, Metrics } from '@barnabas/common';
 import type { LogManager, RemoteStore } from '@barnabas/log';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import type { BrokerConfig } from '../config.js';
@@ -19,6 +19,7 @@ export interface LogCleanupOptions extends TaskEnvironment {
   readonly logs: LogManager;
   readonly remote: RemoteStore | undefined;
   readonly metrics: Metrics;
+  readonly memory?: MemoryBudget | undefined;
 }
 
 export class LogCleanup {

@@ -5,11 +5,11 @@
  */
 import { FetchSession } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
+import type { ReadAheadMemory } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError, ConsumedChunk } from '@barnabas/protocol';
 import type { SharePartition } from './core/index.js';
 import { RecordCache } from './record-cache.js';
-import type { ReadAheadMemory } from './record-cache.js';
 import { decodeBatches, isAddressedTo, toReadRecord } from './record-conversion.js';
 
 export interface ReadingPorts {
@@ -44,6 +44,9 @@ export class PartitionReadAhead {
   /** The offset at which the first fetched message begins. */
   #messageOffset = 0;
   #evictedAtMs = 0;
+  /** The memory budget has reclaimed the data. Reading resumes when the partition has no record ready. */
+  #isSuspended = false;
+  #isClosed = false;
 
   constructor(
     readonly topic: string,
@@ -56,6 +59,7 @@ export class PartitionReadAhead {
     const isolationLevel = readsUncommitted ? READ_UNCOMMITTED : READ_COMMITTED;
     this.#cache = new RecordCache(memory);
     this.#session = new FetchSession(router, { ...SHARE_FETCH_LIMITS, isolationLevel, windowBytes: WINDOW_BYTES });
+    memory.touch(this);
     partition.begin();
     this.#subscription = this.#subscribe();
   }
@@ -65,6 +69,7 @@ export class PartitionReadAhead {
    * cached records may belong to other groups, or wait for an earlier record with their key.
    */
   get canFeed(): boolean {
+    if (this.#isSuspended) return this.partition.canBufferMore && this.partition.ready === 0;
     return (
       this.#fetched.length > 0 && this.partition.canBufferMore && (this.partition.ready === 0 || !this.#cache.isFull)
     );
@@ -76,6 +81,10 @@ export class PartitionReadAhead {
       this.#evictedAtMs = nowMs;
       // Evict records that expired or were accepted late, and therefore were never sent.
       this.#cache.evict((offset) => this.partition.progress.isFinished(offset));
+    }
+    if (this.#isSuspended && this.canFeed) {
+      this.#isSuspended = false;
+      this.#subscription = this.#subscribe();
     }
     while (this.canFeed) {
       const data = this.#fetched[0] as FetchedData;
@@ -90,6 +99,7 @@ export class PartitionReadAhead {
 
   /** Removes and returns a cached record. A redelivery reads it from the log again. */
   take(offset: number): v1.ConsumedRecord | undefined {
+    if (!this.#isClosed) this.ports.memory.touch(this);
     return this.#cache.take(offset);
   }
 
@@ -98,10 +108,33 @@ export class PartitionReadAhead {
     this.#cache.addCopy(record);
   }
 
+  shrink(): void {
+    // The partition is about to use its data. Without this exception, it might never make progress.
+    if (this.canFeed && this.partition.ready === 0) return;
+    this.#cache.evict(() => true);
+    if (this.#fetched.length === 0) return;
+    this.#unsubscribe();
+    this.#isSuspended = true;
+  }
+
   /** Leaves the partition's state intact, so that another reader can resume. */
   close(): void {
     this.#session.close();
     this.#cache.close();
+    this.#isClosed = true;
+    for (const { batches } of this.#fetched.splice(0)) this.ports.memory.add(-batches.length);
+    this.ports.memory.remove(this);
+  }
+
+  #unsubscribe(): void {
+    this.#subscription.close();
+    this.#chunks = undefined;
+    for (const data of this.#fetched.splice(0)) this.#release(data);
+  }
+
+  #release(data: FetchedData): void {
+    this.ports.memory.add(-data.batches.length);
+    data.release();
   }
 
   #subscribe(): FetchSubscription {
@@ -113,6 +146,7 @@ export class PartitionReadAhead {
       {
         onData: (data) => {
           this.#fetched.push(data);
+          this.ports.memory.add(data.batches.length);
           this.ports.onData();
         },
         onError: this.ports.onError,
@@ -138,12 +172,11 @@ export class PartitionReadAhead {
     this.#chunks = undefined;
     this.#fetched.shift();
     partition.offer([], data.nextOffset, nowMs);
-    data.release();
+    this.#release(data);
     partition.skipFinished(this.readsUncommitted ? data.highWatermark : data.lastStableOffset);
     // A new subscription discards up to a window of data that is in flight, so a shorter run is cheaper to read.
     if ((partition.readOffset - this.#subscription.nextOffset) * bytesPerOffset <= WINDOW_BYTES) return;
-    this.#subscription.close();
-    for (const skipped of this.#fetched.splice(0)) skipped.release();
+    this.#unsubscribe();
     this.#subscription = this.#subscribe();
   }
 }

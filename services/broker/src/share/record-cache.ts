@@ -2,20 +2,18 @@
  * The records of one partition that were read for a share group and not sent yet. It is limited by the memory that they
  * keep alive, for the partition and for the whole broker. A record that does not fit is reread when it is sent.
  */
+import type { ReadAheadMemory } from '@barnabas/common';
 import type { v1 } from '@barnabas/protocol';
 
 const MiB = 1024 * 1024;
 /** Read-ahead pauses at these sizes. Up to twice as much is cached, for partitions that have no record ready. */
 const PARTITION_BYTES = 8 * MiB;
 const BROKER_BYTES = 64 * MiB;
+/** A partition may always cache this much, until the memory budget reclaims it. */
+const MIN_PARTITION_BYTES = MiB / 2;
 /** The heap memory of a decoded record and of a header. */
 const RECORD_OVERHEAD_BYTES = 400;
 const HEADER_OVERHEAD_BYTES = 160;
-
-/** The size of all caches of a broker. */
-export interface ReadAheadMemory {
-  bytes: number;
-}
 
 /** The buffer that consecutive records are views of. */
 interface Backing {
@@ -37,11 +35,12 @@ export class RecordCache {
   constructor(private readonly memory: ReadAheadMemory) {}
 
   get isFull(): boolean {
-    return this.#bytes >= PARTITION_BYTES || this.memory.bytes >= BROKER_BYTES;
+    return this.#bytes >= PARTITION_BYTES || this.memory.bytes >= Math.min(BROKER_BYTES, this.memory.capacityBytes);
   }
 
   get #accepts(): boolean {
-    return !this.#isClosed && this.#bytes < 2 * PARTITION_BYTES && this.memory.bytes < 2 * BROKER_BYTES;
+    const maxBytes = this.memory.bytes < 2 * BROKER_BYTES ? 2 * PARTITION_BYTES : MIN_PARTITION_BYTES;
+    return !this.#isClosed && this.#bytes < maxBytes;
   }
 
   /** Caches the record if it fits. All of its bytes must be in one buffer. */
@@ -89,7 +88,7 @@ export class RecordCache {
 
   #count(bytes: number): void {
     this.#bytes += bytes;
-    this.memory.bytes += bytes;
+    this.memory.add(bytes);
   }
 }
 

@@ -3,6 +3,8 @@
  * broker leads.
  */
 import type { ClusterRouter } from '@barnabas/client/internals';
+import { ReadAheadMemory } from '@barnabas/common';
+import type { MemoryBudget } from '@barnabas/common';
 import type { LogConfig } from '@barnabas/log';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';
@@ -14,7 +16,6 @@ import type { ShareDefaults, TopicRetention } from './core/index.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { SHARE_RECORDS, ShareRunner } from './share-runner.js';
-import type { ReadAheadMemory } from './record-cache.js';
 
 export interface ShareCoordinatorOptions extends CoordinatorOptions {
   readonly defaults: ShareDefaults;
@@ -22,16 +23,18 @@ export interface ShareCoordinatorOptions extends CoordinatorOptions {
   readonly router: ClusterRouter;
   readonly sendDeadLetter: SendDeadLetter;
   readonly metrics: ShareMetrics;
+  readonly memory?: MemoryBudget | undefined;
   readonly confirmLeadership: ConfirmLeadership;
   /** Returns a topic's retention settings, as known to this broker. */
   readonly logConfig: (topic: string) => Pick<LogConfig, 'cleanupPolicy' | 'retentionMs' | 'retentionBytes'>;
 }
 
 export class ShareCoordinator extends Coordinator<ShareRunner> {
-  readonly #readAheadMemory: ReadAheadMemory = { bytes: 0 };
+  readonly #readAheadMemory: ReadAheadMemory;
 
   constructor(private readonly options: ShareCoordinatorOptions) {
     super(options, 'shareGroups');
+    this.#readAheadMemory = new ReadAheadMemory(options.memory);
     options.metrics.sample({
       groups: () => this.sum(({ size }) => size),
       consumers: () => this.sum(({ consumers }) => consumers),

@@ -12,7 +12,7 @@
  */
 import { listOffsets } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
-import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
+import type { Clock, Logger, ReadAheadMemory, Timer, Timers } from '@barnabas/common';
 import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError, SHARE_GROUP_STATE_TOPIC, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -39,7 +39,6 @@ import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import { reportAbandoned } from './abandoned-records.js';
 import { PartitionReadAhead } from './partition-read-ahead.js';
-import type { ReadAheadMemory } from './record-cache.js';
 import { RecordLookup } from './record-lookup.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { toReadRecord } from './record-conversion.js';

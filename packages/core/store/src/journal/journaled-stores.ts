@@ -4,8 +4,11 @@
  *
  * A database is flushed when it has 1 MiB pending (journaled-store.ts), once for each half of the journal that is
  * written (flush-schedule.ts), and otherwise by maintain(), the longest waiting first. If that does not keep the journal
- * below three quarters of its size, all databases with puts in its oldest file are flushed.
+ * below three quarters of its size, all databases with puts in its oldest file are flushed. The memory budget can also
+ * ask for flushes.
  */
+import { ShrinkableMemory } from '@barnabas/common';
+import type { MemoryBudget } from '@barnabas/common';
 import { StoreError } from '../errors.js';
 import type { DiskSpace, KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from '../types.js';
 import { FlushSchedule } from './flush-schedule.js';
@@ -34,6 +37,7 @@ export interface JournalEnvironment {
   readonly onChanged?: (location: string) => void;
   /** Lets the owner resume and flush a closed store whose puts would otherwise be replayed. Must not reject. */
   readonly beforeReplay?: (location: string) => Promise<void>;
+  readonly memory?: MemoryBudget | undefined;
   /** Pending puts could not be written to this database. The journal keeps them. */
   readonly onFlushFailed: (location: string, error: unknown) => void;
   /** A file of the journal could not be written or removed. No acknowledged put is lost. */
@@ -68,6 +72,7 @@ export class JournaledStores implements StoreFactory {
   readonly #parts: WriteBackParts;
   readonly #policy: JournalPolicy;
   readonly #ledger: JournalLedger;
+  readonly #memory: ShrinkableMemory;
   #maintenance: Promise<void> | undefined;
   #releasing: Promise<void> | undefined;
   #maintenanceRunsOfFile = 0;
@@ -82,6 +87,7 @@ export class JournaledStores implements StoreFactory {
     private readonly environment: JournalEnvironment,
   ) {
     this.#ledger = found.ledger;
+    this.#memory = new ShrinkableMemory(environment.memory, 'journal', (bytes) => this.#shrink(bytes));
     this.journal = new Journal(found, () => Math.ceil(this.#maxBytes / FILES), {
       onWritten: (weight) => {
         // A nearly empty journal needs no flushes, least of all just after a start.
@@ -108,7 +114,7 @@ export class JournaledStores implements StoreFactory {
       journal: this.journal,
       pool: environment.createPool({ open }, (location) => this.#databaseAt(location).openedOrClosed()),
       factory,
-      chunks: new ChunkPool(),
+      chunks: new ChunkPool(this.#memory),
       dirty: new Set(),
       schedule: new FlushSchedule(),
       maySeal: environment.maySeal ?? (() => false),
@@ -229,6 +235,7 @@ export class JournaledStores implements StoreFactory {
 
   /** Call it after all stores are closed. No journal remains, unless a database cannot take its pending puts. */
   async close(): Promise<void> {
+    this.#memory.close();
     await this.#maintenance;
     this.#due.clear();
     await this.#flushAll([...this.#parts.dirty], () => MAX_CONCURRENT_FLUSHES);
@@ -317,6 +324,19 @@ export class JournaledStores implements StoreFactory {
         ? [database]
         : [];
     });
+  }
+
+  /** Flushes the databases that have waited longest. Their chunks are then reused, or freed by the next call. */
+  #shrink(bytes: number): void {
+    let missingBytes = bytes - this.#parts.chunks.shrink(bytes);
+    if (this.#due.size > 0) return;
+    for (const database of this.#parts.dirty) {
+      if (missingBytes <= 0) break;
+      if (this.#failing.has(database)) continue;
+      missingBytes -= database.pending.bytes;
+      if (database.isIdle) this.#due.add(database);
+    }
+    this.#flushDue();
   }
 
   #flushDue(): void {

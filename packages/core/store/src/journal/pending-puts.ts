@@ -4,6 +4,7 @@
  * Their bytes are copied into chunks that all stores of a directory share and reuse. Holding on to the producers'
  * buffers instead would move them to V8's old generation, and cause a full garbage collection every 64 MiB.
  */
+import type { ShrinkableMemory } from '@barnabas/common';
 import type { Entry, KeyRange, ReadOptions } from '../types.js';
 import type { Put } from './journal-records.js';
 
@@ -32,11 +33,13 @@ export class ChunkPool {
   /** The fewest free chunks since the last trim(): that many were not needed. */
   #minFree = 0;
 
+  constructor(private readonly memory?: ShrinkableMemory) {}
+
   /** A chunk with room for an entry of this size. */
   reserve(bytes: number): Chunk {
-    if (bytes > CHUNK_BYTES / 4) return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, live: 0 };
+    if (bytes > CHUNK_BYTES / 4) return this.#allocate(bytes);
     if (this.#current === undefined || this.#current.used + bytes > CHUNK_BYTES) {
-      this.#current = this.#free.pop() ?? { bytes: Buffer.allocUnsafeSlow(CHUNK_BYTES), used: 0, live: 0 };
+      this.#current = this.#free.pop() ?? this.#allocate(CHUNK_BYTES);
       this.#minFree = Math.min(this.#minFree, this.#free.length);
     }
     return this.#current;
@@ -45,13 +48,28 @@ export class ChunkPool {
   release(chunk: Chunk): void {
     if (--chunk.live > 0) return;
     chunk.used = 0;
-    if (chunk !== this.#current && chunk.bytes.length === CHUNK_BYTES) this.#free.push(chunk);
+    if (chunk === this.#current) return;
+    if (chunk.bytes.length === CHUNK_BYTES) this.#free.push(chunk);
+    else this.memory?.add(-chunk.bytes.length);
   }
 
   /** Frees the chunks that were not used since the previous call. */
   trim(): void {
-    this.#free.splice(0, this.#minFree);
+    this.shrink(this.#minFree * CHUNK_BYTES);
     this.#minFree = this.#free.length;
+  }
+
+  /** Frees unused chunks for about this many bytes, and returns the bytes freed. */
+  shrink(bytes: number): number {
+    const freedBytes = this.#free.splice(0, Math.ceil(bytes / CHUNK_BYTES)).length * CHUNK_BYTES;
+    this.#minFree = Math.min(this.#minFree, this.#free.length);
+    this.memory?.add(-freedBytes);
+    return freedBytes;
+  }
+
+  #allocate(bytes: number): Chunk {
+    this.memory?.add(bytes);
+    return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, live: 0 };
   }
 }
 

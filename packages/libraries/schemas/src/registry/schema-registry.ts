@@ -5,20 +5,24 @@
  */
 import { SharedState } from '@barnabas/client';
 import type { ClusterRouter, StateDecision } from '@barnabas/client';
+import type { MemoryBudget } from '@barnabas/common';
 import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { registryError } from '../schema.js';
+import { ParsedSchemas } from './parsed-schemas.js';
 import { RegistryState } from './state.js';
 
 export interface SchemaRegistryParts {
   readonly router: ClusterRouter;
   /** Creates the topic. Resolves once it appears in this node's metadata. */
   readonly makeTopic: () => Promise<void>;
+  readonly memory?: MemoryBudget | undefined;
 }
 
 export class SchemaRegistry extends SharedState<RegistryState> {
   constructor(parts: SchemaRegistryParts) {
-    super({ ...parts, topic: SCHEMAS_TOPIC, empty: () => new RegistryState() });
+    const parsed = new ParsedSchemas(parts.memory);
+    super({ ...parts, topic: SCHEMAS_TOPIC, empty: () => new RegistryState(parsed) });
   }
 
   override async change<T>(decide: (state: RegistryState) => StateDecision<T>): Promise<T> {

@@ -13,6 +13,7 @@ import { parseSchema } from '../languages.js';
 import { registryError } from '../schema.js';
 import type { ParsedSchema, ReferredSchema, SchemaReference, SchemaType } from '../schema.js';
 import { contractIdentity } from './contracts.js';
+import { ParsedSchemas } from './parsed-schemas.js';
 import { readRecord } from './records.js';
 import type { Fields, StoredSchema } from './records.js';
 
@@ -45,12 +46,16 @@ export class RegistryState {
    * The record key that each setting was written with. Some versions of Confluent's registry write `"subject":null`.
    */
   readonly #keys = new Map<string, string>();
-  readonly #parsed = new WeakMap<StoredSchema, ParsedSchema>();
+  readonly #parsed: ParsedSchemas;
   /** Ids by the identity of their schemas. An entry is stale if its id has been deleted permanently. */
   readonly #identities = new Map<string, Set<number>>();
   /** Schemas that are not in `#identities` yet: they are parsed when the next schema is registered. */
   #unidentified = new Set<StoredSchema>();
   #highestId = 0;
+
+  constructor(parsed: ParsedSchemas = new ParsedSchemas()) {
+    this.#parsed = parsed;
+  }
 
   /** Applies a record. Table calls this in log order. */
   apply(key: Buffer, value: Buffer | null): void {
@@ -125,6 +130,7 @@ export class RegistryState {
 
   #forget(stored: StoredSchema): void {
     this.#unidentified.delete(stored);
+    this.#parsed.delete(stored);
     for (const reference of stored.references) this.#references.get(versionKey(reference))?.delete(stored);
     const byId = this.#idsOf(stored);
     const counterpart = byId.get(stored.id);

@@ -200,8 +200,8 @@ function entryAfter(entry: ProducerEntry | undefined, header: BatchHeader, now: 
     lastOffset: header.lastOffset,
     timestamp: header.maxTimestamp,
   };
-  const batches = before.slice(1 - NUM_BATCHES_TO_RETAIN);
-  batches.push(batch);
+  // Unlike push, concat allocates no spare slots, which would add a third to the entry's memory.
+  const batches = before.slice(1 - NUM_BATCHES_TO_RETAIN).concat(batch);
   return { producerId, producerEpoch, lastSeenMs: now, batches };
 }
 

@@ -21,6 +21,8 @@ export const offlineLogStores: StoreFactory = withJournal(logStoreFactory, CHECK
 
 /** Its records need as much space again in their logs, and both must fit into the 5 % of the disk that brokers reserve. */
 const MAX_JOURNAL_SHARE = 0.025;
+/** The share of the memory budget for the journals of all directories. A recovery loads them whole. */
+const MAX_BUDGET_SHARE = 0.5;
 /** A disk that keeps failing is reported this often. */
 const REPORT_INTERVAL_MS = 10_000;
 const MAX_LOGGED_PARTITIONS = 20;
@@ -29,11 +31,12 @@ const MAX_LOGGED_PARTITIONS = 20;
 export function findJournalOf(
   directory: string,
   factory: StoreFactory,
-  { limits }: LogManagerOptions,
+  { limits, memory, moreDirectories = [] }: LogManagerOptions,
 ): Promise<FoundJournal | undefined> {
   const { journalBytes, maxJournaledBytes, minJournaledWrites } = { ...DEFAULT_LOG_LIMITS, ...limits };
   const { totalBytes = Infinity } = factory.diskNow?.(directory) ?? {};
-  const maxGrownBytes = Math.floor(totalBytes * MAX_JOURNAL_SHARE);
+  const budgetBytes = ((memory?.limitBytes ?? Infinity) * MAX_BUDGET_SHARE) / (1 + moreDirectories.length);
+  const maxGrownBytes = Math.floor(Math.min(totalBytes * MAX_JOURNAL_SHARE, budgetBytes));
   return findJournal(factory, directory, `${directory}/${CHECKPOINTS}`, {
     maxBytes: Math.min(journalBytes, maxGrownBytes),
     maxGrownBytes,
@@ -115,6 +118,7 @@ export async function beginJournal(
     // Every release that reads value files also replays the journal.
     isAllowed: mayUseValueFiles,
     ...owner,
+    memory: options.memory,
     onJournalFailed: (error) => {
       if (clock.monotonic() - reportedAtMs < REPORT_INTERVAL_MS) return;
       reportedAtMs = clock.monotonic();
@@ -133,7 +137,7 @@ export async function beginJournal(
 
 export function openStoresOf(
   factory: Pick<StoreFactory, 'open'>,
-  { clock, timers, logger, limits }: LogManagerOptions,
+  { clock, timers, logger, limits, memory }: LogManagerOptions,
   maxOpen: number,
   onClosed?: (location: string) => void,
 ): OpenStores {
@@ -158,6 +162,8 @@ export function openStoresOf(
     idleCloseMs,
     writeBufferBytes,
     totalWriteBufferBytes,
+    // An unlimited pool holds journaled stores, whose databases are in the journal's pool.
+    memory: maxOpen < Infinity ? memory : undefined,
     onClosed,
     onCloseError,
   });

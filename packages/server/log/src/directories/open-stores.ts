@@ -2,13 +2,14 @@
  * A pool of a broker's databases, which are opened on demand and closed when idle or when too many are open.
  *
  * Owns the limit on open databases, eviction (least recently used first, and never one in use), and the division of the
- * write buffer budget. It knows nothing about their contents.
+ * write buffer budget. It knows nothing about their contents. When memory is short, it closes unused databases, which is
+ * the only way to free a write buffer.
  *
  * Invariants: at most `maxOpen` databases are open, opening or closing at any time; the users of a database start in the
  * order of their calls, because a value file covers a range of keys.
  */
-import { deferred } from '@barnabas/common';
-import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
+import { deferred, ShrinkableMemory } from '@barnabas/common';
+import type { Clock, Deferred, MemoryBudget, MemoryHolder, Timer, Timers } from '@barnabas/common';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
 
 /** Access to one database. */
@@ -27,6 +28,7 @@ export interface OpenStoresOptions {
   readonly idleCloseMs: number;
   readonly writeBufferBytes: number;
   readonly totalWriteBufferBytes: number;
+  readonly memory?: MemoryBudget | undefined;
   /** A database was closed, with or without an error. */
   readonly onClosed?: ((location: string) => void) | undefined;
   /** A close failed; the database counts as closed. */
@@ -35,6 +37,10 @@ export interface OpenStoresOptions {
 
 /** The minimum write buffer. With less, LevelDB creates inefficiently small tables. */
 const MIN_WRITE_BUFFER_BYTES = 2 * 1024 * 1024;
+/** An estimate of the memory of an open database with an empty write buffer. */
+const DATABASE_BYTES = 64 * 1024;
+/** Closing a database for less is not worth its syncs. */
+const MIN_RECLAIMED_BYTES = 64 * 1024;
 
 interface OpenStore {
   readonly location: string;
@@ -42,6 +48,8 @@ interface OpenStore {
   /** The store, once no user is waiting for it to open. Later users can then start immediately without reordering. */
   ready: KeyValueStore | undefined;
   readonly writeBufferBytes: number;
+  /** An upper bound for the bytes in the write buffer. */
+  bufferedBytes: number;
   users: number;
   lastUsedMs: number;
   /** Set when closing starts. Settles when the location can be opened again. */
@@ -63,8 +71,13 @@ export class OpenStores {
   #areAllInUse = false;
   #idleTimer: Timer | undefined;
   #usedWriteBufferBytes = 0;
+  readonly #databaseMemory: MemoryHolder | undefined;
+  readonly #bufferMemory: ShrinkableMemory;
 
-  constructor(private readonly options: OpenStoresOptions) {}
+  constructor(private readonly options: OpenStoresOptions) {
+    this.#databaseMemory = options.memory?.holder('storage');
+    this.#bufferMemory = new ShrinkableMemory(options.memory, 'storage', (bytes) => this.#shrink(bytes));
+  }
 
   get size(): number {
     return this.#open.size;
@@ -146,19 +159,26 @@ export class OpenStores {
 
   #begin(location: string): OpenStore {
     const writeBufferBytes = this.#writeBufferBytes();
-    const store = this.options.factory.open(location, { writeBufferBytes });
+    const onBuffered = (bytes: number): void => {
+      const added = Math.min(bytes, writeBufferBytes - open.bufferedBytes);
+      open.bufferedBytes += added;
+      this.#bufferMemory.add(added);
+    };
+    const store = this.options.factory.open(location, { writeBufferBytes, ...(this.options.memory && { onBuffered }) });
     const now = this.options.clock.monotonic();
     const open: OpenStore = {
       location,
       store,
       ready: undefined,
       writeBufferBytes,
+      bufferedBytes: 0,
       users: 1,
       lastUsedMs: now,
       closed: undefined,
     };
     this.#open.set(location, open);
     this.#usedWriteBufferBytes += writeBufferBytes;
+    this.#databaseMemory?.charge(DATABASE_BYTES);
     store.catch(() => this.#remove(open));
     return open;
   }
@@ -167,6 +187,8 @@ export class OpenStores {
     if (this.#open.get(open.location) === open) {
       this.#open.delete(open.location);
       this.#usedWriteBufferBytes -= open.writeBufferBytes;
+      this.#databaseMemory?.release(DATABASE_BYTES);
+      this.#bufferMemory.add(-open.bufferedBytes);
     }
     this.#notify();
   }
@@ -190,6 +212,17 @@ export class OpenStores {
     for (const open of this.#open.values()) if (open.users === 0 && open.closed === undefined) return this.#close(open);
     this.#areAllInUse = true;
     return this.#changed();
+  }
+
+  /** Databases that are already closing count towards the bytes. */
+  #shrink(bytes: number): void {
+    let freedBytes = 0;
+    for (const open of this.#open.values()) {
+      if (freedBytes >= bytes) return;
+      if (open.users > 0 || open.bufferedBytes < MIN_RECLAIMED_BYTES) continue;
+      freedBytes += open.bufferedBytes;
+      void this.#close(open);
+    }
   }
 
   #close(open: OpenStore): Promise<void> {

@@ -5,11 +5,12 @@
  * database that locks the directory, and the shared resources: the database pool and the tail cache. It does not decide
  * which logs should exist: the broker compares storedLogs() with its metadata.
  */
-import { deferred, DestructionRule } from '@barnabas/common';
+import { deferred, DestructionRule, ShrinkableMemory } from '@barnabas/common';
 import type { DestructionDecision, Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory, ValueFileStores } from '@barnabas/store';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
+import { ProducerMemory } from '../append/producer-memory.js';
 import { Checkpoints } from './checkpoints.js';
 import { DeletedLogs } from './deleted-logs.js';
 import { DiskIdentity } from './disk-identity.js';
@@ -114,6 +115,8 @@ export class StoredLogManager implements LogManager {
   readonly #limits: LogLimits;
   readonly #stores: OpenStores;
   readonly #cache: TailCache;
+  readonly #producerMemory: ProducerMemory | undefined;
+  readonly #keyMemory: ShrinkableMemory;
   readonly #opener: LogOpener;
   /** Undefined without a journal. */
   readonly #states: StateCheckpointer | undefined;
@@ -152,7 +155,12 @@ export class StoredLogManager implements LogManager {
     const maxSegmentBytes = Math.max(MIN_SEGMENT_BYTES, totalBytes / MIN_SEGMENTS_PER_DISK);
     this.#limits = { ...DEFAULT_LOG_LIMITS, maxSegmentBytes, ...options.limits };
     this.#losses = new LogLosses(checkpoints);
-    this.#cache = new TailCache(this.#limits.tailCacheBytes);
+    this.#cache = new TailCache(this.#limits.tailCacheBytes, options.memory);
+    this.#producerMemory = options.memory && new ProducerMemory(options.memory);
+    this.#keyMemory = new ShrinkableMemory(options.memory, 'cache', () => {
+      for (const log of this.#logs.values()) log.clearKeyCache();
+      this.#keyMemory.set(0);
+    });
     this.#metrics = logMetrics(options.metrics);
     // A journaled store holds no files. The journal's own pool limits the open databases.
     this.#stores = openStoresOf(factory, options, journaled === undefined ? this.#limits.maxOpenDatabases : Infinity);
@@ -245,6 +253,7 @@ export class StoredLogManager implements LogManager {
           }),
       },
       tail: this.#cache.newTail(),
+      producerMemory: this.#producerMemory,
       keyIndex: {
         use: (work) => home.use((owner) => owner.#keyIndexOf(partition).use(work)),
         destroy: () => home.use((owner) => owner.#keyIndexOf(partition).destroy()),
@@ -600,6 +609,9 @@ export class StoredLogManager implements LogManager {
     this.#closed = true;
     this.#checkpointTimer?.cancel();
     this.#deleted.close();
+    this.#cache.close();
+    this.#producerMemory?.close();
+    this.#keyMemory.close();
     this.#states?.stop();
     await Promise.allSettled(this.#changing.values());
     const logs = [...this.#logs.values()];
@@ -688,8 +700,23 @@ export class StoredLogManager implements LogManager {
     return writing;
   }
 
+  /** Counting periodically keeps the append path free of accounting. */
+  #recountMemory(): void {
+    if (this.#producerMemory === undefined) return;
+    const { isShort } = this.#producerMemory;
+    let [producers, keyBytes] = [0, 0];
+    for (const log of this.#logs.values()) {
+      if (isShort) log.expireProducers(this.options.clock.now());
+      producers += log.producerCount;
+      keyBytes += log.keyCacheBytes;
+    }
+    this.#producerMemory.recount(producers);
+    this.#keyMemory.set(keyBytes);
+  }
+
   #scheduleCheckpoint(): void {
     this.#checkpointTimer = this.options.timers.after(this.#limits.checkpointIntervalMs, () => {
+      this.#recountMemory();
       this.checkpoint()
         .catch((error: unknown) =>
           this.options.logger.error('Failed to checkpoint high watermarks', {

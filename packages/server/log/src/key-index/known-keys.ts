@@ -13,6 +13,8 @@ import type { PlannedBatch } from '../append/append-plan.js';
 const MAX_KEYS = 10_000;
 /** Longer keys are kept as a hash. */
 const MAX_KEY_BYTES = 64;
+/** The heap memory of an entry with a long key. */
+const ENTRY_BYTES = 140;
 
 /** A key lookup in progress, which tracks appends to that key in the meantime. */
 interface Search {
@@ -24,6 +26,10 @@ export class KnownKeys {
   /** Least recently used first. */
   readonly #last = new Map<string, number>();
   readonly #searches = new Map<string, Search>();
+
+  get bytes(): number {
+    return this.#last.size * ENTRY_BYTES;
+  }
 
   /** Returns undefined if the key is not cached. */
   get(key: Uint8Array): number | undefined {

@@ -50,6 +50,14 @@ export class LogKeys {
     this.#index.resume();
   }
 
+  get cacheBytes(): number {
+    return this.#known.bytes;
+  }
+
+  clearCache(): void {
+    this.#known.clear();
+  }
+
   logStartMoved(): void {
     this.#index.wake();
   }

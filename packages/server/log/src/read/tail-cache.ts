@@ -12,7 +12,8 @@
  * Invariants: a log's cached batches, if any, are contiguous and end at its log end offset, and `bytes` is the memory
  * that they keep alive: their objects, the bytes of small batches (batch-memory.ts), and the whole buffers of large ones.
  */
-import { assert, firstNotBefore } from '@barnabas/common';
+import { assert, firstNotBefore, ShrinkableMemory } from '@barnabas/common';
+import type { MemoryBudget } from '@barnabas/common';
 import type { PlannedBatch } from '../append/append-plan.js';
 import type { ReadRequest, ReadResult } from '../types.js';
 import { MAX_SHARED_BYTES } from './batch-memory.js';
@@ -74,8 +75,11 @@ class WrittenBatches {
 export class TailCache {
   readonly #space: CacheSpace;
 
-  constructor(readonly maxBytes: number) {
-    this.#space = new CacheSpace(maxBytes);
+  constructor(
+    readonly maxBytes: number,
+    budget?: MemoryBudget,
+  ) {
+    this.#space = new CacheSpace(maxBytes, budget);
   }
 
   get bytes(): number {
@@ -85,6 +89,10 @@ export class TailCache {
   /** Creates the tail of one log. Call its forget() when the log is discarded. */
   newTail(): LogTail {
     return new LogTail(this.#space);
+  }
+
+  close(): void {
+    this.#space.memory.close();
   }
 }
 
@@ -96,8 +104,14 @@ class CacheSpace {
   #written = 0;
   #newestBacking: Backing | undefined;
   bytes = 0;
+  readonly memory: ShrinkableMemory;
 
-  constructor(private readonly maxBytes: number) {}
+  constructor(
+    private readonly maxBytes: number,
+    budget: MemoryBudget | undefined,
+  ) {
+    this.memory = new ShrinkableMemory(budget, 'cache', (bytes) => this.trim(this.memory.bytes - bytes));
+  }
 
   /** Counts the memory of a new batch. */
   added(bytes: Buffer): Backing | undefined {
@@ -132,22 +146,24 @@ class CacheSpace {
     if (batch.number >= 0) this.#listOf(batch).delete(batch);
   }
 
-  trim(): void {
-    for (let batch = this.#evictionCandidate(); batch !== undefined; batch = this.#evictionCandidate())
+  /** Evicts down to the limit, and reports the size to the memory budget. */
+  trim(maxBytes: number = this.maxBytes): void {
+    for (let batch = this.#evictionCandidate(maxBytes); batch !== undefined; batch = this.#evictionCandidate(maxBytes))
       batch.tail.dropBelow(batch.endOffset);
+    this.memory.set(this.bytes);
   }
 
   #listOf({ size }: CachedBatch): WrittenBatches {
     return size > LARGE_BATCH_BYTES ? this.#large : this.#small;
   }
 
-  #evictionCandidate(): CachedBatch | undefined {
+  #evictionCandidate(maxBytes: number): CachedBatch | undefined {
     const small = this.#small.oldest;
     const large = this.#large.oldest;
     if (this.#large.bytes > MAX_LARGE_BYTES) return large;
     // A small batch keeps its slab alive, even if the others in it were dropped early together with a large batch.
-    if (small !== undefined && this.#written - small.number > this.maxBytes) return small;
-    if (this.bytes <= this.maxBytes) return undefined;
+    if (small !== undefined && this.#written - small.number > maxBytes) return small;
+    if (this.bytes <= maxBytes) return undefined;
     return large === undefined || (small !== undefined && small.number < large.number) ? small : large;
   }
 }
@@ -248,6 +264,7 @@ export class LogTail {
   /** Drops everything: the log was truncated, went offline or is closed. */
   forget(): void {
     this.dropBelow(this.#endOffset);
+    this.space.memory.set(this.space.bytes);
   }
 
   /** Returns the index of the batch that contains the offset, or else of the first batch after it. */

@@ -3,6 +3,9 @@
  * each byte once, however many partitions they read: the read-ahead is divided among the partitions in use, and ranges
  * that have been read to their end are evicted before those that are still waiting for their reader.
  */
+import { ShrinkableMemory } from '@barnabas/common';
+import type { MemoryBudget } from '@barnabas/common';
+
 export interface CachedRange {
   /** The object's name. */
   readonly name: string;
@@ -17,7 +20,7 @@ export interface CachedRange {
 const MIB = 1024 * 1024;
 const CAPACITY_BYTES = 64 * MIB;
 /** The part of the capacity that consumed ranges may keep, for other readers of the same records. */
-const CONSUMED_BYTES = 16 * MIB;
+const CONSUMED_FRACTION = 1 / 4;
 const MAX_RANGE_BYTES = 4 * MIB;
 /** A partition is in use if one of this many latest reads was for it. */
 const RECENT_READS = 1_024;
@@ -28,6 +31,11 @@ export class RangeCache {
   /** The number of each partition's latest read, oldest first. */
   readonly #lastReads = new Map<string, number>();
   #reads = 0;
+  readonly #memory: ShrinkableMemory;
+
+  constructor(budget?: MemoryBudget) {
+    this.#memory = new ShrinkableMemory(budget, 'cache', (bytes) => this.#trim(this.#memory.bytes - bytes));
+  }
 
   /** Returns the range that contains the position, and counts the read. */
   find(name: string, position: number): CachedRange | undefined {
@@ -45,7 +53,8 @@ export class RangeCache {
   endOfDownload(name: string, position: number, wantedBytes: number): number {
     const others = [...this.#ranges].filter((range) => range.name === name);
     const isSequential = others.some(({ to }) => to === position);
-    const share = isSequential ? (CAPACITY_BYTES - CONSUMED_BYTES - MAX_RANGE_BYTES) / this.#lastReads.size : 0;
+    const capacity = Math.min(CAPACITY_BYTES, this.#memory.capacityBytes);
+    const share = isSequential ? (capacity * (1 - CONSUMED_FRACTION) - MAX_RANGE_BYTES) / this.#lastReads.size : 0;
     const end = position + Math.min(MAX_RANGE_BYTES, Math.max(1, wantedBytes, share));
     return Math.min(end, ...others.map(({ from }) => from).filter((from) => from > position));
   }
@@ -54,17 +63,21 @@ export class RangeCache {
   add(range: CachedRange): void {
     this.#ranges.add(range);
     range.bytes.catch(() => this.delete(range));
-    for (;;) {
-      const all = [...this.#ranges];
-      if (sizeOf(all) <= CAPACITY_BYTES) return;
-      const consumed = all.filter(({ isConsumed }) => isConsumed);
-      const [oldest = range] = sizeOf(consumed) > CONSUMED_BYTES ? consumed : all;
-      this.#ranges.delete(oldest);
-    }
+    this.#memory.add(sizeOf([range]));
+    this.#trim(CAPACITY_BYTES);
   }
 
   delete(range: CachedRange): void {
-    this.#ranges.delete(range);
+    if (this.#ranges.delete(range)) this.#memory.add(-sizeOf([range]));
+  }
+
+  #trim(maxBytes: number): void {
+    while (this.#memory.bytes > maxBytes) {
+      const consumed = [...this.#ranges].filter(({ isConsumed }) => isConsumed);
+      const [oldest] = sizeOf(consumed) > maxBytes * CONSUMED_FRACTION ? consumed : this.#ranges;
+      if (oldest === undefined) return;
+      this.delete(oldest);
+    }
   }
 
   #count(partition: string): void {

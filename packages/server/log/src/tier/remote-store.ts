@@ -5,7 +5,7 @@
  * Brokers share the store without coordination, because an object's name identifies its contents.
  */
 import { assert } from '@barnabas/common';
-import type { DestructionPermit, Metrics } from '@barnabas/common';
+import type { DestructionPermit, MemoryBudget, Metrics } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, validateBatch } from '@barnabas/protocol';
 import type { ObjectStore } from '@barnabas/store';
 import { directoryName } from '../directories/log-directory.js';
@@ -19,13 +19,14 @@ export interface RemoteStoreOptions {
   readonly objects: ObjectStore;
   readonly clusterId: string;
   readonly metrics: Metrics;
+  readonly memory?: MemoryBudget | undefined;
 }
 
 const CACHED_INDEXES = 4096;
 
 export class RemoteStore implements RemoteSegments {
   readonly #indexes = new Map<string, Promise<readonly IndexEntry[]>>();
-  readonly #ranges = new RangeCache();
+  readonly #ranges: RangeCache;
   readonly #copied;
   readonly #fetched;
   readonly #calls;
@@ -33,6 +34,7 @@ export class RemoteStore implements RemoteSegments {
 
   constructor(private readonly options: RemoteStoreOptions) {
     const { metrics } = options;
+    this.#ranges = new RangeCache(options.memory);
     this.#copied = metrics.counter({
       name: 'barnabas_remote_copy_bytes_total',
       help: 'Bytes of closed segments copied to remote storage (RemoteCopyBytesPerSec).',

@@ -1,0 +1,56 @@
+/**
+ * Reports the size of a cache or buffer to the memory budget. Its first bytes are never reclaimed: if clients could
+ * empty every cache by holding memory, they would slow down all other clients.
+ */
+import type { MemoryBudget } from './memory-budget.js';
+import type { MemoryHolder, MemoryUse, Shrinker } from './types.js';
+
+/** The fraction of the budget that each cache keeps under pressure. */
+const FLOOR_FRACTION = 1 / 64;
+
+export class ShrinkableMemory {
+  readonly #floorBytes: number;
+  readonly #floor: MemoryHolder | undefined;
+  readonly #excess: MemoryHolder | undefined;
+  #bytes = 0;
+
+  /** Without a budget, it only counts. */
+  constructor(
+    private readonly budget: MemoryBudget | undefined,
+    use: MemoryUse,
+    shrink: Shrinker,
+  ) {
+    this.#floorBytes = Math.floor((budget?.limitBytes ?? Infinity) * FLOOR_FRACTION);
+    this.#floor = budget?.holder(use);
+    this.#excess = budget?.holder(use, shrink);
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The size up to which it can grow now without being asked to shrink. */
+  get capacityBytes(): number {
+    return Math.max(this.#floorBytes, this.#bytes + (this.budget?.spareBytes ?? 0));
+  }
+
+  /** A negative value releases memory. */
+  add(bytes: number): void {
+    this.set(this.#bytes + bytes);
+  }
+
+  set(bytes: number): void {
+    this.#bytes = bytes;
+    resize(this.#floor, Math.min(bytes, this.#floorBytes));
+    resize(this.#excess, Math.max(0, bytes - this.#floorBytes));
+  }
+
+  close(): void {
+    this.#floor?.close();
+    this.#excess?.close();
+  }
+}
+
+function resize(holder: MemoryHolder | undefined, bytes: number): void {
+  if (holder !== undefined && holder.bytes !== bytes) holder.charge(bytes - holder.bytes);
+}
