@@ -363,6 +363,7 @@ class GatewayRole implements Gateway {
         metricsPage,
         site,
         moreSites,
+        memory: this.#environment.memory,
         logger: this.#environment.logger,
         tls,
       });

@@ -12,6 +12,7 @@
  * request the caller is identified, and the query or mutation runs as that caller (gateway-access.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { writeChunk } from '@barnabas/common/node';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { LocalServer } from '@barnabas/edge/local-server';
@@ -168,7 +169,7 @@ export class ConsoleSite implements HttpSite {
     response.once('close', () => stop.abort());
     const emit = (event: SearchEvent | { readonly error: string; readonly message: string }) => {
       if (!response.headersSent) response.writeHead(200, { 'content-type': 'application/x-ndjson; charset=utf-8' });
-      response.write(`${JSON.stringify(event)}\n`);
+      writeChunk(response, `${JSON.stringify(event)}\n`);
     };
     try {
       await search(view, criteria, emit, stop.signal);

@@ -13,6 +13,7 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Timers } from '@barnabas/common';
+import { bodyMemoryOf, writeChunk } from '@barnabas/common/node';
 import type { HttpSite } from '@barnabas/common/node';
 import {
   BarnabasError,
@@ -27,7 +28,7 @@ import {
 } from '@barnabas/protocol';
 import type { MessageStream, ServiceClient } from '@barnabas/rpc';
 import type { LocalServer } from '@barnabas/edge/local-server';
-import { fail, OriginGuard, Parameters, readBody, sendJson, textOf } from '@barnabas/edge/http';
+import { fail, OriginGuard, Parameters, readBody, reserveForBody, sendJson, textOf } from '@barnabas/edge/http';
 
 export interface HttpApiOptions {
   readonly localServer: LocalServer;
@@ -50,8 +51,8 @@ const MAX_REPORTED_NAMES = 10;
 const TIMEOUT_MS = 30_000;
 /** As with gRPC streams, a streaming response ends within this time after the caller's credentials expire. */
 const CHECK_MS = 5_000;
-/** The maximum number of streams that follow topics, across all callers. */
-const MAX_FOLLOWERS = 1_000;
+/** The memory of the objects that one line becomes until it is written. */
+const LINE_BYTES = 1024;
 
 export class HttpApi implements HttpSite {
   readonly path = ROOT;
@@ -152,14 +153,6 @@ export class HttpApi implements HttpSite {
     linesOf: (message: T) => string,
     { response, isValid, startsAt, hasErrorLine }: FollowContext,
   ): Promise<void> {
-    if (this.#reading.size >= MAX_FOLLOWERS) {
-      stream.handle({ onMessage: () => undefined, onClose: () => undefined });
-      stream.cancel();
-      throw new BarnabasError(
-        'THROTTLING_QUOTA_EXCEEDED',
-        `The limit of ${MAX_FOLLOWERS} concurrent readers has been reached. Retry later.`,
-      );
-    }
     const stop = () => stream.cancel();
     const check = () => {
       if (!isValid()) response.destroy();
@@ -167,7 +160,9 @@ export class HttpApi implements HttpSite {
     };
     let timer = this.#timers.after(CHECK_MS, check);
     this.#reading.add(stop);
-    response.once('close', stop);
+    // A pipelined response that is still waiting for the socket is not closed with it.
+    const { socket } = response.req;
+    socket.once('close', stop);
     const begin = () => {
       if (response.headersSent) return;
       response.writeHead(200, { 'content-type': `${LINES_TYPE}; charset=utf-8`, 'cache-control': 'no-store' });
@@ -177,17 +172,20 @@ export class HttpApi implements HttpSite {
       await new Promise<void>((resolve, reject) => {
         stream.handle({
           onMessage: (message) => {
+            // The stream may never end, and its request has been parsed.
+            bodyMemoryOf(response.req).release();
             const lines = linesOf(message);
             if (lines !== '' || startsAt === 'first-message') begin();
-            if (lines === '' || response.write(lines)) return;
+            if (lines === '' || writeChunk(response, lines)) return;
             stream.pause();
             once(response, 'drain').then(
               () => stream.resume(),
               () => undefined,
             );
           },
-          onClose: (error) => (error === undefined || response.destroyed ? resolve() : reject(error)),
+          onClose: (error) => (error === undefined || socket.destroyed ? resolve() : reject(error)),
         });
+        if (socket.destroyed) stop();
         if (startsAt === 'request') begin();
       });
       begin();
@@ -199,7 +197,7 @@ export class HttpApi implements HttpSite {
     } finally {
       timer.cancel();
       this.#reading.delete(stop);
-      response.off('close', stop);
+      socket.off('close', stop);
     }
   }
 }
@@ -270,6 +268,7 @@ async function produce(log: Log, topic: string, input: Parameters, request: Inco
     partition,
     record: v1.Record.create({ key: key === undefined ? undefined : Buffer.from(key), value: body }),
   };
+  if (isLines) await reserveForBody(request, body, LINE_BYTES * countLines(body));
   const sent = isLines ? recordsOf(body, item.record.key) : [item];
   const entries = sent.map(({ partition: route, record }): v1.ProduceEntry => {
     const payload = { $case: 'records' as const, records: { records: [record] } };
@@ -292,6 +291,12 @@ async function produce(log: Log, topic: string, input: Parameters, request: Inco
     return { error: knownError.errorName, message: knownError.message };
   });
   return isLines ? { records: positions } : { topic, ...positions[0] };
+}
+
+function countLines(body: Buffer): number {
+  let count = 1;
+  for (let at = body.indexOf(0x0a); at !== -1 && count < MAX_LINES; at = body.indexOf(0x0a, at + 1)) count += 1;
+  return count;
 }
 
 /** `defaultKey` is for the lines that have no key. */

@@ -6,9 +6,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, otlp, toBarnabasError } from '@barnabas/protocol';
-import { RETRY_AFTER_SECONDS } from '@barnabas/rpc';
 import type { LocalServer } from '@barnabas/edge/local-server';
-import { setErrorHeaders, OriginGuard, readBody, send } from '@barnabas/edge/http';
+import { OriginGuard, readBody, reserveForBody, send, setErrorHeaders } from '@barnabas/edge/http';
 
 export interface OtlpSitesOptions {
   readonly localServer: LocalServer;
@@ -22,6 +21,8 @@ const JSON_TYPE = 'application/json';
 const CLIENT_ID = 'otlp';
 /** Applies both before and after decompression. gRPC calls have the same limit. */
 const MAX_BODY_BYTES = 16 * 1024 * 1024;
+/** An estimate of how much larger the decoded objects and the records in JSON are than Protocol Buffers. */
+const PROTOBUF_EXPANSION = 8;
 
 export function otlpSites({ localServer, hosts, signals }: OtlpSitesOptions): readonly HttpSite[] {
   const guard = new OriginGuard(hosts);
@@ -63,6 +64,7 @@ async function exportTelemetry(
       throw new BarnabasError('INVALID_REQUEST', `The content-type must be ${PROTOBUF} or ${JSON_TYPE}`);
     }
     const body = await readBody(request, MAX_BODY_BYTES, 'MESSAGE_TOO_LARGE');
+    await reserveForBody(request, body, isJson ? 0 : PROTOBUF_EXPANSION * body.length);
     const sent = isJson ? otlp.requestFromJson(signal, body.toString()) : otlp.requestFromBytes(signal, body);
     return await channel.client(otlp.SERVICES[signal]).export(sent);
   } finally {
@@ -73,7 +75,6 @@ async function exportTelemetry(
 function rejectWith(response: ServerResponse, error: BarnabasError, isJson: boolean): void {
   const status = setErrorHeaders(response, error);
   if (status === undefined) return;
-  if (status === 429) response.setHeader('retry-after', RETRY_AFTER_SECONDS);
   const { message } = error;
   const body = isJson ? Buffer.from(JSON.stringify({ message })) : Buffer.from(otlp.encodeFailure(message));
   send(response, error.errorName === 'MESSAGE_TOO_LARGE' ? 413 : status, isJson ? JSON_TYPE : PROTOBUF, body);

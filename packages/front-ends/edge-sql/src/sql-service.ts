@@ -37,6 +37,8 @@ const CLIENT_ID = 'sql';
 const PRINCIPAL = 'User:barnabas';
 /** The maximum number of rows per message. */
 const MAX_ROWS = 500;
+/** A message is also sent once its rows have this many characters. */
+const MAX_CHARACTERS = 256 * 1024;
 
 /** Loaded with the first statement, or if there are persistent queries to run, so most nodes start without it. */
 type SqlModule = typeof sqlModule;
@@ -173,7 +175,7 @@ export class SqlSite {
     const { engine, module } = await this.#run(runtime);
     const { localServer, access } = runtime;
     const { channel, connector, caller } = localServer.open(user);
-    const { clock, timers, random } = this.#parts.environment;
+    const { clock, timers, random, memory } = this.#parts.environment;
     const client = new BarnabasClient({
       bootstrap: LOCAL_ADDRESS,
       route: 'bootstrap',
@@ -193,6 +195,10 @@ export class SqlSite {
         client,
         log,
         signal,
+        memory: memory && {
+          budget: memory,
+          client: { protocol: 'sql', address, principal, clientId: effectiveCaller.clientId },
+        },
         audit: (action, name, error) =>
           access.audit?.changed(effectiveCaller, { action, resourceType: 'SQL', resources: [name] }, error),
         require: (operation, topic) =>
@@ -221,6 +227,7 @@ export class SqlSite {
 class ResultStream {
   #columns: Extract<Answer, { kind: 'columns' }>['columns'] = [];
   #waiting = v1.ExecuteResponse.create();
+  #characters = 0;
   #isScheduled = false;
   #drained: (() => void) | undefined;
   #isFull = false;
@@ -255,13 +262,14 @@ class ResultStream {
           ),
           deleted: result.isGone,
         });
+        this.#characters += this.#waiting.rows.at(-1)?.json.length ?? 0;
         break;
       case 'message':
         if (this.#waiting.message !== '') this.#flush();
         this.#waiting.message = result.text;
         break;
     }
-    if (this.#waiting.rows.length >= MAX_ROWS) this.#flush();
+    if (this.#waiting.rows.length >= MAX_ROWS || this.#characters >= MAX_CHARACTERS) this.#flush();
     else if (!this.#isScheduled) {
       this.#isScheduled = true;
       setImmediate(() => {
@@ -283,6 +291,7 @@ class ResultStream {
     if (this.#isDone || columns.length + rows.length + message.length === 0) return;
     this.#isFull = !this.stream.write(this.#waiting);
     this.#waiting = v1.ExecuteResponse.create();
+    this.#characters = 0;
   }
 
   #release(): void {

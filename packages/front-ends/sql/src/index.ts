@@ -1,6 +1,7 @@
 /** SQL over topics, for use by nodes. See docs/sql.md for the supported features. */
 export type { Answer } from './engine/statement-result.js';
 export type { Caller } from './engine/caller.js';
+export type { CallerMemory } from './engine/query-memory.js';
 export { constantQuery } from './engine/constant-query.js';
 export { SqlEngine } from './engine/engine.js';
 export type { ExecuteOptions, SqlEngineParts } from './engine/engine.js';

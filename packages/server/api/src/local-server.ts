@@ -4,6 +4,7 @@
  *
  * Invariant: every call goes through `services`, subject to ACLs and quotas, and runs as the authenticated caller.
  */
+import { ConnectionMemory } from '@barnabas/common/connection-memory';
 import {
   ANONYMOUS_PRINCIPAL,
   forwardingHeaders,
@@ -119,7 +120,9 @@ export class LocalServer {
 
   /** Throws SASL_AUTHENTICATION_FAILED if credentials are required and are missing or invalid. */
   async admit(request: HttpCaller, clientId: string): Promise<Admitted> {
-    return this.open({ ...(await identifyHttpCaller(this.access, request)), clientId });
+    const caller = { ...(await identifyHttpCaller(this.access, request)), clientId };
+    ConnectionMemory.identify(request.socket, caller);
+    return this.open(caller);
   }
 
   /** Admits a caller that was authenticated by other means. Pass all of a gRPC caller, to keep its groups. */

@@ -265,7 +265,7 @@ async function startRoles(
     const setups = roles.map((role) => setupOf(role, parts));
     runner = new RoleRunner({ setups, local, logger, clock: environment.clock });
     const served = { notReady: () => runner?.notReady ?? brokers?.notReady, metricsPage, tls: httpTls };
-    if (!roles.includes('gateway') && !options.isOneOfSeveral) http = await serveHttp(config, roles, logger, served);
+    if (!roles.includes('gateway') && !options.isOneOfSeveral) http = await serveHttp(config, roles, logger, { ...served, memory });
     await runner.start(options.signal);
     made.isServing = true;
     if (made.metadata !== undefined) await kafka?.serve(made, made.metadata);
@@ -383,7 +383,7 @@ async function serveHttp(
   { node, given }: NodeConfig,
   roles: readonly RoleName[],
   logger: Logger,
-  served: Pick<HttpServerOptions, 'notReady' | 'metricsPage' | 'tls'>,
+  served: Pick<HttpServerOptions, 'notReady' | 'metricsPage' | 'tls' | 'memory'>,
 ): Promise<HttpServer | undefined> {
   const key = roles.includes('broker') ? 'broker.http.port' : 'controller.http.port';
   const host = node['http.host'];

@@ -13,7 +13,10 @@ import type { AddressInfo } from 'node:net';
 import { hostToListenOn } from '../config/index.js';
 import { silentLogger } from '../logger.js';
 import type { Logger } from '../logger.js';
+import type { MemoryBudget } from '../memory/memory-budget.js';
 import { ConnectionGuard } from './connection-guard.js';
+import { ConnectionMemory } from './connection-memory.js';
+import { admitExchange, chargeUntilRead } from './http-memory.js';
 import { rejectionOf, secureHttp } from './http-tls.js';
 import type { HttpTls } from './http-tls.js';
 
@@ -45,6 +48,8 @@ export interface HttpServerOptions {
   readonly moreSites?: readonly HttpSite[] | undefined;
   /** If absent, the server does not use TLS. */
   readonly tls?: HttpTls | undefined;
+  /** Sites wait for it. Probes and metrics use its reserve. */
+  readonly memory?: MemoryBudget | undefined;
   /** Receives unexpected errors. */
   readonly logger?: Logger | undefined;
 }
@@ -62,12 +67,15 @@ const PROBES: readonly string[] = ['/livez', '/health/live', '/readyz', '/health
 export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS });
   const guard = new ConnectionGuard(options.logger ?? silentLogger);
+  server.on('connection', (socket) => void new ConnectionMemory(socket, 'http', options));
   guard.protect(server).on('request', (request, response) => {
     const { socket } = request;
-    handleRequest(options, request, response).catch((error: unknown) => {
-      guard.report(socket, error);
-      guard.run(socket, () => sendFailure(response, error));
-    });
+    handleRequest(options, request, response)
+      .then(() => chargeUntilRead(response))
+      .catch((error: unknown) => {
+        guard.report(socket, error);
+        guard.run(socket, () => sendFailure(response, error));
+      });
   });
   const endTls = options.tls && secureHttp(server, options.tls, guard);
   server.listen(options.port, hostToListenOn(options.host));
@@ -106,7 +114,11 @@ async function handleRequest(
     .filter((item) => path === item.path || path.startsWith(`${item.path}/`))
     .reduce<HttpSite | undefined>((best, one) => (best && best.path.length >= one.path.length ? best : one), undefined);
   if (sites !== undefined) {
-    await sites.handle(request, response);
+    if (await admitExchange(request, () => sites.handle(request, response))) return;
+    response.setHeader('retry-after', 1);
+    if (!ConnectionMemory.of(request.socket).isAdmitted) response.setHeader('connection', 'close');
+    const message = 'The request was rejected because the node is short of memory. Wait and retry.';
+    send(429, JSON_TYPE, JSON.stringify({ error: 'THROTTLING_QUOTA_EXCEEDED', message }));
     return;
   }
   if (method !== 'GET' && method !== 'HEAD') {

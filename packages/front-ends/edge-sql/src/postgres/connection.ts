@@ -5,12 +5,13 @@
  * Invariant: a TLS listener serves no plaintext client, unless barnabas.ssl.mode allows it.
  */
 import type { Socket } from 'node:net';
-import type { Clock, Logger, Timers } from '@barnabas/common';
+import type { Clock, Logger, MemoryBudget, Timers } from '@barnabas/common';
+import type { ConnectionMemory } from '@barnabas/common/connection-memory';
 import type { PortAccess } from '@barnabas/edge/local-server';
 import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
 import type { PeerFacts } from '@barnabas/rpc';
 import type { SqlSession } from '../sql-service.js';
-import { PostgresError, SQLSTATE, toPostgresError } from './errors.js';
+import { outOfMemory, PostgresError, SQLSTATE, toPostgresError } from './errors.js';
 import { Fields, malformed } from './frames.js';
 import { Inbox } from './message-queue.js';
 import { login } from './authentication.js';
@@ -22,6 +23,8 @@ import { Settings } from './settings.js';
 
 export interface ConnectionOptions {
   readonly socket: Socket;
+  readonly memory: ConnectionMemory;
+  readonly budget: MemoryBudget | undefined;
   readonly peer: PeerFacts;
   readonly isSecure: boolean;
   readonly access: PortAccess;
@@ -53,8 +56,8 @@ export class Connection {
   who: AuthenticatedUser | undefined;
 
   constructor(private readonly parts: ConnectionOptions) {
-    this.#inbox = new Inbox(parts.socket);
-    this.#output = new Output(parts.socket);
+    this.#inbox = new Inbox(parts.socket, parts.memory);
+    this.#output = new Output(parts.socket, parts.memory);
   }
 
   cancel(): void {
@@ -73,6 +76,7 @@ export class Connection {
     try {
       const parameters = await this.#begin();
       if (parameters === undefined) return;
+      if (!this.parts.memory.isAdmitted) throw outOfMemory(true);
       const session = await this.#open(parameters);
       timeout.cancel();
       await this.#serve(session);
@@ -85,6 +89,7 @@ export class Connection {
       this.end(new PostgresError(knownError.sqlState, knownError.message, { ...knownError.details, isFatal: true }));
     } finally {
       timeout.cancel();
+      this.#inbox.close();
       await this.#session?.close();
     }
   }
@@ -139,7 +144,7 @@ export class Connection {
   }
 
   async #open(parameters: ReadonlyMap<string, string>): Promise<Session> {
-    const { access, peer, isSecure, timers, clock, key, openSql } = this.parts;
+    const { access, peer, isSecure, timers, clock, key, openSql, memory, budget } = this.parts;
     const [inbox, out] = [this.#inbox, this.#output];
     const user = parameters.get('user') ?? '';
     if (user === '')
@@ -152,7 +157,10 @@ export class Connection {
     this.who = identity;
     if (identity.principal !== ANONYMOUS_PRINCIPAL) settings.logIn(identity.principal);
     settings.start();
+    memory.identify({ principal: identity.principal, clientId: settings.get('application_name') });
     const session = new Session({
+      memory,
+      queryMemory: budget && { budget, client: memory.client },
       out,
       settings,
       timers,
@@ -169,11 +177,18 @@ export class Connection {
 
   async #serve(session: Session): Promise<void> {
     this.parts.socket.once('close', () => void session.close());
-    for (;;) {
-      const message = await this.#inbox.next(false, MAX_MESSAGE_BYTES);
-      if (message === undefined || message.type === 'X') return;
-      await session.handle(message);
-    }
+    while (await this.#handleNext(session)) await this.#output.drained();
+  }
+
+  /** Returns false at the end. It is not part of the loop, whose variables would keep the last message alive. */
+  async #handleNext(session: Session): Promise<boolean> {
+    const message = await this.#inbox.next(false, MAX_MESSAGE_BYTES);
+    if (message === undefined || message.type === 'X') return false;
+    // A streaming query runs for as long as the client likes.
+    this.parts.memory.isLongPolling = true;
+    await session.handle(message);
+    this.parts.memory.isLongPolling = false;
+    return true;
   }
 }
 

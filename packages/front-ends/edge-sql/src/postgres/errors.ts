@@ -59,6 +59,9 @@ export class PostgresError extends Error {
   }
 }
 
+export const outOfMemory = (isFatal: boolean): PostgresError =>
+  new PostgresError(SQLSTATE.outOfMemory, 'the gateway is short of memory', { hint: 'Wait and retry.', isFatal });
+
 /** The errors in the error table that have a specific SQLSTATE. */
 const STATES: Partial<Record<ErrorName, string>> = {
   INVALID_REQUEST: SQLSTATE.syntax,

@@ -4,6 +4,7 @@
  *   startup messages   length int32 (including itself) | body
  *   all others         type byte1 | length int32 (including itself) | body
  */
+import { appendPiece } from '@barnabas/common/connection-memory';
 import { PostgresError, SQLSTATE } from './errors.js';
 
 export interface Message {
@@ -20,6 +21,8 @@ export const malformed = (reason: string): PostgresError =>
 export class Frames {
   #pieces: Buffer[] = [];
   #size = 0;
+  /** The declared size of the message that `take` has last seen; 0 if its header was incomplete. */
+  expectedBytes = 0;
 
   /** The number of bytes received but not yet consumed. */
   get size(): number {
@@ -27,7 +30,7 @@ export class Frames {
   }
 
   add(piece: Buffer): void {
-    this.#pieces.push(piece);
+    appendPiece(this.#pieces, piece);
     this.#size += piece.length;
   }
 
@@ -35,15 +38,19 @@ export class Frames {
   take(isFirst: boolean, maxBytes: number): Message | undefined {
     const typeBytes = isFirst ? 0 : 1;
     const headerBytes = typeBytes + LENGTH_BYTES;
+    this.expectedBytes = 0;
     if (this.#size < headerBytes) return undefined;
     const header = this.#takeBytes(headerBytes);
     const length = header.readInt32BE(typeBytes);
     if (length < LENGTH_BYTES) throw malformed(`invalid message length ${length}`);
     if (length > maxBytes) throw malformed(`a message of ${length} bytes exceeds the limit of ${maxBytes} bytes`);
     const end = typeBytes + length;
+    this.expectedBytes = end;
     if (this.#size < end) return undefined;
     const whole = this.#takeBytes(end);
-    this.#pieces[0] = whole.subarray(end);
+    // A short remainder must not keep a large message alive while the connection is idle.
+    const rest = whole.subarray(end);
+    this.#pieces[0] = rest.length < end ? Buffer.from(rest) : rest;
     this.#size -= end;
     return { type: whole.toString('latin1', 0, typeBytes), body: whole.subarray(headerBytes, end) };
   }

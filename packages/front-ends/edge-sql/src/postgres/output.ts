@@ -1,5 +1,6 @@
 /** Sends messages, coalescing those that are ready together into one packet, and waits if the client is not reading. */
 import type { Socket } from 'node:net';
+import type { ConnectionMemory } from '@barnabas/common/connection-memory';
 
 const PACKET_BYTES = 32 * 1024;
 
@@ -9,7 +10,10 @@ export class Output {
   #isScheduled = false;
   #drained: (() => void) | undefined;
 
-  constructor(private readonly socket: Socket) {
+  constructor(
+    private readonly socket: Socket,
+    private readonly memory: ConnectionMemory,
+  ) {
     const release = (): void => {
       this.#drained?.();
       this.#drained = undefined;
@@ -37,7 +41,8 @@ export class Output {
     const bytes = Buffer.concat(this.#parts);
     this.#parts = [];
     this.#size = 0;
-    if (this.socket.writable) this.socket.write(bytes);
+    if (this.socket.writable) this.socket.write(bytes, this.memory.onWrite);
+    this.memory.onWrite();
   }
 
   /** Returns undefined if the buffer has capacity. The promise also resolves when the connection closes. */

@@ -8,6 +8,7 @@ import type { TLSSocket } from 'node:tls';
 import type { Timer } from '@barnabas/common';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
+import { ConnectionMemory } from '@barnabas/common/connection-memory';
 import type { PortAccess } from '@barnabas/edge/local-server';
 import { ConnectionServer } from '@barnabas/rpc';
 import type { Environment, PeerFacts } from '@barnabas/rpc';
@@ -86,6 +87,8 @@ export class PostgresListener {
     randomBytes(4).copy(key, 4);
     const connection = new Connection({
       socket,
+      memory: new ConnectionMemory(socket, 'postgres', environment),
+      budget: environment.memory,
       peer,
       isSecure,
       access,

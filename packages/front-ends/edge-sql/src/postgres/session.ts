@@ -6,13 +6,14 @@
  *   Sync                                    ends a group of messages; after an error, messages are skipped until Sync
  */
 import type { Clock, Timers } from '@barnabas/common';
+import type { ConnectionMemory } from '@barnabas/common/connection-memory';
 import { constantQuery } from '@barnabas/sql';
-import type { ConnectionInfo, ConstantQuery } from '@barnabas/sql';
+import type { CallerMemory, ConnectionInfo, ConstantQuery } from '@barnabas/sql';
 import { RequestBudget } from '@barnabas/protocol';
 import type { SqlSession } from '../sql-service.js';
 import { commandOf, endsBlock, innerQuery } from './commands.js';
 import type { CommandContext } from './commands.js';
-import { PostgresError, SQLSTATE, toPostgresError } from './errors.js';
+import { outOfMemory, PostgresError, SQLSTATE, toPostgresError } from './errors.js';
 import { Fields, malformed } from './frames.js';
 import type { Message } from './frames.js';
 import * as send from './messages.js';
@@ -31,6 +32,8 @@ import type { Column } from './types.js';
 
 export interface SessionOptions {
   readonly out: Output;
+  readonly memory: Pick<ConnectionMemory, 'keep'>;
+  readonly queryMemory: CallerMemory | undefined;
   readonly settings: Settings;
   readonly timers: Timers;
   readonly clock: Clock;
@@ -46,6 +49,8 @@ interface Prepared {
   readonly query: string;
   /** The parameter types that the client specified. 0 means that the type is inferred from the statement. */
   readonly oids: readonly number[];
+  /** The memory that is reserved for it. */
+  readonly bytes: number;
   described?: Described;
 }
 
@@ -58,6 +63,8 @@ interface Portal {
   readonly prepared: Prepared;
   readonly parameters: readonly ParameterValue[];
   readonly formats: readonly number[];
+  /** The memory that is reserved for it. */
+  readonly bytes: number;
   /** Set once execution has started. */
   run?: Run;
   isOver: boolean;
@@ -66,6 +73,8 @@ interface Portal {
 /** The limit on the total text size of prepared statements. */
 const MAX_PREPARED_BYTES = 32 * 1024 * 1024;
 const MAX_PORTALS = 1_000;
+/** The heap memory of a statement or portal, and of each parameter, without their text. */
+const [ENTRY_BYTES, PARAMETER_BYTES] = [512, 64];
 /** Parameter numbers are 16-bit. */
 const PARAMETER = /\$(\d{1,5})/g;
 
@@ -229,7 +238,8 @@ export class Session {
       throw new PostgresError(SQLSTATE.duplicateStatement, `prepared statement ${name} already exists`);
     }
     const statements = statementsIn(query);
-    const prepared: Prepared = { statement: statements[0], query, oids };
+    const bytes = ENTRY_BYTES + name.length + query.length + oids.length * PARAMETER_BYTES;
+    const prepared: Prepared = { statement: statements[0], query, oids, bytes };
     about(prepared);
     if (statements.length > 1) {
       throw new PostgresError(SQLSTATE.syntax, 'a prepared statement cannot contain multiple statements');
@@ -240,6 +250,7 @@ export class Session {
         'the prepared statements of this connection exceed the total size limit; close some of them',
       );
     }
+    if (!this.parts.memory.keep(bytes)) throw outOfMemory(false);
     this.#preparedBytes += query.length;
     this.#prepared.set(name, prepared);
     this.parts.out.write(send.parseComplete());
@@ -266,7 +277,12 @@ export class Session {
     );
     this.#closePortal(name);
     if (this.#portals.size >= MAX_PORTALS) throw new PostgresError(SQLSTATE.limitExceeded, 'too many portals are open');
-    this.#portals.set(name, { prepared, parameters, formats: resultFormats, isOver: false });
+    const bytes = values.reduce(
+      (sum, value) => sum + PARAMETER_BYTES + (value?.length ?? 0),
+      prepared.bytes + name.length,
+    );
+    if (!this.parts.memory.keep(bytes)) throw outOfMemory(false);
+    this.#portals.set(name, { prepared, parameters, bytes, formats: resultFormats, isOver: false });
     this.parts.out.write(send.bindComplete());
   }
 
@@ -350,7 +366,9 @@ export class Session {
 
   #constant(text: string, parameters: readonly ParameterValue[]): ConstantQuery | undefined {
     const nowMs = this.parts.clock.now();
-    return hasRows(text) ? constantQuery(text, { parameters, info: this.#info, nowMs }) : undefined;
+    return hasRows(text)
+      ? constantQuery(text, { parameters, info: this.#info, nowMs, memory: this.parts.queryMemory })
+      : undefined;
   }
 
   #openSql(): Promise<SqlSession> {
@@ -488,7 +506,8 @@ export class Session {
   #declare(name: string, run: Run): void {
     const statement = { text: '', start: 0 };
     this.#portals.set(name, {
-      prepared: { statement, query: '', oids: [] },
+      prepared: { statement, query: '', oids: [], bytes: 0 },
+      bytes: 0,
       parameters: [],
       formats: [],
       run,
@@ -498,19 +517,21 @@ export class Session {
 
   #deallocate(name: string | undefined, mayBeMissing = name === undefined): void {
     if (!mayBeMissing) this.#preparedAs(name ?? '');
-    for (const [item, { query }] of this.#prepared) {
+    for (const [item, { query, bytes }] of this.#prepared) {
       if (name !== undefined && item !== name) continue;
       this.#prepared.delete(item);
       this.#preparedBytes -= query.length;
+      this.parts.memory.keep(-bytes);
     }
   }
 
   #closePortal(name: string | undefined, mustExist = false): void {
     if (mustExist && name !== undefined) this.#portal(name);
-    for (const [item, { run }] of this.#portals) {
+    for (const [item, { run, bytes }] of this.#portals) {
       if (name !== undefined && item !== name) continue;
       run?.close();
       this.#portals.delete(item);
+      this.parts.memory.keep(-bytes);
     }
   }
 }

@@ -1,55 +1,11 @@
-/** Reads HTTP request bodies and writes JSON responses, for all of the gateway's HTTP endpoints except metrics. */
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import { promisify } from 'node:util';
-import { gunzip, inflate } from 'node:zlib';
+/** Parses HTTP request bodies and writes JSON responses, for all of the gateway's HTTP endpoints except metrics. */
+import type { ServerResponse } from 'node:http';
 import { decodeText } from '@barnabas/common/text';
 import { BarnabasError, checkJsonLimits } from '@barnabas/protocol';
-import type { ErrorName } from '@barnabas/protocol';
+import { RETRY_AFTER_SECONDS } from '@barnabas/rpc';
 import { CONSOLE_HEADER } from './guards.js';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
-
-const DECODERS = new Map([
-  ['gzip', promisify(gunzip)],
-  ['x-gzip', promisify(gunzip)],
-  ['deflate', promisify(inflate)],
-]);
-
-/** Decodes the body's content-encoding. Throws `rejection` if it exceeds the size limit, before or after decoding. */
-export async function readBody(
-  request: IncomingMessage,
-  maxBytes: number,
-  rejection: ErrorName = 'INVALID_REQUEST',
-): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    size += chunk.length;
-    if (size > maxBytes) throw new BarnabasError(rejection, `The request exceeds the limit of ${maxBytes} bytes`);
-    chunks.push(chunk);
-  }
-  const body = Buffer.concat(chunks);
-  const encoding = request.headers['content-encoding']?.trim().toLowerCase() ?? '';
-  // Some clients put the character set into this header, which means that the body is not compressed.
-  if (/^(?:|identity|none|utf-?8)$/.test(encoding)) return body;
-  const decode = DECODERS.get(encoding);
-  if (decode === undefined) {
-    throw new BarnabasError(
-      'INVALID_REQUEST',
-      `The content-encoding ${JSON.stringify(encoding.slice(0, 100))} is not supported. Use gzip or deflate, or send the body uncompressed.`,
-    );
-  }
-  try {
-    return await decode(body, { maxOutputLength: maxBytes });
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE')
-      throw new BarnabasError(rejection, `The decompressed request exceeds the limit of ${maxBytes} bytes`);
-    throw new BarnabasError(
-      'INVALID_REQUEST',
-      `The content-encoding is ${encoding}, but the body is not valid ${encoding} data`,
-    );
-  }
-}
 
 /** Decodes the body in the encoding that it declares, because clients send files unmodified. */
 export function textOf(body: Buffer): string {
@@ -88,6 +44,7 @@ export function setErrorHeaders(response: ServerResponse, error: BarnabasError):
     return undefined;
   }
   const status = statusOf(error);
+  if (status === 429) response.setHeader('retry-after', RETRY_AFTER_SECONDS);
   if (status === 401) {
     // The console has its own sign-in form. For Basic, browsers would open their own dialog and cache the password
     // until they exit.

@@ -6,8 +6,10 @@
  * session has.
  */
 import { atEndOfTurn } from '@barnabas/common';
-import type { Clock, Timers } from '@barnabas/common';
-import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
+import type { Clock, ReadAheadMemory, Timers } from '@barnabas/common';
+import type { ConnectionMemory } from '@barnabas/common/connection-memory';
+import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
+import { memoryExhausted } from '@barnabas/rpc';
 import type { Channel } from '@barnabas/rpc';
 import { codeAndMessageOf } from '../listener/apis.js';
 import { FetchSessions } from './fetch-sessions.js';
@@ -33,6 +35,8 @@ export interface FetchingPorts {
   readonly timers: Timers;
   readonly clock: Clock;
   readonly open: OpenReaders;
+  readonly memory?: Pick<ConnectionMemory, 'keep'>;
+  readonly readAhead?: ReadAheadMemory;
 }
 
 /** Counts the open partition readers and the sessions started, over all connections of a node. */
@@ -41,7 +45,7 @@ export interface OpenReaders {
   sessions: number;
 }
 
-/** The prefetch budget for all clients of a node. Each partition gets a share between 64 KiB and 2 MiB. */
+/** The most that is prefetched for all clients of a node. Each partition gets a share between 64 KiB and 2 MiB. */
 const TOTAL_BYTES = 256 * 1024 * 1024;
 const MIN_WINDOW_BYTES = 64 * 1024;
 const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
@@ -50,6 +54,8 @@ const IDLE_MS = 30_000;
 /** A request waits this long for the first message of new readers, even if other partitions have records. */
 const OPENING_MS = 200;
 const MAX_PARTITIONS = 4_000;
+/** The heap memory of a partition in the session, with its reader. */
+const SLOT_BYTES = 1024;
 const MAX_SESSION_ID = 2 ** 31 - 1;
 const READ_COMMITTED = 1;
 const NO_REPLICA = -1;
@@ -85,6 +91,11 @@ export class Fetching {
   #readers = 0;
   #isCommitted = false;
   #sweptAtMs: number;
+  #chargedSlots = 0;
+  #isClosed = false;
+  #isFetching = false;
+  /** Memory is short, so the request in progress returns as soon as it has any records. */
+  #isHurried = false;
   /** Wakes the request that is waiting. */
   #onChange: (() => void) | undefined;
 
@@ -96,28 +107,53 @@ export class Fetching {
     this.#sweptAtMs = clock.monotonic();
   }
 
+  /** Rejects if the node has no memory for the session. */
   async fetch(request: Request): Promise<Response> {
     const { clock, timers } = this.ports;
     const round = this.#sessions.round(request);
     if ('errorCode' in round) return round;
     const now = clock.monotonic();
     const opening = this.#prepare(round, request, now);
+    this.ports.readAhead?.touch(this);
+    this.#isFetching = true;
+    this.#isHurried = false;
     await this.#until(() => {
       while (opening.at(-1)?.isOpening === false) opening.pop();
-      return opening.length === 0;
+      return opening.length === 0 || this.#isHurried;
     }, OPENING_MS);
     // A request without partitions, such as one that closes a session, does not wait.
     if (round.isIncremental || round.named.length > 0) {
-      const waiting = this.#until(() => this.#isReady(request.minBytes), now + request.maxWaitMs - clock.monotonic());
+      const waiting = this.#until(
+        () => this.#isReady(this.#isHurried ? 1 : request.minBytes),
+        now + request.maxWaitMs - clock.monotonic(),
+      );
       // One write commits many partitions, and the first of them ends the wait.
       await waiting?.then(() => new Promise<void>((resolve) => atEndOfTurn(timers, resolve)));
     }
+    this.#isFetching = false;
     return this.#respond(round, request.maxBytes);
   }
 
+  /** Closes the readers that hold records. The client's next request opens them again. */
+  shrink(): void {
+    for (const slot of this.#slots.values()) {
+      if (slot.reader === undefined || slot.reader.bytes === 0) continue;
+      if (this.#isFetching && slot.isWanted) this.#isHurried = true;
+      else {
+        this.#closeReader(slot);
+        this.#changed.delete(slot);
+        this.#unconfirmed.add(slot);
+      }
+    }
+    this.#onChange?.();
+  }
+
   close(): void {
+    this.#isClosed = true;
     for (const slot of this.#slots.values()) this.#closeReader(slot);
     this.#slots.clear();
+    this.#chargeSlots();
+    this.ports.readAhead?.remove(this);
     this.#onChange?.();
   }
 
@@ -140,6 +176,7 @@ export class Fetching {
     if (isCommitted !== this.#isCommitted) for (const slot of this.#slots.values()) this.#unconfirmed.add(slot);
     this.#isCommitted = isCommitted;
     this.#sweep(now);
+    this.#chargeSlots();
     const opened: PartitionReader[] = [];
     for (const slot of this.#unconfirmed) {
       if (!slot.isWanted || slot.reader?.isAt(slot.requested, isCommitted) === true) continue;
@@ -148,6 +185,12 @@ export class Fetching {
     }
     this.#unconfirmed.clear();
     return opened;
+  }
+
+  #chargeSlots(): void {
+    const added = this.#slots.size - this.#chargedSlots;
+    if (added !== 0 && this.ports.memory?.keep(added * SLOT_BYTES) === false) throw memoryExhausted();
+    this.#chargedSlots += added;
   }
 
   #unwant(slot: Slot, now: number): void {
@@ -190,7 +233,7 @@ export class Fetching {
   }
 
   #newReader(slot: Slot, rack: string): PartitionReader {
-    const { cluster, open } = this.ports;
+    const { cluster, open, readAhead } = this.ports;
     const direct = this.#directStreams;
     const { requested, topic } = slot;
     if (this.#readers >= MAX_PARTITIONS) {
@@ -199,7 +242,7 @@ export class Fetching {
         `Cannot fetch more than ${MAX_PARTITIONS} partitions on one connection`,
       );
     }
-    const share = Math.floor(TOTAL_BYTES / (open.count + 1));
+    const share = Math.floor(Math.min(TOTAL_BYTES, readAhead?.capacityBytes ?? Infinity) / (open.count + 1));
     const windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(MAX_WINDOW_BYTES, share));
     const isDirect = direct !== undefined && cluster.isDirect(topic, requested.partition);
     // A client can only be sent to a nearer replica that it can reach.
@@ -223,7 +266,12 @@ export class Fetching {
       checksEpoch: isDirect,
       rack: isNearest ? rack : '',
     };
-    return new PartitionReader(terms, { streams: isDirect ? direct : this.#forwardedStreams, open, onChange });
+    return new PartitionReader(terms, {
+      streams: isDirect ? direct : this.#forwardedStreams,
+      open,
+      readAhead,
+      onChange,
+    });
   }
 
   #closeReader(slot: Slot): void {
@@ -280,7 +328,7 @@ export class Fetching {
   }
 
   #until(isReady: () => boolean, ms: number): Promise<void> | undefined {
-    if (isReady()) return undefined;
+    if (isReady() || this.#isClosed) return undefined;
     return new Promise((resolve) => {
       const done = (): void => {
         timer.cancel();
@@ -317,14 +365,21 @@ function isReported({ reported }: Slot, reader: PartitionReader): boolean {
   );
 }
 
+/** Clients do not expect THROTTLING_QUOTA_EXCEEDED in a Fetch response, and would not retry. */
+function errorCodeOf(error: BarnabasError | undefined): number {
+  return error?.errorName === 'THROTTLING_QUOTA_EXCEEDED'
+    ? v1.ErrorCode.REPLICA_NOT_AVAILABLE
+    : codeAndMessageOf(error).code;
+}
+
 /** The fields that say why a partition cannot be read here. */
 function failureOf({ requested, topic, reader, error }: Slot, hints: LeaderHints): Partial<PartitionResponse> {
-  if (reader === undefined) return { errorCode: codeAndMessageOf(error).code };
+  if (reader === undefined) return { errorCode: errorCodeOf(error) };
   const { diverging, preferredReplica } = reader;
   if (preferredReplica !== undefined) return { preferredReadReplica: preferredReplica };
   if (diverging !== undefined && requested.lastFetchedEpoch >= 0) {
     return { divergingEpoch: { epoch: diverging.leaderEpoch, endOffset: diverging.endOffset } };
   }
-  const errorCode = reader.error === undefined ? 0 : codeAndMessageOf(reader.error).code;
+  const errorCode = reader.error === undefined ? 0 : errorCodeOf(reader.error);
   return { errorCode, preferredReadReplica: NO_REPLICA, ...hints.of(errorCode, topic, requested.partition) };
 }

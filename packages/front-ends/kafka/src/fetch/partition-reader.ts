@@ -7,6 +7,7 @@
  *   KPR1  batches are buffered once each and in order: a new subscription starts where the last buffered message ended
  *   KPR2  the buffer exceeds the window by at most one message
  */
+import type { ReadAheadMemory } from '@barnabas/common';
 import {
   BarnabasError,
   errorFromProto,
@@ -32,6 +33,7 @@ interface ReaderPorts {
   readonly streams: FetchStreams;
   /** The number of open readers, over all connections. */
   readonly open: { count: number };
+  readonly readAhead?: ReadAheadMemory | undefined;
   readonly onChange: () => void;
 }
 
@@ -40,6 +42,9 @@ interface Batches {
   readonly batches: Buffer;
   readonly nextOffset: number;
 }
+
+/** The heap memory of a buffered message. */
+const MESSAGE_OVERHEAD_BYTES = 200;
 
 export class PartitionReader implements Subscriber {
   readonly #terms: ReaderTerms;
@@ -57,6 +62,7 @@ export class PartitionReader implements Subscriber {
   #isLeaving = false;
   /** Half of the window has been full since the last call of `shareIfCaughtUp`. */
   #hasFallenBehind = false;
+  #chargedBytes = 0;
   bytes = 0;
   /** The reader is still waiting for the partition's state, or for the first of its existing records. */
   isOpening = true;
@@ -105,6 +111,7 @@ export class PartitionReader implements Subscriber {
       if (rest !== undefined) break;
     }
     this.bytes -= size;
+    this.#charge();
     if (this.#stream?.isShared === false) this.#stream.topUp(this.#terms.windowBytes, this.bytes);
     return { pieces, size };
   }
@@ -119,6 +126,9 @@ export class PartitionReader implements Subscriber {
 
   close(): void {
     if (!this.hasEnded) this.#end(gone());
+    this.#messages.length = 0;
+    this.bytes = 0;
+    this.#charge();
   }
 
   onMessage(message: v1.FetchResponse): void {
@@ -139,6 +149,12 @@ export class PartitionReader implements Subscriber {
     return this.bytes >= this.#terms.windowBytes / 2;
   }
 
+  #charge(): void {
+    const bytes = this.bytes + this.#messages.length * MESSAGE_OVERHEAD_BYTES;
+    this.#ports.readAhead?.add(bytes - this.#chargedBytes);
+    this.#chargedBytes = bytes;
+  }
+
   #receive(message: v1.FetchResponse): void {
     this.highWatermark = message.highWatermark;
     this.lastStableOffset = message.lastStableOffset;
@@ -149,6 +165,7 @@ export class PartitionReader implements Subscriber {
       this.#messages.push({ batches, nextOffset });
       this.#lastFetchedEpoch = lastLeaderEpoch(batches);
       this.bytes += batches.length;
+      this.#charge();
     }
     const end = this.#terms.isCommitted ? message.lastStableOffset : message.highWatermark;
     if (batches.length > 0 || nextOffset >= end) this.isOpening = false;

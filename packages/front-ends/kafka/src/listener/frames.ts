@@ -1,5 +1,6 @@
 /** Reads and writes length-prefixed requests and responses on a socket. */
 import type { Socket } from 'node:net';
+import { appendPiece } from '@barnabas/common/connection-memory';
 
 const LENGTH_BYTES = 4;
 
@@ -11,8 +12,13 @@ export class Frames {
   #next: Buffer | undefined;
 
   add(piece: Buffer): void {
-    this.#pieces.push(piece);
+    appendPiece(this.#pieces, piece);
     this.#size += piece.length;
+  }
+
+  /** The buffered bytes, without the request that `peek` has returned. */
+  get size(): number {
+    return this.#size;
   }
 
   /** The length of the next request; undefined until its prefix has arrived. */
@@ -66,16 +72,18 @@ export class Frames {
 
 /**
  * Writes a length-prefixed response without concatenating its pieces. Responses in the same event loop turn share one
- * system call. Returns false if the client has not yet read earlier data.
+ * system call. `onWrite` is called when the socket's buffer may have grown or shrunk.
  */
-export function writeFrame(socket: Socket, pieces: readonly Buffer[]): boolean {
+export function writeFrame(socket: Socket, pieces: readonly Buffer[], onWrite?: () => void): void {
   const length = Buffer.allocUnsafe(LENGTH_BYTES);
   length.writeInt32BE(pieces.reduce((sum, piece) => sum + piece.length, 0));
   if (socket.writableCorked === 0) {
     socket.cork();
-    process.nextTick(() => socket.uncork());
+    process.nextTick(() => {
+      socket.uncork();
+      onWrite?.();
+    });
   }
-  let hasCapacity = socket.write(length);
-  for (const piece of pieces) hasCapacity = socket.write(piece);
-  return hasCapacity;
+  socket.write(length, onWrite);
+  for (const piece of pieces) socket.write(piece);
 }

@@ -1,5 +1,6 @@
 /** One Kafka client connection: dispatches each request to its handler. For authentication, see authentication.ts. */
-import type { Clock } from '@barnabas/common';
+import type { Clock, ReadAheadMemory } from '@barnabas/common';
+import type { ConnectionMemory } from '@barnabas/common/connection-memory';
 import { BarnabasError, KafkaReader, KafkaWriter, piecesOf, RequestBudget, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { ADMIN_HANDLERS } from '../admin/administration.js';
@@ -43,6 +44,8 @@ export interface KafkaConnectionParts extends AuthenticationParts {
   readonly stateOf: (principal: string) => PrincipalState;
   readonly sequences: SeenSequences;
   readonly open: OpenReaders;
+  readonly memory: ConnectionMemory;
+  readonly readAhead: ReadAheadMemory;
   readonly clock: Clock;
   readonly cluster: ClusterView;
   /** Increases with each new connection. */
@@ -185,6 +188,7 @@ export class KafkaConnection {
     const admitted = this.authentication.admitted(clientId);
     if (this.#session?.admitted === admitted) return this.#session;
     this.#endSession();
+    this.parts.memory.identify({ principal: admitted.principal, clientId });
     const { ownChannel } = admitted;
     const channel = coordinatorChannel(admitted.channel, this.parts.cluster);
     const offsets = new GroupOffsets(

@@ -1,19 +1,18 @@
 /**
- * A listener for Apache Kafka clients, which lets applications migrate one at a time. Requests are length-prefixed. As
- * on a Kafka broker, a connection processes one request at a time and sends responses in order. Only Produce requests
- * are pipelined.
+ * A listener for Apache Kafka clients, which lets applications migrate one at a time.
  */
-import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { ReadAheadMemory } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
-import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
+import { ConnectionMemory } from '@barnabas/common/connection-memory';
+import { toBarnabasError } from '@barnabas/protocol';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
-import { ConnectionServer } from '@barnabas/rpc';
+import { ConnectionServer, memoryExhausted } from '@barnabas/rpc';
 import type { Environment, PeerFacts } from '@barnabas/rpc';
 import type { LocalServer, PortAccess } from '@barnabas/api';
-import { Frames, writeFrame } from './frames.js';
+import { RequestLoop } from './request-loop.js';
 import { GroupMembers } from '../groups/group-members.js';
 import { KafkaConnection } from './kafka-connection.js';
 import type { PrincipalState } from './kafka-connection.js';
@@ -45,10 +44,6 @@ export interface KafkaServices {
   readonly metadata: KafkaMetadata;
 }
 
-/** A header without a client id. */
-const MIN_REQUEST_BYTES = 8;
-/** The request size limit and the timeout for a client that has not authenticated. */
-const FIRST_REQUEST_BYTES = 64 * 1024;
 const AUTHENTICATION_TIMEOUT_MS = 30_000;
 /**
  * How long a connection waits for a starting node before the client must retry, here or elsewhere. kafkajs treats a
@@ -59,10 +54,6 @@ const STARTUP_WAIT_MS = 2_000;
 const IDLE_MS = 600_000;
 /** The interval for checking connections for expired credentials. */
 const EXPIRY_CHECK_MS = 5_000;
-/** Kafka clients have up to five requests in flight. */
-const MAX_IN_FLIGHT = 16;
-/** The per-connection limit on in-flight request bytes, and on response bytes that the client has not read. */
-const MAX_WAITING_BYTES = 32 * 1024 * 1024;
 /** Beyond this many, a principal's next connection is treated as if it came from another gateway. */
 const MAX_PRINCIPALS = 10_000;
 
@@ -72,6 +63,7 @@ export class KafkaListener {
   readonly #states = new Map<string, PrincipalState>();
   readonly #sequences = new SeenSequences();
   readonly #open = { count: 0, sessions: 0 };
+  readonly #readAhead: ReadAheadMemory;
   readonly #served = new Map<Socket, KafkaConnection>();
   #connections = 0;
   #services: KafkaServices | undefined;
@@ -83,6 +75,7 @@ export class KafkaListener {
   constructor(private readonly options: KafkaListenerOptions) {
     const { access, environment } = options;
     const { logger } = environment;
+    this.#readAhead = new ReadAheadMemory(environment.memory);
     this.#server = new ConnectionServer({
       tls: access.tls,
       gate: access.gate,
@@ -187,7 +180,10 @@ export class KafkaListener {
     const { clock, timers, logger } = environment;
     const { address } = peer;
     const shared = { stateOf: this.#stateOf, sequences: this.#sequences, open: this.#open };
+    const memory = new ConnectionMemory(socket, 'kafka', environment);
     const connection = new KafkaConnection({
+      memory,
+      readAhead: this.#readAhead,
       localServer,
       ownServer,
       access,
@@ -217,64 +213,13 @@ export class KafkaListener {
       else if (!socket.destroyed) logger.info('Closed a Kafka client connection', { address, error: knownError });
       socket.destroy();
     };
-    const frames = new Frames();
-    let [responded, inFlight, bytesInFlight] = [Promise.resolve(), 0, 0];
-    /** Whether all in-flight requests allow pipelining. */
-    let isPipelining = true;
-    const next = (): Buffer | undefined => {
-      const length = frames.nextLength;
-      const minBytes = authentication.expectsRawTokens ? 0 : MIN_REQUEST_BYTES;
-      const maxBytes = authentication.isAuthenticated ? maxRequestBytes : FIRST_REQUEST_BYTES;
-      if (length !== undefined && (length < minBytes || length > maxBytes)) {
-        throw new BarnabasError(
-          'INVALID_REQUEST',
-          `Invalid request size of ${length} bytes; the maximum is ${maxBytes} bytes`,
-        );
-      }
-      const frame = frames.peek();
-      if (frame === undefined || inFlight === 0) return frame;
-      const hasCapacity = inFlight < MAX_IN_FLIGHT && bytesInFlight + frame.length <= MAX_WAITING_BYTES;
-      return hasCapacity && isPipelining && connection.canPipeline(frame) ? frame : undefined;
+    const onAuthenticationFailed = (): void => {
+      logger.info('Failed to authenticate a Kafka client', { address });
+      socket.end().setTimeout(EXPIRY_CHECK_MS);
     };
-    const take = (): void => {
-      if (socket.destroyed || authentication.hasFailed) return;
-      for (let frame = next(); frame !== undefined; frame = next()) {
-        const { length } = frame;
-        frames.drop();
-        isPipelining = connection.canPipeline(frame);
-        inFlight += 1;
-        bytesInFlight += length;
-        const response = connection.handle(frame);
-        response.catch(() => undefined);
-        responded = responded.then(async () => {
-          const pieces = await response;
-          inFlight -= 1;
-          bytesInFlight -= length;
-          const hasCapacity = pieces === undefined || writeFrame(socket, pieces);
-          if (!hasCapacity && socket.writableLength > MAX_WAITING_BYTES) {
-            await once(socket, 'drain');
-          }
-          if (authentication.hasFailed) {
-            logger.info('Failed to authenticate a Kafka client', { address });
-            socket.end().setTimeout(EXPIRY_CHECK_MS);
-          }
-          take();
-        });
-        responded.catch(fail);
-      }
-      // While a complete request is waiting to be processed, read no more.
-      if (frames.peek() === undefined) socket.resume();
-      else socket.pause();
-    };
-    socket.on('data', (data: Buffer) => {
-      if (authentication.hasFailed) return;
-      frames.add(data);
-      try {
-        take();
-      } catch (error) {
-        fail(error);
-      }
-    });
+    if (!memory.isAdmitted) fail(memoryExhausted());
+    else
+      new RequestLoop({ socket, connection, memory, maxRequestBytes, onAuthenticationFailed, onError: fail }).start();
   }
 }
 

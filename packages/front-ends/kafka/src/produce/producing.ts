@@ -6,6 +6,8 @@
  * An error for the whole request is reported for each partition. Kafka clients understand no other form, and would
  * simply reconnect.
  */
+import { deferred } from '@barnabas/common';
+import type { Deferred } from '@barnabas/common';
 import { BarnabasError, errorFromProto, readBatchHeader, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel, MessageStream } from '@barnabas/rpc';
 import { codeAndMessageOf } from '../listener/apis.js';
@@ -66,6 +68,7 @@ const AS_KAFKA_LEADER: ReadonlyMap<number, number> = new Map([
   [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NOT_ENOUGH_REPLICAS],
   [ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_ENOUGH_REPLICAS],
   [ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_ENOUGH_REPLICAS],
+  [ErrorCode.THROTTLING_QUOTA_EXCEEDED, ErrorCode.NOT_ENOUGH_REPLICAS],
 ]);
 const NO_RECORDS = Buffer.alloc(0);
 const NO_RESULT = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The leader returned no result');
@@ -302,6 +305,7 @@ function answerOf({ topic, partition: index, result = NO_RESULT }: Part, hints: 
 class ProduceLine {
   #stream: MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest> | undefined;
   #correlation = 0;
+  #drained: Deferred<void> | undefined;
   readonly #waiting = new Map<number, (answer: v1.ProduceStreamResponse | BarnabasError) => void>();
 
   constructor(private readonly channel: Channel) {}
@@ -317,7 +321,9 @@ class ProduceLine {
       ? undefined
       : new Promise<v1.ProduceStreamResponse | BarnabasError>((resolve) => this.#waiting.set(correlationId, resolve));
     this.#stream ??= this.#open();
-    this.#stream.write({ correlationId, request, answerEarly: false });
+    const hasCapacity = this.#stream.write({ correlationId, request, answerEarly: false });
+    // With acks=0, nothing else slows the client down.
+    if (isSilent && !hasCapacity) await (this.#drained ??= deferred()).promise;
     const answer = await answered;
     if (answer instanceof BarnabasError) throw answer;
     if (answer?.error !== undefined) throw errorFromProto(answer.error);
@@ -326,13 +332,19 @@ class ProduceLine {
 
   #open(): MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest> {
     const stream = this.channel.client(v1.LogServiceDefinition).produceStream();
+    const onDrain = (): void => {
+      this.#drained?.resolve();
+      this.#drained = undefined;
+    };
     stream.handle({
+      onDrain,
       onMessage: (answer) => {
         this.#waiting.get(answer.correlationId)?.(answer);
         this.#waiting.delete(answer.correlationId);
       },
       onClose: (error) => {
         this.#stream = undefined;
+        onDrain();
         const lost = toBarnabasError(error ?? new BarnabasError('NETWORK_EXCEPTION', 'The produce stream has closed'));
         for (const resolve of this.#waiting.values()) resolve(lost);
         this.#waiting.clear();

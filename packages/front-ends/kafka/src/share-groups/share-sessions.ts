@@ -243,7 +243,9 @@ export class ShareSessions {
     stream?.end();
     const shares = session.channel.client(v1.ShareServiceDefinition);
     session.stream =
-      names.length === 0 ? undefined : new ShareStream({ shares, clock, timers }, session.groupId, names, MAX_RECORDS);
+      names.length === 0
+        ? undefined
+        : new ShareStream({ shares, clock, timers, memory: this.ports.memory }, session.groupId, names, MAX_RECORDS);
     session.stream?.want(wantedIn(session));
     return session.stream;
   }

@@ -4,6 +4,7 @@
  * are kept for the next request, as long as their locks are valid.
  */
 import type { Clock, Timers } from '@barnabas/common';
+import type { ConnectionMemory } from '@barnabas/common/connection-memory';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel, MessageStream, ServiceClient } from '@barnabas/rpc';
 
@@ -13,6 +14,7 @@ export interface SharePorts {
   readonly shares: ServiceClient<v1.ShareServiceDefinition>;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly memory?: Pick<ConnectionMemory, 'setUnread'> | undefined;
 }
 
 /** A record, and the monotonic time at which this consumer's lock on it expires. */
@@ -59,6 +61,7 @@ export class ShareStream {
   readonly #stream: Stream;
   readonly #heldRecords: HeldRecord[] = [];
   readonly #pendingAcknowledgements = new Map<number, (outcome: v1.ShareAcknowledged | BarnabasError) => void>();
+  #heldBytes = 0;
   #correlation = 0;
   /** The partitions to send with the next demand. */
   #wanted: v1.TopicPartitions[] = [];
@@ -124,11 +127,11 @@ export class ShareStream {
     }
     let [count, bytes] = [0, 0];
     for (const { record } of this.#heldRecords) {
-      bytes += (record.key?.length ?? 0) + (record.value?.length ?? 0) + KEY_OVERHEAD_BYTES;
+      bytes += sizeOf(record);
       if (count === maxRecords || (count > 0 && bytes > maxBytes)) break;
       count += 1;
     }
-    return this.#heldRecords.splice(0, count);
+    return this.#remove(count);
   }
 
   /** Resolves with the offsets that this consumer no longer holds. Rejects if the stream ends before the response. */
@@ -160,9 +163,15 @@ export class ShareStream {
   #hasRecords(): boolean {
     const minLockedUntilMs = this.ports.clock.monotonic() + this.#lockMs * MIN_LOCK_FRACTION;
     // Other consumers receive these records when their locks expire.
-    while (this.#heldRecords[0] !== undefined && this.#heldRecords[0].lockedUntilMs < minLockedUntilMs)
-      this.#heldRecords.shift();
+    while (this.#heldRecords[0] !== undefined && this.#heldRecords[0].lockedUntilMs < minLockedUntilMs) this.#remove(1);
     return this.#heldRecords.length > 0;
+  }
+
+  #remove(count: number): HeldRecord[] {
+    const removed = this.#heldRecords.splice(0, count);
+    for (const { record } of removed) this.#heldBytes -= sizeOf(record);
+    this.ports.memory?.setUnread(this, this.#heldBytes);
+    return removed;
   }
 
   #demand(records: number): void {
@@ -180,8 +189,11 @@ export class ShareStream {
       case 'records': {
         const lockedUntilMs = this.ports.clock.monotonic() + this.#lockMs;
         for (const { record, deliveryCount } of response.records.records) {
-          if (record !== undefined) this.#heldRecords.push({ record, deliveryCount, lockedUntilMs });
+          if (record === undefined) continue;
+          this.#heldRecords.push({ record, deliveryCount, lockedUntilMs });
+          this.#heldBytes += sizeOf(record);
         }
+        this.ports.memory?.setUnread(this, this.#heldBytes);
         break;
       }
       case 'acknowledged':
@@ -195,7 +207,7 @@ export class ShareStream {
 
   #onClosed(error: BarnabasError): void {
     this.#failure = error;
-    this.#heldRecords.length = 0;
+    this.#remove(Infinity);
     for (const resolve of this.#pendingAcknowledgements.values()) resolve(error);
     this.#pendingAcknowledgements.clear();
     this.#notifyWaiters();
@@ -208,6 +220,10 @@ export class ShareStream {
   #notifyWaiters(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
+}
+
+function sizeOf({ key, value }: v1.ConsumedRecord): number {
+  return (key?.length ?? 0) + (value?.length ?? 0) + KEY_OVERHEAD_BYTES;
 }
 
 function streamClosed(): BarnabasError {

@@ -3,6 +3,7 @@ import type { BarnabasClient } from '@barnabas/client';
 import type { v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
 import type { Creator } from './ownership.js';
+import type { CallerMemory } from './query-memory.js';
 
 export interface Caller {
   readonly principal: string;
@@ -18,6 +19,8 @@ export interface Caller {
   require(operation: 'READ' | 'WRITE', topic: string): void;
   /** Records a change of a definition in the audit log, or with `error` its failure. */
   audit?(action: string, name: string, error?: unknown): void;
+  /** The budget that the caller's queries draw on. */
+  readonly memory?: CallerMemory | undefined;
   /** Aborted when the caller stops waiting. */
   readonly signal: AbortSignal;
 }

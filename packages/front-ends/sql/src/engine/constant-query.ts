@@ -8,6 +8,8 @@ import type { Parameter } from '../language/ast.js';
 import { parseStatements } from '../language/parser.js';
 import { FiniteQuery } from '../rows/query.js';
 import type { NamedType } from '../values/types.js';
+import { QueryMemory } from './query-memory.js';
+import type { CallerMemory } from './query-memory.js';
 
 const MAX_BYTES = 64 * 1024 * 1024;
 
@@ -15,6 +17,7 @@ export interface ConstantQueryParts {
   readonly parameters: readonly Parameter[];
   readonly info: ConnectionInfo;
   readonly nowMs: number;
+  readonly memory?: CallerMemory | undefined;
 }
 
 export interface ConstantQuery {
@@ -25,7 +28,7 @@ export interface ConstantQuery {
 /** Returns undefined for any other statement, and for one that cannot be parsed. */
 export function constantQuery(
   text: string,
-  { parameters, info, nowMs }: ConstantQueryParts,
+  { parameters, info, nowMs, memory }: ConstantQueryParts,
 ): ConstantQuery | undefined {
   let parsed: ReturnType<typeof parseStatements>;
   try {
@@ -40,7 +43,10 @@ export function constantQuery(
   const { user, database, settings } = info;
   const catalog = new Catalog({ tables: [], isAsked: false, user, database, settings: settings.all });
   try {
+    const shared = new QueryMemory(memory);
     const query = new FiniteQuery(select, {
+      shared,
+      signal: shared.signal,
       catalog: () => undefined,
       schemas: undefined,
       maxBytes: MAX_BYTES,
@@ -50,7 +56,7 @@ export function constantQuery(
         throw new Error('a constant query must not read a topic');
       },
     });
-    return { columns: query.columns, rows: () => resultsOf(query, text) };
+    return { columns: query.columns, rows: () => shared.run(resultsOf(query, text)) };
   } catch (error) {
     throw toCallerError(error, text);
   }

@@ -11,10 +11,12 @@ import type { SchemaDecoder } from '../planning/formats.js';
 import type { Naming } from '../planning/select-list.js';
 import type { Catalog } from '../planning/relation.js';
 import { FiniteQuery } from '../rows/query.js';
+import { Memory } from '../rows/resource-limits.js';
 import { partitionsOf, take, createYielder } from '../running/feed-records.js';
 import { Keys, MemoryQuery } from '../running/memory-query.js';
 import type { Change } from '../running/memory-query.js';
 import { PartitionRecords, inOrder } from '../running/partition-records.js';
+import { QueryMemory } from './query-memory.js';
 import type { Answer } from './statement-result.js';
 import { message } from './statement-result.js';
 import type { Caller } from './caller.js';
@@ -31,16 +33,30 @@ export interface RunParts {
   readonly fromBeginning: boolean;
 }
 
-export async function* runSelect(select: Query, parts: RunParts): AsyncGenerator<Answer, void> {
+interface QueryParts extends RunParts {
+  readonly shared: QueryMemory;
+}
+
+export function runSelect(select: Query, parts: RunParts): AsyncGenerator<Answer, void> {
+  const shared = new QueryMemory(parts.caller.memory);
+  const caller = { ...parts.caller, signal: AbortSignal.any([parts.caller.signal, shared.signal]) };
+  return shared.run(resultsOf(select, { ...parts, caller, shared }));
+}
+
+async function* resultsOf(select: Query, parts: QueryParts): AsyncGenerator<Answer, void> {
   if (select.emit !== 'CHANGES') {
     const { caller, maxBytes } = parts;
-    const query = new FiniteQuery(select, { ...parts, signal: caller.signal, records: topicRecords(caller, maxBytes) });
+    const query = new FiniteQuery(select, {
+      ...parts,
+      signal: caller.signal,
+      records: topicRecords(caller, maxBytes, parts.shared),
+    });
     yield { kind: 'columns', columns: query.columns };
     for await (const row of query.rows()) yield { kind: 'row', row, isGone: false };
     if (query.skipped !== undefined) yield message(query.skipped);
     return;
   }
-  const query = new MemoryQuery(select, parts, parts.maxBytes);
+  const query = new MemoryQuery(select, parts, parts.maxBytes, parts.shared);
   try {
     yield { kind: 'columns', columns: query.planned.columns };
     yield* changes(query, select, parts);
@@ -54,15 +70,15 @@ export async function* runSelect(select: Query, parts: RunParts): AsyncGenerator
   }
 }
 
-async function* changes(query: MemoryQuery, select: Query, parts: RunParts): AsyncGenerator<Answer, void> {
+async function* changes(query: MemoryQuery, select: Query, parts: QueryParts): AsyncGenerator<Answer, void> {
   const [first] = select.orderBy;
   if (first !== undefined)
     throw new SqlError('ORDER BY is not supported in streaming queries; remove ORDER BY or EMIT CHANGES', first.by.at);
   const { planned } = query;
-  const readOptions = { log: parts.caller.log, signal: parts.caller.signal };
+  const readOptions = { log: parts.caller.log, signal: parts.caller.signal, shared: parts.shared };
   let remainingRows = select.limit ?? Number.POSITIVE_INFINITY;
   /** Keys of the table rows sent to the caller. Only those can be reported as deleted. */
-  const emittedKeys = new Keys(parts.maxBytes);
+  const emittedKeys = new Keys(new Memory(parts.maxBytes, parts.shared));
   let isSkipReported = false;
   const shown = function* (found: readonly Change[]): Generator<Answer, void> {
     // The count follows when the query ends, but most push queries are cancelled instead.

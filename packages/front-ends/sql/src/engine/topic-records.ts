@@ -2,8 +2,9 @@
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Relation } from '../planning/relation.js';
+import type { SharedMemory } from '../rows/resource-limits.js';
 import type { QueryContext, InputRecord } from '../rows/rows.js';
-import { tooLarge } from '../rows/resource-limits.js';
+import { Memory } from '../rows/resource-limits.js';
 import { inputOf, partitionsOf } from '../running/feed-records.js';
 import { inOrder } from '../running/partition-records.js';
 import type { Caller } from './caller.js';
@@ -12,15 +13,16 @@ import type { Caller } from './caller.js';
 const RECORD_BYTES = 200;
 
 export const topicRecords =
-  (caller: Caller, maxBytes: number): QueryContext['records'] =>
+  (caller: Caller, maxBytes: number, shared?: SharedMemory): QueryContext['records'] =>
   (relation, key) =>
-    read(relation, key, caller, maxBytes);
+    read(relation, key, caller, maxBytes, shared);
 
 async function* read(
   relation: Relation,
   key: Buffer | undefined,
   caller: Caller,
   maxBytes: number,
+  shared: SharedMemory | undefined,
 ): AsyncGenerator<InputRecord, void> {
   const { topic, kind } = relation;
   const only = key === undefined ? undefined : await newestOfKey(topic, key, caller);
@@ -28,34 +30,34 @@ async function* read(
     yield* only;
     return;
   }
-  const records = inOrder({ log: caller.log, signal: caller.signal }, partitionsOf(relation));
+  const records = inOrder({ log: caller.log, signal: caller.signal, shared }, partitionsOf(relation));
   if (kind === 'TABLE') {
-    for (const record of await newest(records, maxBytes)) yield inputOf(record);
+    const memory = new Memory(maxBytes, shared);
+    try {
+      for (const record of await newest(records, memory)) yield inputOf(record);
+    } finally {
+      memory.releaseAll();
+    }
     return;
   }
   for await (const record of records) yield inputOf(record);
 }
 
 /** A table's current rows: the latest record of each key, unless it is a tombstone. */
-async function newest(
-  records: AsyncIterable<v1.ConsumedRecord>,
-  maxBytes: number,
-): Promise<Iterable<v1.ConsumedRecord>> {
+async function newest(records: AsyncIterable<v1.ConsumedRecord>, memory: Memory): Promise<Iterable<v1.ConsumedRecord>> {
   const rows = new Map<string, v1.ConsumedRecord>();
-  let bytes = 0;
   const sizeOf = ({ key, value }: v1.ConsumedRecord): number =>
     RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
   for await (const record of records) {
     if (record.key === undefined) continue;
     const name = Buffer.from(record.key).toString('latin1');
     const before = rows.get(name);
-    if (before !== undefined) bytes -= sizeOf(before);
+    if (before !== undefined) memory.take(-sizeOf(before));
     if (record.value === undefined) rows.delete(name);
     else {
       rows.set(name, record);
-      bytes += sizeOf(record);
+      memory.take(sizeOf(record));
     }
-    if (bytes > maxBytes) throw tooLarge(maxBytes);
   }
   return rows.values();
 }

@@ -7,12 +7,14 @@ import { withUnreadColumns } from '../planning/column-pruning.js';
 import { VARCHAR } from '../values/types.js';
 import type { NamedType } from '../values/types.js';
 import { Memory, Yielder } from './resource-limits.js';
+import type { SharedMemory } from './resource-limits.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
 import { SelectRows } from './select-rows.js';
 import { UnionRows } from './union-rows.js';
 
 export interface FiniteQueryParts extends Pick<QueryContext, 'catalog' | 'schemas' | 'records'> {
   readonly maxBytes: number;
+  readonly shared?: SharedMemory;
   /** Default: each column gets a unique name. */
   readonly naming?: QueryContext['naming'];
   readonly connection?: Connection | undefined;
@@ -26,13 +28,13 @@ export class FiniteQuery {
   #firstFailure = '';
 
   /** Throws if the query is invalid. Reads no data. */
-  constructor(query: Query, { maxBytes, naming = 'unique', connection, signal, ...parts }: FiniteQueryParts) {
+  constructor(query: Query, { maxBytes, shared, naming = 'unique', connection, signal, ...parts }: FiniteQueryParts) {
     const context: QueryContext = {
       ...parts,
       catalog: withUnreadColumns(parts.catalog, query),
       naming,
       connection,
-      memory: new Memory(maxBytes),
+      memory: new Memory(maxBytes, shared),
       yielder: new Yielder(signal),
       steps: new Map(),
       onFailure: ({ message }) => {

@@ -9,15 +9,31 @@ export const tooLarge = (bytes: number): BarnabasError =>
     `The query exceeds the memory limit of ${Math.round(bytes / 1024 / 1024)} MiB (sql.query.max.bytes). Use CREATE TABLE … AS, which stores its state on disk.`,
   );
 
+/** A query's part of the memory of the process. Negative values release memory. */
+export interface SharedMemory {
+  /** Reserves memory for state. Throws if the process has none left. */
+  take(bytes: number): void;
+  /** Counts records that were read ahead. */
+  buffer(bytes: number): void;
+}
+
 export class Memory {
   #bytes = 0;
 
-  constructor(private readonly maxBytes: number) {}
+  constructor(
+    private readonly maxBytes: number,
+    private readonly shared?: SharedMemory,
+  ) {}
 
   /** A negative value releases memory. */
   take(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > this.maxBytes) throw tooLarge(this.maxBytes);
+    this.shared?.take(bytes);
+  }
+
+  releaseAll(): void {
+    this.take(-this.#bytes);
   }
 }
 

@@ -10,6 +10,7 @@ import type { KeyValues } from '../planning/formats.js';
 import type { Planned, PlanParts } from '../planning/plan.js';
 import { plan } from '../planning/union.js';
 import { tooLarge } from '../rows/resource-limits.js';
+import type { Memory, SharedMemory } from '../rows/resource-limits.js';
 import type { InputRecord } from '../rows/rows.js';
 
 /** An updated row, or the deletion of a key's row. */
@@ -28,8 +29,14 @@ export class MemoryQuery {
   readonly #running: MemoryTopology;
   readonly #maxBytes: number;
   #changes: Change[] = [];
+  #stateBytes = 0;
 
-  constructor(query: Query, parts: Pick<PlanParts, 'catalog' | 'schemas'>, maxBytes: number) {
+  constructor(
+    query: Query,
+    parts: Pick<PlanParts, 'catalog' | 'schemas'>,
+    maxBytes: number,
+    private readonly shared?: SharedMemory,
+  ) {
     const builder = new StreamsBuilder();
     this.planned = plan(query, { ...parts, builder, isPersistent: false });
     this.planned.output.foreach((key, row) => void this.#changes.push({ key, row }));
@@ -54,7 +61,11 @@ export class MemoryQuery {
       if (error instanceof StreamsError && error.kind === 'ILLEGAL_STATE') throw tooLarge(this.#maxBytes);
       throw error;
     }
-    if ((this.planned.usedBytes?.() ?? 0) > this.#maxBytes) throw tooLarge(this.#maxBytes);
+    const groupBytes = this.planned.usedBytes?.() ?? 0;
+    if (groupBytes > this.#maxBytes) throw tooLarge(this.#maxBytes);
+    const stateBytes = groupBytes + this.#running.stateBytes;
+    this.shared?.take(stateBytes - this.#stateBytes);
+    this.#stateBytes = stateBytes;
     if (this.#changes.length === 0) return NOTHING;
     const changes = this.#changes;
     this.#changes = [];
@@ -78,16 +89,14 @@ const nameOf = (key: KeyValues | null): string => Buffer.from(KEY_JSON.serialize
 /** Tracks a table's keys from its changes. */
 export class Keys {
   readonly #present = new Set<string>();
-  #bytes = 0;
 
-  constructor(private readonly maxBytes: number) {}
+  constructor(private readonly memory: Memory) {}
 
   /** Returns false for the deletion of a row that did not exist. */
   isEffective({ key, row }: Change): boolean {
     const name = nameOf(key);
     if (row === null) return this.#present.delete(name);
-    if (!this.#present.has(name)) this.#bytes += 2 * name.length + 64;
-    if (this.#bytes > this.maxBytes) throw tooLarge(this.maxBytes);
+    if (!this.#present.has(name)) this.memory.take(2 * name.length + 64);
     this.#present.add(name);
     return true;
   }

@@ -7,10 +7,12 @@ import type { Deferred } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import { v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
+import type { SharedMemory } from '../rows/resource-limits.js';
 
 export interface Reading {
   readonly log: ServiceClient<v1.LogServiceDefinition>;
   readonly signal: AbortSignal;
+  readonly shared?: SharedMemory | undefined;
 }
 
 export interface TopicSelection {
@@ -25,12 +27,16 @@ export interface TopicSelection {
 /** The buffered records and bytes at which the stream is paused. */
 const MAX_BUFFERED_RECORDS = 2_000;
 const MAX_BUFFERED_BYTES = 1_048_576;
+/** The heap memory of a decoded record. */
+const RECORD_OVERHEAD_BYTES = 400;
 
 export class PartitionRecords {
   #records: v1.ConsumedRecord[] = [];
   #next = 0;
   /** Bytes received since the buffer was last empty. */
   #bytes = 0;
+  #chargedBytes = 0;
+  readonly #shared: SharedMemory | undefined;
   #isEnded = false;
   #failure: BarnabasError | undefined;
   #waiting: Deferred<void> | undefined;
@@ -39,7 +45,7 @@ export class PartitionRecords {
 
   /** `onUpdate` is called for each record received, and at the end. */
   constructor(
-    { log, signal }: Reading,
+    { log, signal, shared }: Reading,
     { topic, partition, from, stopsAtEnd }: TopicSelection,
     private readonly onUpdate: () => void = () => undefined,
   ) {
@@ -56,11 +62,13 @@ export class PartitionRecords {
       stopAtEnd: stopsAtEnd,
       isolationLevel: v1.IsolationLevel.READ_COMMITTED,
     });
+    this.#shared = shared;
     this.#stream = log.consume(request, { signal });
     this.#stream.handle({
       onMessage: ({ records }) => {
         this.#records.push(...records);
         for (const { key, value } of records) this.#bytes += (key?.length ?? 0) + (value?.length ?? 0);
+        this.#charge(this.#bytes + this.#records.length * RECORD_OVERHEAD_BYTES);
         const isFull = this.#records.length - this.#next > MAX_BUFFERED_RECORDS || this.#bytes > MAX_BUFFERED_BYTES;
         if (isFull && !this.#isPaused) {
           this.#isPaused = true;
@@ -91,6 +99,7 @@ export class PartitionRecords {
     this.#records = [];
     this.#next = 0;
     this.#bytes = 0;
+    this.#charge(0);
     if (!this.#isPaused) return;
     this.#isPaused = false;
     this.#stream.resume();
@@ -104,6 +113,12 @@ export class PartitionRecords {
 
   close(): void {
     this.#stream.cancel();
+    this.#charge(0);
+  }
+
+  #charge(bytes: number): void {
+    this.#shared?.buffer(bytes - this.#chargedBytes);
+    this.#chargedBytes = bytes;
   }
 
   #wake(): void {

@@ -234,10 +234,16 @@ export class MemoryTopology {
     }
     task.committed();
     if (this.#maxStateBytes === Number.POSITIVE_INFINITY) return;
-    const bytes = [...this.#state.values()].reduce((sum, state) => sum + state.bytes, 0);
-    if (bytes > this.#maxStateBytes) {
+    if (this.stateBytes > this.#maxStateBytes) {
       throw new StreamsError('ILLEGAL_STATE', `The state stores exceed the limit of ${this.#maxStateBytes} bytes`);
     }
+  }
+
+  /** The total size of the keys and values in all stores. */
+  get stateBytes(): number {
+    let bytes = 0;
+    for (const state of this.#state.values()) bytes += state.bytes;
+    return bytes;
   }
 }
 
