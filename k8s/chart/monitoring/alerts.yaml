@@ -176,6 +176,13 @@ groups:
         annotations:
           summary: "The event loop of {{ $labels.instance }} is busy {{ $value | humanizePercentage }} of the time."
           runbook: docs/runbooks.md#barnabasprocessbusy
+      - alert: BarnabasMemoryPressure
+        expr: avg_over_time(barnabas_memory_pinned_bytes[2m]) / barnabas_memory_budget_bytes > 0.6 or sum without (use) (barnabas_memory_used_bytes{use=~"connections|deduplication"}) / barnabas_memory_budget_bytes > 0.35
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The memory budget of {{ $labels.instance }} is close to the level at which clients wait or are rejected."
+          runbook: docs/runbooks.md#barnabasmemorypressure
       - alert: BarnabasOpenFiles
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) barnabas_event_loop_busy_seconds_total
         for: 5m

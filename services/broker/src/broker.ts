@@ -273,6 +273,7 @@ class Broker implements Role {
         connector,
         interBrokerListener,
         broker: configured,
+        memory: this.#environment.memory,
         replicas,
         logDirs: localLogDirs({
           brokerId: nodeId,

@@ -271,7 +271,13 @@ class GatewayRole implements Gateway {
       service(v1.ShareServiceDefinition, this.#shares.handlers, (fault) => this.#fail(fault)),
       ...this.#edges.flatMap(({ services = [] }) => services),
       this.#metadataService.registration,
-      adminForwarder({ source: this.#follower, controller, connector, interBrokerListener }),
+      adminForwarder({
+        source: this.#follower,
+        controller,
+        connector,
+        interBrokerListener,
+        memory: environment.memory,
+      }),
       delegationTokens({
         source: this.#follower,
         controller,

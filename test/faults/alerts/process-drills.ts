@@ -1,4 +1,4 @@
-/** Alert drills on gateway 2: overload, too few file descriptors, repeated restarts, and an old certificate. */
+/** Alert drills on gateway 2: overload, too little memory, too few file descriptors, restarts, and an old certificate. */
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -11,6 +11,8 @@ import type { DrillCluster } from './drill-cluster.js';
 
 const CALLERS = 12;
 const FILES = 150;
+const CONNECTIONS = 800;
+const MiB = 1024 * 1024;
 const onLinux = () => (process.platform === 'linux' ? undefined : 'needs Linux');
 
 let endCallers: () => Promise<void> = () => Promise.resolve();
@@ -71,6 +73,33 @@ export const processDrills: readonly Drill[] = [
       drillCluster.afterwards(() => endCallers());
     },
     remedy: async (drillCluster) => {
+      await endCallers();
+      await drillCluster.stop('g2');
+    },
+  },
+  {
+    alerts: ['BarnabasMemoryPressure'],
+    fault: 'idle connections take much of a small memory budget',
+    inject: async (drillCluster) => {
+      await drillCluster.start('g2', { set: { 'barnabas.memory.budget.bytes': String(32 * MiB) } });
+      const port = Number(drillCluster.targets['g2']?.split(':')[1]);
+      const open = new Set<Socket>();
+      // The server closes connections that send no request.
+      const refill = setInterval(() => {
+        for (let count = Math.min(100, CONNECTIONS - open.size); count > 0; count--) {
+          const socket = connect(port, '127.0.0.1').on('error', () => {});
+          open.add(socket.once('close', () => open.delete(socket)).resume());
+        }
+      }, 50);
+      endCallers = async () => {
+        clearInterval(refill);
+        for (const socket of open) socket.destroy();
+      };
+      drillCluster.afterwards(() => endCallers());
+    },
+    remedy: async (drillCluster, runbook) => {
+      const names = { 'HOST:PORT': `127.0.0.1:${drillCluster.grpcPort('g2')}` };
+      expectText(await runbook.run('barnabas cluster memory --bootstrap HOST:PORT', names), 'http');
       await endCallers();
       await drillCluster.stop('g2');
     },

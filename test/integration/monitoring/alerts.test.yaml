@@ -227,6 +227,24 @@ tests:
         exp_samples: [{ labels: '{alertname="BarnabasConnectorFailed"}', value: 1 }]
   - interval: 1m
     input_series:
+      - { series: 'barnabas_memory_budget_bytes{instance="b0"}', values: '100x90' }
+      - { series: 'barnabas_memory_pinned_bytes{instance="b0"}', values: '65x90' }
+      - { series: 'barnabas_memory_used_bytes{instance="b0",use="responses"}', values: '65x90' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasMemoryPressure",alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{ labels: '{alertname="BarnabasMemoryPressure"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'barnabas_memory_budget_bytes{instance="b0"}', values: '100x90' }
+      - { series: 'barnabas_memory_pinned_bytes{instance="b0"}', values: '37x90' }
+      - { series: 'barnabas_memory_used_bytes{instance="b0",use="deduplication"}', values: '37x90' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasMemoryPressure",alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{ labels: '{alertname="BarnabasMemoryPressure"}', value: 1 }]
+  - interval: 1m
+    input_series:
       - { series: 'barnabas_controller_active_count{namespace="n",pod="c0"}', values: '1x90' }
       - { series: 'barnabas_controller_active_count{namespace="n",pod="c1"}', values: '0x90' }
       - { series: 'barnabas_controller_quorum_silent_voters{namespace="n"}', values: '0x90' }
@@ -248,5 +266,8 @@ tests:
       - { series: 'barnabas_authentications_total{namespace="n",listener="CLIENT",outcome="failed"}', values: '0+2x90' }
       - { series: 'barnabas_connections_refused_total{namespace="n",listener="CLIENT"}', values: '3x90' }
       - { series: 'barnabas_connect_tasks{namespace="n",connector="c",state="RUNNING"}', values: '2x90' }
+      - { series: 'barnabas_memory_budget_bytes{instance="b0"}', values: '100x90' }
+      - { series: 'barnabas_memory_pinned_bytes{instance="b0"}', values: '20x90' }
+      - { series: 'barnabas_memory_used_bytes{instance="b0",use="cache"}', values: '55x90' }
     promql_expr_test:
       - { expr: 'ALERTS', eval_time: 80m, exp_samples: [] }

@@ -45,6 +45,7 @@ const (
 	AdminService_DescribeMirrors_FullMethodName             = "/barnabas.v1.AdminService/DescribeMirrors"
 	AdminService_DescribeLogDirs_FullMethodName             = "/barnabas.v1.AdminService/DescribeLogDirs"
 	AdminService_AlterReplicaLogDirs_FullMethodName         = "/barnabas.v1.AdminService/AlterReplicaLogDirs"
+	AdminService_DescribeMemory_FullMethodName              = "/barnabas.v1.AdminService/DescribeMemory"
 )
 
 // AdminServiceClient is the client API for AdminService service.
@@ -113,6 +114,9 @@ type AdminServiceClient interface {
 	// Moves logs between a broker's directories in the background, while they stay online (KIP-113). A replica that the
 	// broker does not host yet will be created in the given directory. DescribeLogDirs reports where logs are.
 	AlterReplicaLogDirs(ctx context.Context, in *AlterReplicaLogDirsRequest, opts ...grpc.CallOption) (*AlterReplicaLogDirsResponse, error)
+	// Reports the memory budget and the heaviest clients of the contacted node and of all brokers. Requires DESCRIBE on
+	// the cluster.
+	DescribeMemory(ctx context.Context, in *DescribeMemoryRequest, opts ...grpc.CallOption) (*DescribeMemoryResponse, error)
 }
 
 type adminServiceClient struct {
@@ -383,6 +387,16 @@ func (c *adminServiceClient) AlterReplicaLogDirs(ctx context.Context, in *AlterR
 	return out, nil
 }
 
+func (c *adminServiceClient) DescribeMemory(ctx context.Context, in *DescribeMemoryRequest, opts ...grpc.CallOption) (*DescribeMemoryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeMemoryResponse)
+	err := c.cc.Invoke(ctx, AdminService_DescribeMemory_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AdminServiceServer is the server API for AdminService service.
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility.
@@ -449,6 +463,9 @@ type AdminServiceServer interface {
 	// Moves logs between a broker's directories in the background, while they stay online (KIP-113). A replica that the
 	// broker does not host yet will be created in the given directory. DescribeLogDirs reports where logs are.
 	AlterReplicaLogDirs(context.Context, *AlterReplicaLogDirsRequest) (*AlterReplicaLogDirsResponse, error)
+	// Reports the memory budget and the heaviest clients of the contacted node and of all brokers. Requires DESCRIBE on
+	// the cluster.
+	DescribeMemory(context.Context, *DescribeMemoryRequest) (*DescribeMemoryResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }
 
@@ -536,6 +553,9 @@ func (UnimplementedAdminServiceServer) DescribeLogDirs(context.Context, *Describ
 }
 func (UnimplementedAdminServiceServer) AlterReplicaLogDirs(context.Context, *AlterReplicaLogDirsRequest) (*AlterReplicaLogDirsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AlterReplicaLogDirs not implemented")
+}
+func (UnimplementedAdminServiceServer) DescribeMemory(context.Context, *DescribeMemoryRequest) (*DescribeMemoryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeMemory not implemented")
 }
 func (UnimplementedAdminServiceServer) mustEmbedUnimplementedAdminServiceServer() {}
 func (UnimplementedAdminServiceServer) testEmbeddedByValue()                      {}
@@ -1026,6 +1046,24 @@ func _AdminService_AlterReplicaLogDirs_Handler(srv interface{}, ctx context.Cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_DescribeMemory_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeMemoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).DescribeMemory(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_DescribeMemory_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).DescribeMemory(ctx, req.(*DescribeMemoryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AdminService_ServiceDesc is the grpc.ServiceDesc for AdminService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1136,6 +1174,10 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "AlterReplicaLogDirs",
 			Handler:    _AdminService_AlterReplicaLogDirs_Handler,
+		},
+		{
+			MethodName: "DescribeMemory",
+			Handler:    _AdminService_DescribeMemory_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -98,6 +98,7 @@ export type * from './admin/group-admin-types.js';
 export { explainLag, paceVerdict, whyBehind } from './admin/explain-lag.js';
 export type { GroupPace, GroupVerdict } from './admin/explain-lag.js';
 export type { BrokerLogDirs, LogDir, LogDirReplica, ReplicaLogDir, StalledCleanup } from './admin/log-dirs.js';
+export type { ClientMemory, ProcessMemory } from './admin/memory.js';
 export { listStalledCleanups } from './admin/stalled-cleanup.js';
 export type * from './admin/mirror-admin.js';
 export { PartialFailureError } from './admin/partial-failure.js';

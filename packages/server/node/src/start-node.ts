@@ -47,6 +47,7 @@ import type { DiskDirectory } from './disk-metrics.js';
 import type { NodeLogLevel } from './log-level.js';
 import { KafkaPort } from './kafka-listener.js';
 import { defaultBudgetBytes } from './memory-limit.js';
+import { sampleMemory } from './memory-metrics.js';
 import { keepingUnreadable, openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
@@ -155,6 +156,7 @@ async function startRoles(
   const tracer = tracerOf(config, roles, options.logger);
   const budgetBytes = config.node['barnabas.memory.budget.bytes'] ?? defaultBudgetBytes(processCountOf(config));
   const memory = new MemoryBudget(budgetBytes, systemTimers);
+  sampleMemory(ownMetrics, memory);
   const environment: Environment = { ...createEnvironment(options.logger, ownMetrics), tracer, memory };
   const logLevel = options.logLevel?.now ?? 'info';
   const brokers = options.isOneOfSeveral
@@ -265,7 +267,8 @@ async function startRoles(
     const setups = roles.map((role) => setupOf(role, parts));
     runner = new RoleRunner({ setups, local, logger, clock: environment.clock });
     const served = { notReady: () => runner?.notReady ?? brokers?.notReady, metricsPage, tls: httpTls };
-    if (!roles.includes('gateway') && !options.isOneOfSeveral) http = await serveHttp(config, roles, logger, { ...served, memory });
+    if (!roles.includes('gateway') && !options.isOneOfSeveral)
+      http = await serveHttp(config, roles, logger, { ...served, memory });
     await runner.start(options.signal);
     made.isServing = true;
     if (made.metadata !== undefined) await kafka?.serve(made, made.metadata);

@@ -80,6 +80,8 @@ import { ShareGroupAdmin } from '../queue/share-group-admin.js';
 import { TransactionAdmin } from '../transactions/transaction-admin.js';
 import { fromWireLogDirs } from './log-dirs.js';
 import type { BrokerLogDirs, ReplicaLogDir } from './log-dirs.js';
+import { fromWireMemory } from './memory.js';
+import type { ProcessMemory } from './memory.js';
 import { MIRROR_ACTIONS, fromWireMirrors } from './mirror-admin.js';
 import type { MirrorAction, MirrorsDescription } from './mirror-admin.js';
 import { allOf, mapResults } from './partial-failure.js';
@@ -444,6 +446,15 @@ export class Admin {
   /** Lists the controllers, brokers and gateways with the version that each runs. */
   async describeNodes(options: AdminCallOptions = {}): Promise<readonly NodeDescription[]> {
     return fromWireNodes(await this.#admin((stub, call) => stub.describeNodes({}, call), options));
+  }
+
+  /** Reports the memory budget and the `maxClients` (default 10) heaviest clients of the contacted node and of all brokers. */
+  async describeMemory(
+    options: AdminCallOptions & { readonly maxClients?: number } = {},
+  ): Promise<readonly ProcessMemory[]> {
+    const { maxClients = 0 } = options;
+    const { processes } = await this.#admin((stub, call) => stub.describeMemory({ maxClients }, call), options);
+    return processes.map(fromWireMemory);
   }
 
   /** Reports what self-healing is doing, and why. */

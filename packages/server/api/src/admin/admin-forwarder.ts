@@ -6,6 +6,7 @@
  *   replicas         describe-replicas.ts
  *   mirrors          describe-mirrors.ts, alter-mirrors.ts
  *   directories      log-dirs.ts
+ *   memory           describe-memory.ts
  * Forwarded calls fail with the controller's errors, or with ControllerClient's if no controller responds. Without
  * a quorum, those that only read metadata are served locally (local-reads.ts).
  */
@@ -19,6 +20,8 @@ import type { AdminController, ControllerCallOptions } from '@barnabas/metadata/
 import { alterMirrors } from './alter-mirrors.js';
 import { describeConfigs } from './describe-configs.js';
 import type { DescribeConfigsOptions } from './describe-configs.js';
+import { describeMemory } from './describe-memory.js';
+import type { DescribeMemoryOptions } from './describe-memory.js';
 import { describeMirrors } from './describe-mirrors.js';
 import type { DescribeMirrorsOptions } from './describe-mirrors.js';
 import { describeReplicas } from './describe-replicas.js';
@@ -33,6 +36,7 @@ export interface AdminForwarderOptions
   extends DescribeConfigsOptions,
     DescribeReplicasOptions,
     DescribeMirrorsOptions,
+    DescribeMemoryOptions,
     LogDirsOptions {
   readonly controller: AdminController & { readonly isLeaderless?: boolean };
 }
@@ -83,6 +87,7 @@ export function adminForwarder(options: AdminForwarderOptions): ServiceRegistrat
         ),
       ),
     describeMirrors: (request, context) => describeMirrors(options, request, context),
+    describeMemory: (request, context) => describeMemory(options, request, context),
     describeLogDirs: (request, context) => describeLogDirs(options, request, context),
     alterReplicaLogDirs: (request, context) => alterReplicaLogDirs(options, request, context),
   };

@@ -29,6 +29,7 @@ export class ProducerMemory {
   admit(producerId: number, producers: number): void {
     const isRequestId = isRequestProducer(producerId);
     if (producers >= MIN_PRODUCERS_PER_LOG && this.#exceeds(isRequestId ? REQUEST_ID_LEVEL : PRODUCER_LEVEL)) {
+      this.budget.counts.rejections += 1;
       const remedy = isRequestId ? 'send more records with each request id' : 'reuse producers';
       throw new BarnabasError(
         'THROTTLING_QUOTA_EXCEEDED',

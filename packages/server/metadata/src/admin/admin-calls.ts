@@ -101,6 +101,7 @@ const TABLE = {
   describeMirrors: { by: 'node', needs: on('DESCRIBE') },
   describeLogDirs: { by: 'node', needs: on('DESCRIBE') },
   alterReplicaLogDirs: { by: 'node', needs: on('ALTER') },
+  describeMemory: { by: 'node', needs: on('DESCRIBE') },
 } satisfies Record<AdminMethod, AdminCall>;
 
 export const ADMIN_CALLS: Readonly<Record<AdminMethod, AdminCall>> = TABLE;

@@ -223,6 +223,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     describeMirrors: [{}, 'DESCRIBE CLUSTER'],
     describeLogDirs: [{}, 'DESCRIBE CLUSTER'],
     alterReplicaLogDirs: [{}, 'ALTER CLUSTER'],
+    describeMemory: [{}, 'DESCRIBE CLUSTER'],
   }),
   ...rows(v1.AuthenticationServiceDefinition, {
     authenticate: [{ mechanism: 'SCRAM-SHA-512', message: 'n,,n=a,r=b' }],

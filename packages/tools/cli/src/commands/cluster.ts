@@ -1,5 +1,6 @@
 /** Command and option definitions for `barnabas cluster …`. */
 import type { Command } from 'commander';
+import { wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 export function addClusterCommands(program: Command, run: Run): void {
@@ -12,4 +13,9 @@ export function addClusterCommands(program: Command, run: Run): void {
     .command('health')
     .description('check cluster health and suggest fixes; exits with status 1 if there are problems')
     .action(run(async () => (await import('../actions/cluster-health.js')).clusterHealth));
+  cluster
+    .command('memory')
+    .description('show the memory budget and the heaviest clients of the contacted node and of all brokers')
+    .option('--top <count>', 'number of clients to list for each node', wholeNumber(1, 1_000), 10)
+    .action(run(async () => (await import('../actions/cluster-memory.js')).clusterMemory));
 }

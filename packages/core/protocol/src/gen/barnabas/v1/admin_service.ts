@@ -1195,6 +1195,68 @@ export interface AlterHealingResponse {
   metadataOffset: number;
 }
 
+/** Requests the use of memory budgets. */
+export interface DescribeMemoryRequest {
+  /** The number of clients to list for each process; 0 means 10. At most 1,000 are listed. */
+  maxClients: number;
+}
+
+/** The use of memory budgets. */
+export interface DescribeMemoryResponse {
+  /** The contacted gateway, unless it shares its process with a broker, and then all brokers by id. */
+  processes: ProcessMemory[];
+}
+
+/** The memory budget of a process, which its roles share. */
+export interface ProcessMemory {
+  /** The node.id of its broker; -1 for a gateway. */
+  brokerId: number;
+  /** The name of its host or pod. */
+  host: string;
+  /** The process id. */
+  pid: number;
+  /** The size of the budget in bytes; 0 if the process has none. */
+  limitBytes: number;
+  /** The used bytes that shrinking caches cannot free. */
+  pinnedBytes: number;
+  /** The used bytes by purpose. */
+  uses: MemoryUsage[];
+  /** The clients that hold the most memory, heaviest first. */
+  clients: ClientMemory[];
+  /** Set if the broker did not respond. Only `broker_id` is valid then. */
+  error: Error | undefined;
+}
+
+/** The memory that is used for one purpose. */
+export interface MemoryUsage {
+  /** The purpose, such as `requests` or `cache`. */
+  use: string;
+  /** The used bytes. */
+  bytes: number;
+}
+
+/** The memory of all connections with the same protocol, address, principal and client id. */
+export interface ClientMemory {
+  /** `grpc`, `kafka`, `http` or `postgres`; `sql` for queries; `local` for streams within the process. */
+  protocol: string;
+  /** The client's host. */
+  address: string;
+  /** Empty until the client has authenticated. */
+  principal: string;
+  /** Empty if the client has not sent one. */
+  clientId: string;
+  /** The number of connections or queries. */
+  connections: number;
+  /** All bytes that they hold, including sessions and the connections themselves. */
+  bytes: number;
+  /** The bytes of requests in flight, or of the state of queries. */
+  requestBytes: number;
+  /** The bytes of responses that the client has not read. */
+  responseBytes: number;
+  /** The bytes that the client is waiting for. */
+  waitingBytes: number;
+}
+
 function createBaseCreateTopicsRequest(): CreateTopicsRequest {
   return { topics: [], validateOnly: false, timeoutMs: 0 };
 }
@@ -8061,6 +8123,417 @@ export const AlterHealingResponse = {
   },
 };
 
+function createBaseDescribeMemoryRequest(): DescribeMemoryRequest {
+  return { maxClients: 0 };
+}
+
+export const DescribeMemoryRequest = {
+  encode(message: DescribeMemoryRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.maxClients !== 0) {
+      writer.uint32(8).int32(message.maxClients);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DescribeMemoryRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDescribeMemoryRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.maxClients = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DescribeMemoryRequest>): DescribeMemoryRequest {
+    return DescribeMemoryRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DescribeMemoryRequest>): DescribeMemoryRequest {
+    const message = createBaseDescribeMemoryRequest();
+    message.maxClients = object.maxClients ?? 0;
+    return message;
+  },
+};
+
+function createBaseDescribeMemoryResponse(): DescribeMemoryResponse {
+  return { processes: [] };
+}
+
+export const DescribeMemoryResponse = {
+  encode(message: DescribeMemoryResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.processes) {
+      ProcessMemory.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DescribeMemoryResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDescribeMemoryResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.processes.push(ProcessMemory.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DescribeMemoryResponse>): DescribeMemoryResponse {
+    return DescribeMemoryResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DescribeMemoryResponse>): DescribeMemoryResponse {
+    const message = createBaseDescribeMemoryResponse();
+    message.processes = object.processes?.map((e) => ProcessMemory.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseProcessMemory(): ProcessMemory {
+  return { brokerId: 0, host: "", pid: 0, limitBytes: 0, pinnedBytes: 0, uses: [], clients: [], error: undefined };
+}
+
+export const ProcessMemory = {
+  encode(message: ProcessMemory, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.brokerId !== 0) {
+      writer.uint32(8).int32(message.brokerId);
+    }
+    if (message.host !== "") {
+      writer.uint32(18).string(message.host);
+    }
+    if (message.pid !== 0) {
+      writer.uint32(24).int32(message.pid);
+    }
+    if (message.limitBytes !== 0) {
+      writer.uint32(32).int64(message.limitBytes);
+    }
+    if (message.pinnedBytes !== 0) {
+      writer.uint32(40).int64(message.pinnedBytes);
+    }
+    for (const v of message.uses) {
+      MemoryUsage.encode(v!, writer.uint32(50).fork()).ldelim();
+    }
+    for (const v of message.clients) {
+      ClientMemory.encode(v!, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(66).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ProcessMemory {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseProcessMemory();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.brokerId = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.host = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.pid = reader.int32();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.limitBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.pinnedBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.uses.push(MemoryUsage.decode(reader, reader.uint32()));
+          continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.clients.push(ClientMemory.decode(reader, reader.uint32()));
+          continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.error = Error.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ProcessMemory>): ProcessMemory {
+    return ProcessMemory.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ProcessMemory>): ProcessMemory {
+    const message = createBaseProcessMemory();
+    message.brokerId = object.brokerId ?? 0;
+    message.host = object.host ?? "";
+    message.pid = object.pid ?? 0;
+    message.limitBytes = object.limitBytes ?? 0;
+    message.pinnedBytes = object.pinnedBytes ?? 0;
+    message.uses = object.uses?.map((e) => MemoryUsage.fromPartial(e)) || [];
+    message.clients = object.clients?.map((e) => ClientMemory.fromPartial(e)) || [];
+    message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    return message;
+  },
+};
+
+function createBaseMemoryUsage(): MemoryUsage {
+  return { use: "", bytes: 0 };
+}
+
+export const MemoryUsage = {
+  encode(message: MemoryUsage, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.use !== "") {
+      writer.uint32(10).string(message.use);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).int64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): MemoryUsage {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseMemoryUsage();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.use = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.bytes = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<MemoryUsage>): MemoryUsage {
+    return MemoryUsage.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<MemoryUsage>): MemoryUsage {
+    const message = createBaseMemoryUsage();
+    message.use = object.use ?? "";
+    message.bytes = object.bytes ?? 0;
+    return message;
+  },
+};
+
+function createBaseClientMemory(): ClientMemory {
+  return {
+    protocol: "",
+    address: "",
+    principal: "",
+    clientId: "",
+    connections: 0,
+    bytes: 0,
+    requestBytes: 0,
+    responseBytes: 0,
+    waitingBytes: 0,
+  };
+}
+
+export const ClientMemory = {
+  encode(message: ClientMemory, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.protocol !== "") {
+      writer.uint32(10).string(message.protocol);
+    }
+    if (message.address !== "") {
+      writer.uint32(18).string(message.address);
+    }
+    if (message.principal !== "") {
+      writer.uint32(26).string(message.principal);
+    }
+    if (message.clientId !== "") {
+      writer.uint32(34).string(message.clientId);
+    }
+    if (message.connections !== 0) {
+      writer.uint32(40).int32(message.connections);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(48).int64(message.bytes);
+    }
+    if (message.requestBytes !== 0) {
+      writer.uint32(56).int64(message.requestBytes);
+    }
+    if (message.responseBytes !== 0) {
+      writer.uint32(64).int64(message.responseBytes);
+    }
+    if (message.waitingBytes !== 0) {
+      writer.uint32(72).int64(message.waitingBytes);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ClientMemory {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseClientMemory();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.protocol = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.address = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.principal = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.clientId = reader.string();
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.connections = reader.int32();
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.bytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.requestBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.responseBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 9:
+          if (tag !== 72) {
+            break;
+          }
+
+          message.waitingBytes = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ClientMemory>): ClientMemory {
+    return ClientMemory.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ClientMemory>): ClientMemory {
+    const message = createBaseClientMemory();
+    message.protocol = object.protocol ?? "";
+    message.address = object.address ?? "";
+    message.principal = object.principal ?? "";
+    message.clientId = object.clientId ?? "";
+    message.connections = object.connections ?? 0;
+    message.bytes = object.bytes ?? 0;
+    message.requestBytes = object.requestBytes ?? 0;
+    message.responseBytes = object.responseBytes ?? 0;
+    message.waitingBytes = object.waitingBytes ?? 0;
+    return message;
+  },
+};
+
 /**
  * Manages topics, configuration and the cluster. Every node serves it. Gateways and brokers forward changes to the
  * active controller and respond once they are committed.
@@ -8322,6 +8795,18 @@ export const AdminServiceDefinition = {
       requestType: AlterReplicaLogDirsRequest,
       requestStream: false,
       responseType: AlterReplicaLogDirsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Reports the memory budget and the heaviest clients of the contacted node and of all brokers. Requires DESCRIBE on
+     * the cluster.
+     */
+    describeMemory: {
+      name: "DescribeMemory",
+      requestType: DescribeMemoryRequest,
+      requestStream: false,
+      responseType: DescribeMemoryResponse,
       responseStream: false,
       options: {},
     },
