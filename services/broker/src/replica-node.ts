@@ -228,7 +228,12 @@ export class ReplicaNode {
     this.#followerSide = this.#makeFollowerSide();
     publisher.attach(this.driver, follower.image, () => this.#followerSide.reconsider());
     const cleanup = { image: () => follower.image, config, configs, logs, remote, clock, timers, logger, onFault };
-    this.cleanup = new LogCleanup({ ...cleanup, driver: this.driver, metrics: environment.metrics, memory: environment.memory });
+    this.cleanup = new LogCleanup({
+      ...cleanup,
+      driver: this.driver,
+      metrics: environment.metrics,
+      memory: environment.memory,
+    });
     this.#lookup = new LeaderLookup(this.driver, () => follower.image);
     const { router } = options;
     const routing = router && { driver: this.driver, router, image: () => follower.image, clock, timers, onFault };

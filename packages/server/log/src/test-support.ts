@@ -1,6 +1,6 @@
 /** Builders and a test environment for this package. Not exported. */
 import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
-import type { Logger } from '@barnabas/common';
+import type { Logger, MemoryBudget } from '@barnabas/common';
 import { BatchBuilder, buildTransactionMarker, decodeRecords } from '@barnabas/protocol';
 import type {
   BarnabasError,
@@ -72,6 +72,7 @@ export interface WorldOptions {
   readonly directory?: string;
   readonly limits?: Partial<LogLimits>;
   readonly logger?: Logger;
+  readonly budget?: MemoryBudget;
   /** The remote storage for older segments. */
   readonly objects?: ObjectStore;
 }
@@ -100,6 +101,7 @@ export class World {
       timers: { after: (delayMs, run) => this.time.after(delayMs, () => generation === this.#generation && run()) },
       logger: this.options.logger ?? logger,
       metrics: noMetrics,
+      memory: this.options.budget,
       directory: this.directory,
       clusterId: owner.clusterId ?? 'cluster-a',
       nodeId: owner.nodeId ?? 1,

@@ -1,5 +1,5 @@
 /** Share groups through the RPCs of one broker: delivery, redelivery and dead letters. */
-import { silentLogger } from '@barnabas/common';
+import { MemoryBudget, silentLogger, VirtualTime } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { RecordedStream, errorCodeOf, produceRequest } from '../test-kit/requests.js';
@@ -386,6 +386,25 @@ describe('large records', () => {
     await send('new');
     expect(await new WireConsumer().got(1)).toEqual(['new/1']);
     expect(readBytes() - before).toBeLessThan(before / 4);
+  });
+
+  test('read-ahead shrinks under memory pressure, and every record is still delivered once', async () => {
+    const memory = new MemoryBudget(64 * 2 ** 20, new VirtualTime());
+    await broker.stop();
+    broker = await TestBroker.start({ config, memory });
+    await broker.topic('orders', 1);
+    for (let index = 0; index < COUNT; index++) await send(VALUE);
+    const consumer = new WireConsumer({}, { maxRecords: 1 });
+    while (memory.bytesOf('read-ahead') < 9_000_000) await new Promise(setImmediate);
+    memory.holder('storage').charge(memory.limitBytes);
+    await new Promise(setImmediate);
+    expect(memory.bytesOf('read-ahead')).toBeLessThanOrEqual(2 ** 20);
+    for (let index = 0; index < COUNT; index++) {
+      await consumer.recorded.until(() => consumer.records.length > index);
+      await consumer.acknowledge(index, ACCEPT);
+    }
+    expect(consumer.records.map(({ record }) => record?.offset)).toEqual([...Array.from({ length: COUNT }).keys()]);
+    expect(memory.bytesOf('read-ahead')).toBe(0);
   });
 
   test('records that wait for their key fill the cache without blocking other keys, and are all delivered', async () => {

@@ -1,6 +1,6 @@
 /** A broker with in-memory disks and a scripted controller, on the local network. */
 import { SeededRandom, silentLogger } from '@barnabas/common';
-import type { Logger } from '@barnabas/common';
+import type { Logger, MemoryBudget } from '@barnabas/common';
 import { systemClock, systemTimers } from '@barnabas/common/node';
 import { openLogManager } from '@barnabas/log';
 import type { LogManager } from '@barnabas/log';
@@ -20,6 +20,7 @@ export interface TestBrokerOptions {
   readonly config?: Readonly<Record<string, unknown>>;
   readonly disks?: MemoryStoreFactory;
   readonly logger?: Logger;
+  readonly memory?: MemoryBudget;
   readonly interBrokerListener?: string;
   /** The number of buffered bytes at which write() returns false on the local network. */
   readonly writeHighWaterBytes?: number;
@@ -59,6 +60,7 @@ export class TestBroker {
         random,
         logger: options.logger ?? silentLogger,
         metrics: this.metrics,
+        memory: options.memory,
       },
       connector: this.connector,
       interBrokerListener: options.interBrokerListener,

@@ -4,8 +4,8 @@
  * client neither sends nor reads what the node is waiting for is closed.
  *
  * Invariants:
- *   CM1  closing the socket releases everything except complete requests, which may still be running
- *   CM2  a request that waits has no reservation, so half-read requests cannot block each other
+ *   CNM1  closing the socket releases everything except complete requests, which may still be running
+ *   CNM2  a request that waits has no reservation, so half-read requests cannot block each other
  * Protocol: docs/protocols/memory.md.
  */
 import type { Socket } from 'node:net';

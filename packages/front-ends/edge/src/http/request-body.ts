@@ -14,8 +14,8 @@ const DECODERS = new Map([
   ['deflate', promisify(inflate)],
 ]);
 
-/** A body is also held as text, as decoded records and as a batch. */
-const COPIES = 4;
+/** A body is also held as text, as parsed values, as records, as a batch and as a request to a broker. */
+const COPIES = 6;
 /** The buffer for a body of unknown size grows by this factor. */
 const GROWTH = 4;
 const FIRST_BUFFER_BYTES = 16 * 1024;

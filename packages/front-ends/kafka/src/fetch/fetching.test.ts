@@ -1,5 +1,5 @@
 /** How long a Kafka client's fetch waits, in virtual time, and how much data it returns. */
-import { VirtualTime } from '@barnabas/common';
+import { MemoryBudget, ReadAheadMemory, VirtualTime } from '@barnabas/common';
 import { BatchBuilder, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { Fetching } from './fetching.js';
@@ -17,7 +17,7 @@ const WITH_BATCH = v1.FetchResponse.create({ batches: BATCH, nextOffset: 1, high
 /** `leaders` has one function per partition that pushes a message to its reader. */
 function fetch(
   count: number,
-  terms: { maxBytes?: number; maxWaitMs?: number; sessionId?: number; sessionEpoch?: number } = {},
+  terms: { minBytes?: number; maxBytes?: number; maxWaitMs?: number; sessionId?: number; sessionEpoch?: number } = {},
 ) {
   const time = new VirtualTime();
   const leaders: ((message: v1.FetchResponse) => void)[] = [];
@@ -33,7 +33,9 @@ function fetch(
       cancel: () => undefined,
     };
   };
+  const budget = new MemoryBudget(32_000, time);
   const fetching = new Fetching({
+    readAhead: new ReadAheadMemory(budget),
     channel: { client: () => ({ fetch: openStream }) } as unknown as Channel,
     cluster: new ClusterView(
       { host: 'here', port: 1 },
@@ -73,7 +75,7 @@ function fetch(
       partition.errorCode,
     ]);
   };
-  return { time, leaders, answer, told, next };
+  return { time, budget, leaders, answer, told, next };
 }
 
 test('responds immediately to a fetch without partitions, such as one that closes a session', async () => {
@@ -174,4 +176,26 @@ describe('in a fetch session', () => {
     leaders[3]?.(batchAt(1));
     expect(await response).toEqual([[1, 1, 0]]);
   });
+});
+
+test('under memory pressure, prefetched records are dropped and fetched again', async () => {
+  const { budget, leaders, answer, next } = fetch(1, { sessionEpoch: 0 });
+  leaders[0]?.(WITH_BATCH);
+  await answer;
+  const second = { ...WITH_BATCH, nextOffset: 2, highWatermark: 2 };
+  leaders[0]?.(second);
+  expect(budget.bytesOf('read-ahead')).toBeGreaterThan(BATCH.length);
+  budget.holder('requests').charge(budget.limitBytes);
+  await new Promise(setImmediate);
+  expect(budget.bytesOf('read-ahead')).toBe(0);
+  const response = next({ 0: 1 });
+  leaders[1]?.(second);
+  expect(await response).toEqual([[0, 1, 0]]);
+});
+
+test('under memory pressure, a fetch does not hold records to reach min_bytes', async () => {
+  const { budget, leaders, told } = fetch(1, { minBytes: 1_000_000 });
+  leaders[0]?.(WITH_BATCH);
+  budget.holder('requests').charge(budget.limitBytes);
+  expect(await told()).toEqual([[1, 1]]);
 });

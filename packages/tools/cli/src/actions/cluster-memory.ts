@@ -53,7 +53,7 @@ function printTables({ output }: CommandContext, processes: readonly ProcessMemo
         nameOf(node),
         client.principal,
         // Clients choose their ids, which may contain control characters.
- displayBytes(Buffer.from(client.clientId)),
+        displayBytes(Buffer.from(client.clientId)),
         client.address,
         client.protocol,
         String(client.connections),
@@ -62,7 +62,7 @@ function printTables({ output }: CommandContext, processes: readonly ProcessMemo
         ),
       ]),
     ),
- ['node', 'client id', 'address', 'memory'],
+    ['node', 'client id', 'address', 'memory'],
   );
 }
 

@@ -103,6 +103,13 @@ barnabas_log_start_offset{topic,partition} gauge Log start offset of a partition
 barnabas_log_tail_cache_bytes gauge Bytes of recent batches in memory.
 barnabas_log_write_seconds{synced} histogram Duration of one coalesced write to a partition log, with or without a sync.
 barnabas_log_written_bytes_total counter Bytes of record batches written to partition logs.
+barnabas_memory_aborts_total counter Stalled connections, calls and queries that were ended to free their memory.
+barnabas_memory_budget_bytes gauge Size of the memory budget of the process.
+barnabas_memory_pinned_bytes gauge Used bytes of the memory budget that shrinking caches cannot free.
+barnabas_memory_rejections_total counter Requests and connections rejected for lack of memory.
+barnabas_memory_used_bytes{use} gauge Used bytes of the memory budget, by use.
+barnabas_memory_waiting_requests gauge Requests and reads that are waiting for memory.
+barnabas_memory_waits_total counter Requests and reads that had to wait for memory.
 barnabas_messages_in_total{topic} counter Records appended (MessagesInPerSec).
 barnabas_metadata_applied_offset gauge End of the metadata log as applied by this broker (last-applied-record-offset).
 barnabas_mirror_fetched_bytes_total counter Bytes of record batches that this broker has fetched from other clusters.
