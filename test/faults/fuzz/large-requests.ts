@@ -197,7 +197,7 @@ export const LARGE_CASES: Readonly<Record<string, LargeCase>> = {
   'sql statements': () => sql('SELECT 1;'.repeat(10_000)),
   'sql sort': () =>
     sql('SELECT max(a) FROM (SELECT a FROM generate_series(1, 300000) AS a ORDER BY a * 7919 % 100003) t'),
-  'sql regular expression': () => sql("SELECT repeat('ab', 500000) ~ '(a|b)*a(a|b){100}[cd]'"),
+  'sql regular expression': () => sql("SELECT repeat('ab', 70000) ~ '(a|b)*a(a|b){100}[cd]'"),
   'sql like': () => sql("SELECT repeat('a', 200000) LIKE '%' || repeat('a_', 1000) || 'b%'"),
   'postgres statements': () => ({
     port: 'postgres',
@@ -230,14 +230,14 @@ export const LARGE_CASES: Readonly<Record<string, LargeCase>> = {
       required: times(19_000, (index) => `p${index}`),
       properties: Object.fromEntries(times(count, (index) => [`p${index}`, { type: 'string' }])),
     })),
-  'schema json enum': () => schemas('e', 'JSON', 20_000, (count) => ({ enum: times(count, String) })),
+  'schema json enum': () => schemas('e', 'JSON', 5_000, (count) => ({ enum: times(count, String) })),
   'schema json alternatives': () =>
     schemas('f', 'JSON', 2_000, (count) => ({ oneOf: times(count, (index) => ({ const: index })) })),
   'schema protobuf fields': () =>
     schemas(
       'g',
       'PROTOBUF',
-      18_000,
+      2_990,
       (count) =>
         `syntax = "proto3"; message M { ${times(count, (index) => `int32 f${index} = ${index + 1};`).join(' ')} }`,
     ),

@@ -19,6 +19,7 @@ import { ParserRunner } from './parser-runner.js';
 import { PARSER_TARGETS } from './parser-targets.js';
 import { PortRunner } from './port-runner.js';
 import { PORT_TARGETS } from './port-targets.js';
+import { REGRESSIONS } from './regressions.js';
 
 const { values } = parseArgs({
   options: {
@@ -32,7 +33,7 @@ const { values } = parseArgs({
     list: { type: 'boolean' },
   },
 });
-const targets = Object.keys({ ...PARSER_TARGETS, ...PORT_TARGETS }).filter((name) =>
+const targets = ['regressions', ...Object.keys({ ...PARSER_TARGETS, ...PORT_TARGETS })].filter((name) =>
   new RegExp(values.only).test(name),
 );
 const [parsers, ports] = [new ParserRunner(), new PortRunner()];
@@ -48,7 +49,8 @@ function fail(message: string): void {
 }
 
 async function fuzz(target: string, seed: number): Promise<void> {
-  const [from, count] = [Number(values.from), Number(values.cases)];
+  const from = Number(values.from);
+  const count = Math.min(Number(values.cases), target === 'regressions' ? REGRESSIONS.length - from : Infinity);
   const { accepted, findings } = await runnerOf(target).run({
     target,
     seed,

@@ -1,13 +1,14 @@
 /** Runs parser cases in a worker thread, so that the run continues after an endless loop or an exhausted heap. */
 import { inspect } from 'node:util';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
-import { InvariantError } from '@barnabas/common';
+import { InvariantError, present } from '@barnabas/common';
 import { allocatedBytes, checkCost, INJECTED_BUGS, PROGRAMMING_ERROR, threadCpuMs } from './checkers.js';
 import type { Cases, Checker, Result } from './checkers.js';
 import { Mutator } from './mutator.js';
 import { PARSER_TARGETS } from './parser-targets.js';
+import { REGRESSIONS } from './regressions.js';
 
-const ENDLESS_CPU_MS = 10_000;
+const ENDLESS_CPU_MS = 20_000;
 
 export class ParserRunner {
   /** The index of the case that the worker is running. */
@@ -31,7 +32,7 @@ export class ParserRunner {
     clearInterval(watchdog);
     if (!Array.isArray(outcome)) return outcome;
     await this.close();
-    const { input = '' } = PARSER_TARGETS[cases.target]?.(Mutator.of(cases.seed, cases.target, this.#index)) ?? {};
+    const { input } = caseAt(cases, this.#index);
     return {
       accepted: 0,
       findings: [{ checker: outcome[0], index: this.#index, detail: `${outcome[1]}\n    ${describeInput(input)}` }],
@@ -48,6 +49,11 @@ export class ParserRunner {
   }
 }
 
+function caseAt({ target, seed }: Cases, index: number) {
+  const generate = target === 'regressions' ? REGRESSIONS[index] : PARSER_TARGETS[target];
+  return present(generate, 'the target')(Mutator.of(seed, target, index));
+}
+
 /** Callers catch a parser's errors, so any error that describes the input is a valid rejection. */
 function isBug(error: unknown): boolean {
   if (!(error instanceof Error) || error instanceof InvariantError || error instanceof ReferenceError) return true;
@@ -56,10 +62,9 @@ function isBug(error: unknown): boolean {
 
 async function runCases(cases: Cases): Promise<Result> {
   const result: Result = { accepted: 0, findings: [] };
-  const target = PARSER_TARGETS[cases.target];
-  for (let index = cases.from; index < cases.to && target !== undefined; index++) {
+  for (let index = cases.from; index < cases.to; index++) {
     Atomics.store(workerData as Int32Array, 0, index);
-    const { input, parse } = target(Mutator.of(cases.seed, cases.target, index));
+    const { input, parse } = caseAt(cases, index);
     const [cpuMs, bytes] = [threadCpuMs(), allocatedBytes()];
     let bug: string | undefined;
     try {

@@ -39,8 +39,8 @@ export class PortRunner {
     if (status === 'accepted') result.accepted++;
     const reading = await node.read();
     if (reading === undefined) {
-      await node.child.kill();
-      const detail = `the node exited or is stuck: ${node.newLogLines().slice(-12).join('\n').slice(-1_500)}`;
+      const cause = await node.failure();
+      const detail = `${cause}: ${node.newLogLines().slice(-12).join('\n').slice(-1_500)}`;
       await this.close();
       return [{ checker: 'crash', index, detail }];
     }

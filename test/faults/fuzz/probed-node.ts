@@ -39,6 +39,7 @@ export class ProbedNode {
   readonly #wires = new Map<number, Wire>();
   #onReading: (reading?: Reading) => void = () => {};
   #logBytes = 0;
+  #isStuck = false;
 
   private constructor(
     readonly child: NodeProcess,
@@ -104,7 +105,10 @@ export class ProbedNode {
   /** Returns undefined if the node has exited, or if its event loop is stuck. */
   async read(bug?: Checker): Promise<Reading | undefined> {
     if (this.#probe.destroyed) return undefined;
-    const stuck = setTimeout(() => this.#probe.destroy(), 120_000);
+    const stuck = setTimeout(() => {
+      this.#isStuck = true;
+      this.#probe.destroy();
+    }, 120_000);
     const reading = await new Promise<Reading | undefined>((resolve) => {
       this.#onReading = resolve;
       this.#probe.write(`${bug ?? ''}\n`);
@@ -112,6 +116,13 @@ export class ProbedNode {
     clearTimeout(stuck);
     this.cpuMs += reading?.cpuMs ?? 0;
     return reading;
+  }
+
+  /** Explains why `read` returned undefined. */
+  async failure(): Promise<string> {
+    if (this.#isStuck) return 'the node is stuck';
+    const { code, signal } = await this.child.exited;
+    return `the node exited with ${signal ?? code}`;
   }
 
   /** The complete lines that were logged since the last call. */
