@@ -68,6 +68,6 @@ function digitsOf(text: string): string | undefined {
     /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i.exec(text) ?? [];
   if (whole === '') return undefined;
   const all = (whole + part).replace(/^0+/, '');
-  const digits = all.replace(/0+$/, '');
+  const digits = all.replace(/(?<!0)0+$/, '');
   return digits === '' ? `${sign}0` : `${sign}${digits}e${Number(exponent) - part.length + all.length - digits.length}`;
 }

@@ -42,7 +42,7 @@ function isContinued(line: string): boolean {
 }
 
 function withoutTrailingBlanks(value: string): string {
-  const trimmed = value.replace(/[ \t\f]+$/, '');
+  const trimmed = value.replace(/(?<![ \t\f])[ \t\f]+$/, '');
   return trimmed.length < value.length && isContinued(trimmed) ? value.slice(0, trimmed.length + 1) : trimmed;
 }
 

@@ -82,7 +82,8 @@ export function double(limits: Bounds = {}): ConfigType<number> {
       .number()
       .min(limits.min ?? -Number.MAX_VALUE)
       .max(limits.max ?? Number.MAX_VALUE),
-    read: (text) => (/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text.trim()) ? Number(text.trim()) + 0 : undefined),
+    read: (text) =>
+      /^[+-]?(\d+(?:\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(text.trim()) ? Number(text.trim()) + 0 : undefined,
     write: String,
   };
 }

@@ -1,6 +1,11 @@
+import { BarnabasError } from '@barnabas/protocol';
+
+/** Matching can take text length × pattern length steps. */
+const MAX_STEPS = 20_000_000;
+
 /**
  * LIKE matching: % matches any sequence of characters, _ matches one, and `escape` makes the next character literal.
- * Takes at most text length × pattern length steps.
+ * The matcher throws POLICY_VIOLATION if partial matches take too many steps.
  */
 export function compileLike(pattern: string, escape = '\\'): (text: string) => boolean {
   /** null matches any single character. */
@@ -13,11 +18,20 @@ export function compileLike(pattern: string, escape = '\\'): (text: string) => b
     else if (character === '%') parts.push([]);
     else current.push(character === '_' ? null : character);
   }
-  const isAt = (text: readonly string[], part: readonly (string | null)[], at: number): boolean =>
-    at >= 0 &&
-    at + part.length <= text.length &&
-    part.every((item, offset) => item === null || item === text[at + offset]);
+  let remainingSteps = 0;
+  const isAt = (text: readonly string[], part: readonly (string | null)[], at: number): boolean => {
+    if (at < 0 || at + part.length > text.length) return false;
+    let matched = 0;
+    while (matched < part.length && (part[matched] === null || part[matched] === text[at + matched])) matched++;
+    remainingSteps -= matched;
+    if (remainingSteps >= 0) return matched === part.length;
+    throw new BarnabasError(
+      'POLICY_VIOLATION',
+      `The LIKE pattern is too expensive for a string of ${text.length} characters. Use a shorter pattern, or strpos.`,
+    );
+  };
   return (given) => {
+    remainingSteps = MAX_STEPS + given.length;
     const text = [...given];
     const [first, ...rest] = parts as [(string | null)[], ...(string | null)[][]];
     const last = rest.pop();

@@ -33,6 +33,7 @@ export function tokensOf(sql: string): readonly Token[] {
       at += blank.length;
       continue;
     }
+    if (sql.startsWith('/*', at)) throw new SqlError('unterminated comment: the closing */ is missing', at);
     const quote = sql[at] as string;
     const quoted = QUOTES[quote];
     if (quoted !== undefined) {

@@ -111,6 +111,7 @@ export class TokenReader {
   }
 
   isWord(...words: readonly string[]): boolean {
+    if (words.length > 0 && this.token.kind !== 'word') return false;
     return words.every((word, ahead) => {
       const token = this.#tokens[this.#next + ahead];
       return token?.kind === 'word' && token.text.toUpperCase() === word;

@@ -116,7 +116,11 @@ export class SelectRows implements Rows {
       const pause = yielder.pause();
       if (pause !== undefined) await pause;
     }
-    for (const outputRow of this.#end(runs, output)) yield outputRow;
+    for (const outputRow of this.#end(runs, output)) {
+      yield outputRow;
+      const pause = yielder.pause();
+      if (pause !== undefined) await pause;
+    }
   }
 
   async #prepareOthers(): Promise<void> {

@@ -29,10 +29,14 @@ export const orderRows = (rows: readonly Row[], order: readonly Order[], keysAt:
 
 /** The number of surplus rows that may accumulate before they are discarded. */
 const SPARE_ROWS = 1_000;
+/** Rows are sorted in runs as they arrive, and merged as they are read, so that no step takes long. */
+const RUN_ROWS = 5_000;
 
 /** A top-N sort, whose memory use does not depend on the number of input rows. */
 export class Sorted {
-  #rows: Row[] = [];
+  #runs: Row[][] = [];
+  #unsorted: Row[] = [];
+  #count = 0;
 
   constructor(
     private readonly order: readonly Order[],
@@ -44,18 +48,39 @@ export class Sorted {
 
   add(row: Row): void {
     this.memory.take(sizeOf(row));
-    this.#rows.push(row);
-    if (this.#rows.length >= 2 * this.wanted + SPARE_ROWS) this.#trimToLimit();
+    this.#unsorted.push(row);
+    if (++this.#count >= 2 * this.wanted + SPARE_ROWS) this.#trimToLimit();
+    else if (this.#unsorted.length === RUN_ROWS) this.#endRun();
   }
 
-  all(): readonly Row[] {
-    this.#trimToLimit();
-    return this.#rows;
+  all(): Iterable<Row> {
+    if (this.#count > this.wanted) this.#trimToLimit();
+    else this.#endRun();
+    return merge(this.#runs, compareRows(this.order, this.keysAt));
+  }
+
+  #endRun(): void {
+    this.#runs.push(orderRows(this.#unsorted, this.order, this.keysAt));
+    this.#unsorted = [];
   }
 
   #trimToLimit(): void {
-    this.#rows = orderRows(this.#rows, this.order, this.keysAt);
-    const excessRows = this.#rows.splice(this.wanted);
+    const rows = orderRows(([] as Row[]).concat(...this.#runs, this.#unsorted), this.order, this.keysAt);
+    const excessRows = rows.splice(this.wanted);
+    [this.#runs, this.#unsorted, this.#count] = [[rows], [], rows.length];
     this.memory.take(-excessRows.reduce((sum, row) => sum + sizeOf(row), 0));
   }
+}
+
+/** Equal rows keep the order of their runs. */
+function* merge(runs: readonly Row[][], compare: (a: Row, b: Row) => number): Generator<Row, void> {
+  if (runs.length <= 1) return yield* runs[0] ?? [];
+  const middle = runs.length >> 1;
+  const later = merge(runs.slice(middle), compare);
+  let next = later.next();
+  for (const row of merge(runs.slice(0, middle), compare)) {
+    for (; next.done !== true && compare(next.value, row) < 0; next = later.next()) yield next.value;
+    yield row;
+  }
+  for (; next.done !== true; next = later.next()) yield next.value;
 }

@@ -12,12 +12,13 @@ const HOUR_MICROS = 3_600_000_000n;
 
 /** Parses a list such as `day(time), region, bucket(id, 16)`, splitting at commas outside parentheses. */
 export function parsePartitionBy(text: string): readonly { readonly column: string; readonly transform: string }[] {
-  const parts = text.split(/,(?![^()]*\))/).map((part) => part.trim());
+  const parts = (text.match(/(?:\([^()]*\)|[^,])+/g) ?? []).map((part) => part.trim());
   return parts
     .filter((part) => part !== '')
     .map((part) => {
       if (!part.includes('(')) return { column: part, transform: 'identity' };
-      const [, name = '', column = '', width] = /^(\w+)\(\s*([^,()]+?)\s*(?:,\s*(\d+)\s*)?\)$/.exec(part) ?? [];
+      const [, name = '', column = '', width] =
+        /^(\w+)\(\s*([^,()\s](?:[^,()]*[^,()\s])?)\s*(?:,\s*(\d+)\s*)?\)$/.exec(part) ?? [];
       const transform = name.toLowerCase().replace(/s$/, '');
       if (PERIODS.includes(transform) && width === undefined) return { column, transform };
       if (['bucket', 'truncate'].includes(transform) && Number(width) > 0) {

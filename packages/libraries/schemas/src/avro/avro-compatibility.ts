@@ -4,7 +4,7 @@
  * change values, such as another scale or time unit, are incompatible too.
  */
 import type { SideNames } from '../schema.js';
-import { TIME_TYPES } from './avro-model.js';
+import { symbolSet, TIME_TYPES } from './avro-model.js';
 import type { AvroEnum, AvroRecord, AvroType, LogicalType } from './avro-model.js';
 
 const PROMOTIONS: Readonly<Record<string, readonly string[]>> = {
@@ -20,14 +20,18 @@ export function avroProblems(reader: AvroType, writer: AvroType, names: SideName
 }
 
 const MAX_PROBLEMS = 50;
+/** A named type is compared wherever it is used, so the steps can far exceed the size of the schemas. */
+const MAX_STEPS = 500_000;
 
 class Comparison {
   /** Record pairs that are being or have been compared, because records may be recursive. */
   readonly #seen = new Map<AvroRecord, Map<AvroRecord, readonly string[]>>();
+  #steps = 0;
 
   constructor(private readonly names: SideNames) {}
 
   compare(reader: AvroType, writer: AvroType, path: string): readonly string[] {
+    this.#spend(1);
     if (writer.kind === 'union') return writer.branches.flatMap((branch) => this.compare(reader, branch, path));
     if (reader.kind === 'union') return this.#intoUnion(reader.branches, writer, path);
     const differ = () => [
@@ -59,8 +63,14 @@ class Comparison {
     return reader.kind === writer.kind || PROMOTIONS[writer.kind]?.includes(reader.kind) === true ? [] : differ();
   }
 
+  #spend(steps: number): void {
+    this.#steps += steps;
+    if (this.#steps > MAX_STEPS) throw new Error('the schemas have too many alternatives');
+  }
+
   /** One compatible branch is enough. If there is none, the branch with the same name explains why. */
-  #intoUnion(branches: readonly AvroType[], writer: AvroType, path: string): readonly string[] {
+  #intoUnion(all: readonly AvroType[], writer: AvroType, path: string): readonly string[] {
+    const branches = [...(branchesByName(all).get('name' in writer ? lastPart(writer.name) : '') ?? [])];
     const comparisons = branches.map((branch) => this.compare(branch, writer, path));
     if (comparisons.some((problems) => problems.length === 0)) return [];
     const matching = branches.findIndex(
@@ -78,6 +88,7 @@ class Comparison {
     const existing = compared.get(writer);
     if (existing !== undefined) return existing;
     compared.set(writer, []);
+    this.#spend(reader.fields.length + writer.fields.length);
     const before = new Map(writer.fields.map((field) => [field.name, field]));
     const problems = reader.fields.flatMap((field) => {
       const childPath = path === '' ? field.name : `${path}.${field.name}`;
@@ -94,12 +105,29 @@ class Comparison {
   }
 
   #enums(reader: AvroEnum, writer: AvroEnum, path: string): readonly string[] {
-    const missing = writer.symbols.filter((symbol) => !reader.symbols.includes(symbol));
+    this.#spend(writer.symbols.length / 10);
+    const symbols = symbolSet(reader);
+    const missing = writer.symbols.filter((symbol) => !symbols.has(symbol));
     if (missing.length === 0 || reader.hasDefault) return [];
     return [
       `${describePath(path)} can be ${missing.join(', ')} in ${this.names.writer}, but enum ${reader.name} in ${this.names.reader} has no such symbol and no default value`,
     ];
   }
+}
+
+const branchIndexes = new WeakMap<readonly AvroType[], Map<string, Set<AvroType>>>();
+
+/** The branches of a union by the last part of their names and aliases. Unnamed types have the empty name. */
+function branchesByName(branches: readonly AvroType[]): ReadonlyMap<string, ReadonlySet<AvroType>> {
+  let index = branchIndexes.get(branches);
+  if (index !== undefined) return index;
+  index = new Map();
+  for (const branch of branches) {
+    const names = 'name' in branch ? [branch.name, ...branch.aliases].map(lastPart) : [''];
+    for (const name of names) index.set(name, (index.get(name) ?? new Set<AvroType>()).add(branch));
+  }
+  branchIndexes.set(branches, index);
+  return index;
 }
 
 /** A decimal may gain precision, which changes no value. */

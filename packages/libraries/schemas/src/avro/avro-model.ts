@@ -129,6 +129,7 @@ const NAMED_KINDS = new Set(['record', 'error', 'enum', 'fixed']);
 
 class Reader {
   readonly #namedTypes = new Map<string, AvroType>();
+  readonly #defaultWork = { steps: 0 };
 
   constructor(private readonly isNew: boolean) {}
 
@@ -253,7 +254,7 @@ class Reader {
     if (order !== undefined && !['ascending', 'descending', 'ignore'].includes(String(order))) {
       throw new Error(`${place} has the unknown order ${stringifyJson(order)}`);
     }
-    if (this.isNew && fallback !== undefined && !isDefault(type, fallback)) {
+    if (this.isNew && fallback !== undefined && !isDefault(type, fallback, this.#defaultWork)) {
       throw new Error(`${place} has the default ${stringifyJson(fallback)}, which does not match its type`);
     }
     const aliases = namesOf(json['aliases'], `the aliases of ${place}`);
@@ -300,8 +301,21 @@ function logicalTypeOf({ type, logicalType: name, precision, scale = 0 }: JsonOb
   return TIME_TYPES[time][0] === type ? { logicalType: { name: time } } : {};
 }
 
+const symbolSets = new WeakMap<readonly string[], ReadonlySet<string>>();
+
+export function symbolSet({ symbols }: AvroEnum): ReadonlySet<string> {
+  const set = symbolSets.get(symbols) ?? new Set(symbols);
+  symbolSets.set(symbols, set);
+  return set;
+}
+
+/** Each level of a default may be tried with each branch of a union, which takes exponential time. */
+const MAX_DEFAULT_STEPS = 1_000_000;
+
 /** Checks a JSON default value. Bytes are strings, and a union accepts a value of any branch. */
-function isDefault(type: AvroType, value: unknown): boolean {
+function isDefault(type: AvroType, value: unknown, work: { steps: number }): boolean {
+  work.steps += type.kind === 'record' ? type.fields.length + 1 : 1;
+  if (work.steps > MAX_DEFAULT_STEPS) throw new Error('the default values are too complex. Use simpler defaults');
   switch (type.kind) {
     case 'null':
       return value === null;
@@ -318,18 +332,18 @@ function isDefault(type: AvroType, value: unknown): boolean {
     case 'fixed':
       return typeof value === 'string';
     case 'enum':
-      return typeof value === 'string' && type.symbols.includes(value);
+      return typeof value === 'string' && symbolSet(type).has(value);
     case 'array':
-      return Array.isArray(value) && value.every((item) => isDefault(type.items, item));
+      return Array.isArray(value) && value.every((item) => isDefault(type.items, item, work));
     case 'map':
-      return isObject(value) && Object.values(value).every((item) => isDefault(type.values, item));
+      return isObject(value) && Object.values(value).every((item) => isDefault(type.values, item, work));
     case 'union':
-      return type.branches.some((branch) => isDefault(branch, value));
+      return type.branches.some((branch) => isDefault(branch, value, work));
     case 'record':
       return (
         isObject(value) &&
         type.fields.every((field) =>
-          value[field.name] === undefined ? field.hasDefault : isDefault(field.type, value[field.name]),
+          value[field.name] === undefined ? field.hasDefault : isDefault(field.type, value[field.name], work),
         )
       );
   }

@@ -140,6 +140,7 @@ class Comparison {
     if (typeof own === 'boolean') return [];
     const values = valuesOf(other);
     const allowed = valuesOf(own);
+    this.budget.spend(((values?.size ?? 0) + (allowed?.size ?? 0)) / 20);
     if (allowed !== undefined) {
       const missing = values && [...values].filter((value) => !allowed.has(value));
       if (missing?.length === 0) return [];
@@ -259,7 +260,7 @@ class Comparison {
         const previous = objectOf(before[keyword])[name];
         const isWider =
           Array.isArray(now) && Array.isArray(previous)
-            ? now.every((needed) => previous.includes(needed))
+            ? new Set([...previous, ...now]).size === new Set(previous).size
             : JSON.stringify(now) === JSON.stringify(previous);
         if (isWider) return [];
         return [

@@ -22,7 +22,7 @@ export const protobuf: SchemaLanguage<ProtoSchema> = {
 /**
  * Some clients send a base64-encoded FileDescriptorProto, which has none of the punctuation that a .proto text needs.
  */
-const BASE64 = /^[A-Za-z0-9+/\s]+=*\s*$/;
+const BASE64 = /^[A-Za-z0-9+/\s]+(?:=+\s*)?$/;
 
 function parseProto({ text, references }: SchemaSource, isNew: boolean): ProtoSchema {
   const isDescriptor = BASE64.test(text);

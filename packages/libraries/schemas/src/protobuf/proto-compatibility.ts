@@ -37,6 +37,9 @@ export function protoProblems(reader: ProtoSide, writer: ProtoSide, names: SideN
   return new Comparison(reader, writer, names).messages(reader.file.messages, writer.file.messages, '');
 }
 
+const fieldsByNumber = ({ fields }: ProtoMessage): ReadonlyMap<number, ProtoField> =>
+  new Map(fields.map((field) => [field.number, field]));
+
 class Comparison {
   /** Messages from other files that are being or have been compared. */
   readonly #seen = new Set<string>();
@@ -61,22 +64,20 @@ class Comparison {
 
   #message(own: ProtoMessage, before: ProtoMessage, name: string): readonly string[] {
     const { reader, writer } = this.names;
+    const [ownFields, earlierFields] = [fieldsByNumber(own), fieldsByNumber(before)];
+    const kept = [...own.fields, ...before.fields.filter(({ number }) => ownFields.has(number))];
+    const keptOneofs = new Set(kept.map(({ oneof }) => oneof));
     const fields = before.fields.flatMap((field) => {
-      const counterpart = own.fields.find(({ number }) => number === field.number);
+      const counterpart = ownFields.get(field.number);
       if (counterpart !== undefined) return this.#field(counterpart, field, `${name}.${field.name}`);
       if (field.label === 'required')
         return [`field ${name}.${field.name}, required in ${writer}, is missing in ${reader}`];
-      const rest = before.fields.filter(({ oneof }) => oneof !== undefined && oneof === field.oneof);
-      const isSplit = rest.some(({ number }) => own.fields.some((field) => field.number === number));
-      const isKnown = own.fields.some(({ oneof }) => oneof !== undefined && oneof === field.oneof);
-      if (!isSplit && !isKnown) return [];
+      if (field.oneof === undefined || !keptOneofs.has(field.oneof)) return [];
       return [
         `field ${name}.${field.name} of ${writer} is missing in ${reader}, which has other fields of oneof ${field.oneof}`,
       ];
     });
-    const required = own.fields.filter(
-      ({ label, number }) => label === 'required' && !before.fields.some((field) => field.number === number),
-    );
+    const required = own.fields.filter(({ label, number }) => label === 'required' && !earlierFields.has(number));
     return [
       ...fields,
       ...required.map((field) => `field ${name}.${field.name}, required in ${reader}, is missing in ${writer}`),
@@ -87,12 +88,15 @@ class Comparison {
 
   /** Fields that could be set together must not become mutually exclusive. */
   #oneofs(own: ProtoMessage, before: ProtoMessage, name: string): readonly string[] {
-    const oneofs = new Set(own.fields.flatMap(({ oneof }) => (oneof === undefined ? [] : [oneof])));
-    return [...oneofs].flatMap((oneof) => {
-      const earlier = own.fields.flatMap((field) => {
-        const same = field.oneof === oneof && before.fields.find(({ number }) => number === field.number);
-        return same ? [same] : [];
-      });
+    const earlierFields = fieldsByNumber(before);
+    const oneofs = new Map<string, ProtoField[]>();
+    for (const { oneof, number } of own.fields) {
+      const same = earlierFields.get(number);
+      if (oneof === undefined || same === undefined) continue;
+      if (!oneofs.has(oneof)) oneofs.set(oneof, []);
+      oneofs.get(oneof)?.push(same);
+    }
+    return [...oneofs].flatMap(([oneof, earlier]) => {
       const origins = new Set(earlier.map((field) => field.oneof ?? field.number));
       if (origins.size < 2) return [];
       const all = earlier.map((field) => field.name).join(', ');

@@ -83,18 +83,28 @@ export const isBuiltIn = (path: string): boolean => /^(google|confluent)\//.test
 /** Limited because protobufjs scans all of a message's fields for each field that it adds. */
 const MAX_FIELDS = 3_000;
 
+function parseText(text: string): ReturnType<typeof parse> {
+  try {
+    return parse(text, new Root(), { keepCase: true });
+  } catch (error) {
+    // At the end of the text, protobufjs uses the token null as if it were a string.
+    const isTruncated = (error as Error).message.startsWith('Cannot read properties of null');
+    throw isTruncated ? new Error('unexpected end of the schema. Check for a missing closing brace') : error;
+  }
+}
+
 export function readProtoText(text: string): ProtoFile {
   if (text.split(/[{}]/).some((part) => part.split(';').length > MAX_FIELDS)) {
     throw new Error(`a message can have at most ${MAX_FIELDS} fields`);
   }
-  const { root, package: name = '', imports = [], weakImports = [] } = parse(text, new Root(), { keepCase: true });
+  const { root, package: name = '', imports = [], weakImports = [] } = parseText(text);
   const space = name === '' ? root : (root.lookup(name) as NamespaceBase | null);
   const own = (space?.nestedArray ?? []).filter((object) => object.constructor.name !== 'Namespace');
-  const edition = /^\s*edition\s*=\s*["'](\w+)["']/m.exec(text)?.[1];
-  const named = /^\s*syntax\s*=\s*["'](proto[23])["']/m.exec(text)?.[1] ?? 'proto2';
+  const edition = /^[^\S\n\r\u2028\u2029]*edition\s*=\s*["'](\w+)["']/m.exec(text)?.[1];
+  const named = /^[^\S\n\r\u2028\u2029]*syntax\s*=\s*["'](proto[23])["']/m.exec(text)?.[1] ?? 'proto2';
   const syntax = edition ?? named;
   const publicImports = new Set(
-    Array.from(text.matchAll(/^\s*import\s+public\s+["']([^"']+)["']/gm), ([, path]) => path),
+    Array.from(text.matchAll(/^[^\S\n\r\u2028\u2029]*import\s+public\s+["']([^"']+)["']/gm), ([, path]) => path),
   );
   return {
     syntax,

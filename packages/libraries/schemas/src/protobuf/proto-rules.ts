@@ -209,7 +209,8 @@ class Rules {
       }
     }
     const names = reserved.filter((item) => typeof item === 'string');
-    const duplicate = names.find((name, index) => names.indexOf(name) !== index);
+    const seen = new Set<string>();
+    const duplicate = names.find((name) => seen.size === seen.add(name).size);
     if (duplicate !== undefined)
       throw new Error(`message ${message}: the name ${JSON.stringify(duplicate)} is reserved twice`);
   }
