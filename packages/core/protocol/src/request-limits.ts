@@ -22,6 +22,8 @@ export const REQUEST_LIMITS = {
   compressedElements: 5_000_000,
   /** The decompressed size of all batches, or the size of the records that an OTLP export becomes. */
   expandedBytes: 256 * 1024 * 1024,
+  /** The configuration values in a response. A resource of a few bytes can have hundreds. */
+  describedValues: 500_000,
 } as const;
 
 const DESCRIPTIONS = {
@@ -29,18 +31,19 @@ const DESCRIPTIONS = {
   elements: 'records, headers or other elements',
   values: 'values',
   expandedBytes: 'bytes when it is decoded',
+  describedValues: 'configuration values in its response',
 } as const;
 
 const [QUOTE, COMMA, OPEN_ARRAY, BACKSLASH, OPEN_OBJECT] = [0x22, 0x2c, 0x5b, 0x5c, 0x7b];
 
 /** Counts the contents of one request against `REQUEST_LIMITS`. */
 export class RequestBudget {
-  readonly #used = { entries: 0, elements: 0, values: 0, expandedBytes: 0 };
+  readonly #used = { entries: 0, elements: 0, values: 0, expandedBytes: 0, describedValues: 0 };
 
   constructor(private readonly maxElements: number = REQUEST_LIMITS.elements) {}
 
   /** Throws INVALID_REQUEST if the request exceeds the limit. */
-  charge(kind: 'entries' | 'elements' | 'values' | 'expandedBytes', count: number): void {
+  charge(kind: 'entries' | 'elements' | 'values' | 'expandedBytes' | 'describedValues', count: number): void {
     const limit = kind === 'elements' ? this.maxElements : REQUEST_LIMITS[kind];
     this.#used[kind] += Math.max(0, count);
     if (this.#used[kind] <= limit) return;

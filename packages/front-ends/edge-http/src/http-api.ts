@@ -12,8 +12,9 @@
  */
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Timers } from '@barnabas/common';
 import { bodyMemoryOf, writeChunk } from '@barnabas/common/node';
+import { mapInSteps, runSliced } from '@barnabas/common';
+import type { Steps, Timers } from '@barnabas/common';
 import type { HttpSite } from '@barnabas/common/node';
 import {
   BarnabasError,
@@ -47,6 +48,7 @@ const LINES_TYPE = 'application/x-ndjson';
 const CLIENT_ID = 'http';
 const MAX_BODY_BYTES = 16 * 1024 * 1024;
 const MAX_LINES = REQUEST_LIMITS.produceEntries;
+const STEP = { lines: 500, characters: 128 * 1024 };
 const MAX_REPORTED_NAMES = 10;
 const TIMEOUT_MS = 30_000;
 /** As with gRPC streams, a streaming response ends within this time after the caller's credentials expire. */
@@ -105,7 +107,8 @@ export class HttpApi implements HttpSite {
             startsAt: MAY_STREAM.test(sql) ? 'first-message' : 'first-line',
             hasErrorLine: true,
           });
-        } else if (method === 'POST') sendJson(response, 200, await produce(log, topic, parameters, request));
+        } else if (method === 'POST')
+          sendJson(response, 200, await produce(this.#timers, log, topic, parameters, request));
         else await this.#consume(log, topic, parameters, response, isValid);
       } finally {
         connector.close();
@@ -252,14 +255,20 @@ function startOf(input: Parameters, isFollowing: boolean): NonNullable<v1.StartP
   return from === 'earliest' ? { $case: 'earliest', earliest: true } : { $case: 'latest', latest: true };
 }
 
-function toLine({ key, value, headers, timestampMs: timestamp, ...route }: v1.ConsumedRecord): string {
+function toLine({ key, value, headers, timestampMs: timestamp, topic, partition, offset }: v1.ConsumedRecord): string {
   const namedHeaders = headers.map((header) => ({ key: header.key, value: header.value ?? null }));
-  const record = { ...route, timestamp, key: key ?? null, value: value ?? null, headers: namedHeaders };
+  const record = { topic, partition, offset, timestamp, key: key ?? null, value: value ?? null, headers: namedHeaders };
   return `${JSON.stringify(toJsonRecord(record))}\n`;
 }
 
 /** With the `idempotency-key` header, a retried request writes no duplicates. */
-async function produce(log: Log, topic: string, input: Parameters, request: IncomingMessage): Promise<object> {
+async function produce(
+  timers: Timers,
+  log: Log,
+  topic: string,
+  input: Parameters,
+  request: IncomingMessage,
+): Promise<object> {
   const [key, partition] = [input.optional('key'), input.optionalInteger('partition', 2 ** 31 - 1)];
   const requestId = request.headers['idempotency-key'];
   const body = await readBody(request, MAX_BODY_BYTES);
@@ -269,19 +278,20 @@ async function produce(log: Log, topic: string, input: Parameters, request: Inco
     record: v1.Record.create({ key: key === undefined ? undefined : Buffer.from(key), value: body }),
   };
   if (isLines) await reserveForBody(request, body, LINE_BYTES * countLines(body));
-  const sent = isLines ? recordsOf(body, item.record.key) : [item];
+  const sent = isLines ? await runSliced(timers, recordsOf(body, item.record.key)) : [item];
   const entries = sent.map(({ partition: route, record }): v1.ProduceEntry => {
     const payload = { $case: 'records' as const, records: { records: [record] } };
-    return v1.ProduceEntry.create({ topic, partition: route ?? partition, payload });
+    return { topic, partition: route ?? partition, payload };
   });
   const terms = {
     acks: v1.Acks.ALL,
     timeoutMs: TIMEOUT_MS,
     requestId: requestId === undefined ? undefined : String(requestId),
   };
-  const { results } = await log.produce(v1.ProduceRequest.create({ ...terms, entries }), { timeoutMs: TIMEOUT_MS });
+  const { results } = await log.produce({ ...v1.ProduceRequest.create(terms), entries }, { timeoutMs: TIMEOUT_MS });
+  const byEntry = new Map(results.map((result) => [result.entry, result]));
   const positions = entries.map((_, index) => {
-    const result = results.find(({ entry }) => entry === index);
+    const result = byEntry.get(index);
     if (result === undefined)
       throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'The gateway returned no result for a record');
     const { error, partition: route, baseOffset: offset } = result;
@@ -300,10 +310,10 @@ function countLines(body: Buffer): number {
 }
 
 /** `defaultKey` is for the lines that have no key. */
-function recordsOf(
+function* recordsOf(
   body: Buffer,
   defaultKey: v1.Record['key'],
-): { readonly partition: number | undefined; readonly record: v1.Record }[] {
+): Steps<{ readonly partition: number | undefined; readonly record: v1.Record }[]> {
   const content = textOf(body);
   checkJsonLimits(content);
   const lines = content.split('\n', MAX_LINES + 2);
@@ -313,7 +323,8 @@ function recordsOf(
       `A request can contain at most ${MAX_LINES} records. Split it into several requests.`,
     );
   }
-  const records = lines.flatMap((text, index) => {
+  const linesPerStep = Math.ceil(Math.min(STEP.lines, (lines.length * STEP.characters) / (content.length + 1)));
+  const parsed = yield* mapInSteps(lines, linesPerStep, (text, index) => {
     if (text.trim() === '') return [];
     try {
       const { key, value, headers = [], partition, timestamp } = readJsonRecord(Buffer.from(text));
@@ -330,6 +341,7 @@ function recordsOf(
       throw new BarnabasError('INVALID_REQUEST', `No records were written: line ${index + 1} ${error.message}`);
     }
   });
+  const records = parsed.flat();
   if (records.length === 0) throw new BarnabasError('INVALID_REQUEST', 'The request contains no records');
   return records;
 }

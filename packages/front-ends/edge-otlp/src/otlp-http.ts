@@ -4,6 +4,7 @@
  * requests are rejected (guards.ts). Errors are returned as a google.rpc.Status in the request's encoding.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { runSliced } from '@barnabas/common';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, otlp, toBarnabasError } from '@barnabas/protocol';
 import type { LocalServer } from '@barnabas/edge/local-server';
@@ -65,7 +66,9 @@ async function exportTelemetry(
     }
     const body = await readBody(request, MAX_BODY_BYTES, 'MESSAGE_TOO_LARGE');
     await reserveForBody(request, body, isJson ? 0 : PROTOBUF_EXPANSION * body.length);
-    const sent = isJson ? otlp.requestFromJson(signal, body.toString()) : otlp.requestFromBytes(signal, body);
+    const sent = isJson
+      ? await runSliced(localServer.environment.timers, otlp.requestFromJsonInSteps(signal, body.toString()))
+      : otlp.requestFromBytes(signal, body);
     return await channel.client(otlp.SERVICES[signal]).export(sent);
   } finally {
     connector.close();

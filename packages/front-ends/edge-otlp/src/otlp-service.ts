@@ -7,13 +7,14 @@
  * nothing was written, or if any part failed with a retriable error. The client must then resend the whole export,
  * which can create duplicates.
  */
+import { mapInSteps, runSliced } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { timeToTry } from '@barnabas/api/log';
 import { BarnabasError, errorFromProto, otlp, REQUEST_LIMITS, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, FaultListener, ServiceClient, ServiceRegistration } from '@barnabas/rpc';
 import type { LocalServer } from '@barnabas/edge/local-server';
-import { countOf, splitInHalf, OTLP_SIGNALS, partsOf, valueOf } from './records.js';
+import { countOf, splitInHalf, OTLP_SIGNALS, PARTS_PER_STEP, partsOf, valueOf } from './records.js';
 import type { OtlpEncoding, TelemetryPart } from './records.js';
 
 export interface OtlpSettings {
@@ -64,14 +65,17 @@ async function write(
   const rejections: Rejection[] = [];
   let hasWritten = false;
   try {
-    let waiting = partsOf(signal, resources, settings.keyed.includes(signal));
+    const { timers } = localServer.environment;
+    const recordOf = (part: TelemetryPart): v1.Record =>
+      v1.Record.create({ key: part.key, value: valueOf(signal, part, settings.encoding) });
+    let waiting = await runSliced(timers, partsOf(signal, resources, settings.keyed.includes(signal)));
     while (waiting.length > 0) {
-      const records = waiting.map((part) =>
-        v1.Record.create({ key: part.key, value: valueOf(signal, part, settings.encoding) }),
-      );
+      const records = await runSliced(timers, mapInSteps(waiting, PARTS_PER_STEP, recordOf));
       const timeoutMs = Math.max(1, Math.round(deadline - clock.monotonic()));
       const failed = await produce(log, { topic: settings.topics[signal], records, timeoutMs }, context.signal);
       hasWritten ||= failed.size < waiting.length;
+      if (failed.size === 0) break;
+      await timers.slicer?.pause();
       waiting = waiting.flatMap((part, index) => {
         const error = failed.get(index);
         if (error === undefined) return [];
@@ -115,9 +119,9 @@ async function produce(
       $case: 'records' as const,
       records: { records: records.slice(index * size, (index + 1) * size) },
     };
-    return v1.ProduceEntry.create({ topic, payload });
+    return { topic, payload };
   });
-  const request = v1.ProduceRequest.create({ acks: v1.Acks.ALL, timeoutMs, entries });
+  const request = { ...v1.ProduceRequest.create({ acks: v1.Acks.ALL, timeoutMs }), entries };
   const { results } = await log.produce(request, { signal });
   const failed = new Map<number, BarnabasError>();
   for (const { entry, error, recordIndexes } of results) {

@@ -3,6 +3,8 @@
  * or, when keys are enabled, one per trace, or one per resource for logs and metrics.
  */
 import { createHash } from 'node:crypto';
+import { KEEP_TURN, mapInSteps } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import { otlp, RequestBudget } from '@barnabas/protocol';
 
 export const OTLP_ENCODINGS = ['otlp_proto', 'otlp_json'] as const;
@@ -15,13 +17,24 @@ export interface TelemetryPart {
   readonly resources: readonly Uint8Array[];
 }
 
-export function partsOf(signal: otlp.Signal, resources: readonly Uint8Array[], hasKeys: boolean): TelemetryPart[] {
+export const PARTS_PER_STEP = 1_000;
+
+export function* partsOf(
+  signal: otlp.Signal,
+  resources: readonly Uint8Array[],
+  hasKeys: boolean,
+): Steps<TelemetryPart[]> {
   if (!hasKeys) return [{ key: undefined, resources }];
   if (signal !== 'traces')
-    return resources.map((resource) => ({ key: keyOfResource(resource), resources: [resource] }));
+    return yield* mapInSteps(resources, PARTS_PER_STEP, (resource) => ({
+      key: keyOfResource(resource),
+      resources: [resource],
+    }));
   const traces = new Map<string, otlp.TelemetryItem[]>();
   const budget = new RequestBudget();
-  for (const item of otlp.itemsOf(resources)) {
+  let count = 0;
+  for (const item of otlp.eachItem(resources)) {
+    if (++count % PARTS_PER_STEP === 0) yield KEEP_TURN;
     const id = otlp.traceIdOf(item.bytes);
     const existing = traces.get(id);
     // Each trace gets its own copy of its resources and scopes.
@@ -31,7 +44,10 @@ export function partsOf(signal: otlp.Signal, resources: readonly Uint8Array[], h
     if (existing === undefined) traces.set(id, [item]);
     else existing.push(item);
   }
-  return Array.from(traces, ([id, items]) => ({ key: Buffer.from(id), resources: otlp.resourcesOf(items) }));
+  return yield* mapInSteps([...traces], PARTS_PER_STEP, ([id, items]) => ({
+    key: Buffer.from(id),
+    resources: otlp.resourcesOf(items),
+  }));
 }
 
 /** A 16-byte key, as in the exporter, although the bytes differ from the exporter's. */

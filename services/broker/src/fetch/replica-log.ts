@@ -8,8 +8,9 @@
  * `earliest` still works). Lookups find only offsets below the high watermark.
  * With READ_COMMITTED, `latest` is the last stable offset.
  */
-import { InvariantError } from '@barnabas/common';
+import { ConcurrencyLimit, InvariantError } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
+import { mapPaced } from '@barnabas/common/system';
 import type { PartitionLog, TimestampAndOffset } from '@barnabas/log';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
 import { NO_LEADER } from '@barnabas/metadata';
@@ -27,6 +28,9 @@ export interface ReplicaLogParts extends ReplicaReadParts {
 }
 
 const KiB = 1024;
+/** For each request. A lookup of a record reads up to a megabyte. */
+const MAX_RECORD_LOOKUPS = 32;
+const READS_NO_RECORDS: ReadonlySet<string | undefined> = new Set(['earliest', 'latest', 'endOfEpoch']);
 
 const LIMITS: ReadLimits = {
   // Bounds memory use, and is far above the number of partitions that a consumer reads.
@@ -58,9 +62,16 @@ export class ReplicaLog implements LogReads {
     { entries, isolationLevel, rack }: OffsetLookup,
     onResult: (index: number, result: v1.ListOffsetsResult) => void,
   ): Promise<void> {
-    await Promise.all(
-      entries.map(async (entry, index) => onResult(index, await this.#respond(entry, isolationLevel, rack))),
-    );
+    const limit = entries.length > MAX_RECORD_LOOKUPS ? new ConcurrencyLimit(MAX_RECORD_LOOKUPS) : undefined;
+    const respond = (entry: v1.ListOffsetsEntry): Promise<v1.ListOffsetsResult> => {
+      if (limit === undefined || READS_NO_RECORDS.has(entry.spec?.$case))
+        return this.#respond(entry, isolationLevel, rack);
+      return limit.run(async () => {
+        await this.timers.slicer?.pause();
+        return this.#respond(entry, isolationLevel, rack);
+      });
+    };
+    await mapPaced(entries, async (entry, index) => onResult(index, await respond(entry)));
   }
 
   topic(name: string): ReadTopic {

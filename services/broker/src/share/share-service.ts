@@ -4,6 +4,7 @@
  *
  * Errors are returned in the response body: those of share/core, coordinator-runtime.ts and coordinator.ts.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { listOffsets } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { InvariantError, Random } from '@barnabas/common';
@@ -38,7 +39,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
     shareConsume: (stream, context) => void new ShareSession(stream, context, { ...parts, coordinator: now() }),
     listShareGroups: () => list(now()),
     describeShareGroups: async ({ groupIds }) => ({
-      groups: await Promise.all(groupIds.map((groupId) => describe(groupId, now(), parts.router))),
+      groups: await mapPaced(groupIds, (groupId) => describe(groupId, now(), parts.router)),
     }),
     alterShareGroupOffsets: async (request) => ({ error: await errorFrom(() => alter(request, now())) }),
     alterShareGroupConfig: async ({ groupId, config = v1.ShareGroupSettings.create() }) => ({
@@ -48,15 +49,13 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
       }),
     }),
     deleteShareGroups: async ({ groupIds }) => ({
-      groups: await Promise.all(
-        groupIds.map(async (groupId) => ({
-          groupId,
-          error: await errorFrom(async () => {
-            const runner = await now().runnerFor(groupId);
-            await runner.request((shard) => shard.delete(groupId));
-          }),
-        })),
-      ),
+      groups: await mapPaced(groupIds, async (groupId) => ({
+        groupId,
+        error: await errorFrom(async () => {
+          const runner = await now().runnerFor(groupId);
+          await runner.request((shard) => shard.delete(groupId));
+        }),
+      })),
     }),
     readShareGroupState: async ({ groupId }) => {
       try {

@@ -5,6 +5,7 @@
  * Errors are returned in the response body: those of transaction/core, coordinator-runtime.ts and coordinator.ts, and
  * UNSUPPORTED_VERSION while transaction.version is 0.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
@@ -81,7 +82,7 @@ export function transactionServices(
       }),
     listTransactions: (request) => list(request, now()),
     describeTransactions: async ({ transactionalIds }) => ({
-      transactions: await Promise.all(transactionalIds.map((id) => describe(id, now()))),
+      transactions: await mapPaced(transactionalIds, (id) => describe(id, now())),
     }),
     describeProducers: async ({ partitions }) => ({
       partitions: await Promise.all(

@@ -11,6 +11,7 @@
  * As on a broker, coordinator errors are returned in the `error` field of the response or of the group. The calls
  * themselves fail only with INVALID_REQUEST (too many groups).
  */
+import { mapPaced } from '@barnabas/common/system';
 import { GroupCalls } from '@barnabas/client/internals';
 import type { ClusterRouter, GroupCallOptions, WholeGroupClient } from '@barnabas/client/internals';
 import { timeToTry } from '@barnabas/api/log';
@@ -94,7 +95,7 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
     },
     describeStreamsGroups: async ({ groupIds }, context) => {
       checkCount(groupIds);
-      const groups = groupIds.map((groupId) =>
+      const groups = mapPaced(groupIds, (groupId) =>
         callCoordinator(
           router,
           groupId,
@@ -106,7 +107,7 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
           },
         ),
       );
-      return { groups: await Promise.all(groups) };
+      return { groups: await groups };
     },
   };
 }
@@ -150,7 +151,7 @@ async function describeGroups(
   context: Context,
 ): Promise<v1.DescribeGroupsResponse> {
   checkCount(groupIds);
-  return { groups: await Promise.all(groupIds.map((groupId) => describeGroup(router, groupId, context))) };
+  return { groups: await mapPaced(groupIds, (groupId) => describeGroup(router, groupId, context)) };
 }
 
 async function describeGroup(router: ClusterRouter, groupId: string, context: Context): Promise<v1.DescribedGroup> {
@@ -176,21 +177,19 @@ async function deleteGroups(
   context: Context,
 ): Promise<v1.DeleteGroupsResponse> {
   checkCount(groupIds);
-  const results = await Promise.all(
-    groupIds.map(async (groupId) => {
-      const { error } = await callCoordinator<ResponseWithError>(
-        router,
-        groupId,
-        context,
-        (rejection) => ({ error: rejection }),
-        async (client, options) => {
-          const { results: deleted } = await client.deleteGroups({ groupIds: [groupId] }, options);
-          return { error: deleted[0]?.error };
-        },
-      );
-      return { groupId, error };
-    }),
-  );
+  const results = await mapPaced(groupIds, async (groupId) => {
+    const { error } = await callCoordinator<ResponseWithError>(
+      router,
+      groupId,
+      context,
+      (rejection) => ({ error: rejection }),
+      async (client, options) => {
+        const { results: deleted } = await client.deleteGroups({ groupIds: [groupId] }, options);
+        return { error: deleted[0]?.error };
+      },
+    );
+    return { groupId, error };
+  });
   return { results };
 }
 

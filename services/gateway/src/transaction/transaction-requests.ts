@@ -5,6 +5,7 @@
  *
  * As on a broker, errors are returned in the `error` field of the response.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { callLeaders, callTransactionCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -80,7 +81,7 @@ export function transactionRequests(
       ),
     listTransactions: (request, context) => list(router, request, context),
     describeTransactions: async ({ transactionalIds }, context) => ({
-      transactions: await Promise.all(transactionalIds.map((id) => describe(id, context))),
+      transactions: await mapPaced(transactionalIds, (id) => describe(id, context)),
     }),
     describeProducers: async ({ partitions }, context) => ({
       partitions: await atLeaders(router, partitions, context, async (stub, requested, options) => {

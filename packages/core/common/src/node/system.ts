@@ -1,6 +1,7 @@
 /** Implements the time and randomness interfaces using the operating system. */
 import { randomInt } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Random } from '../random.js';
 import type { Clock, Timer, Timers } from '../time.js';
 import { TimeSlicer } from '../time-slicer.js';
@@ -29,6 +30,36 @@ export const systemTimers: Timers = {
     (callback) => void setImmediate(callback),
   ),
 };
+
+const CALLS_PER_TURN = 100;
+
+/**
+ * Like `Promise.all(items.map(call))`, but starts a limited number of calls in each turn of the event loop. The slicer
+ * cannot time such calls, because most of their work follows in microtasks. Starts no more calls after a rejection.
+ */
+export function mapPaced<Item, Result>(
+  items: readonly Item[],
+  call: (item: Item, index: number) => Result | Promise<Result>,
+): Promise<Result[]> {
+  return items.length <= CALLS_PER_TURN ? Promise.all(items.map(call)) : mapOverTurns(items, call);
+}
+
+async function mapOverTurns<Item, Result>(
+  items: readonly Item[],
+  call: (item: Item, index: number) => Result | Promise<Result>,
+): Promise<Result[]> {
+  const turns: Promise<Result[]>[] = [];
+  let hasFailed = false;
+  for (let start = 0; start < items.length && !hasFailed; start += CALLS_PER_TURN) {
+    const turn = Promise.all(
+      items.slice(start, start + CALLS_PER_TURN).map((item, index) => call(item, start + index)),
+    );
+    turn.catch(() => (hasFailed = true));
+    turns.push(turn);
+    await nextTurn();
+  }
+  return (await Promise.all(turns)).flat();
+}
 
 export const systemRandom: Random = {
   below: (bound) => randomInt(bound),

@@ -2,6 +2,8 @@
  * Converts OpenTelemetry messages to and from OTLP's JSON encoding: lowerCamelCase names, hexadecimal ids, numeric
  * enums, and 64-bit integers as strings. Unknown fields are ignored.
  */
+import { KEEP_TURN } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import protobuf from 'protobufjs/minimal.js';
 import { LENGTH_DELIMITED, MAX_DEPTH } from './message-schemas.js';
 import type { Field, Scalar, Shape } from './message-schemas.js';
@@ -75,24 +77,68 @@ function readValue(reader: protobuf.Reader, { type }: Field): unknown {
   }
 }
 
+/** The depth of log records, spans and metrics. */
+const ITEM_DEPTH = 3;
+const ITEMS_PER_STEP = 200;
+
 /** `value` is a result of parseJson. Throws a RangeError that names the invalid field and the expected value. */
-export function fromJsonValue(value: unknown, shape: Shape): Uint8Array {
+export function* fromJsonValueInSteps(
+  value: unknown,
+  shape: Shape,
+  place = '',
+  depth = 0,
+  progress = { items: 0 },
+): Steps<Uint8Array> {
   const writer = protobuf.Writer.create();
-  writeMessage(writer, value, shape, '', 0);
+  if (++progress.items % ITEMS_PER_STEP === 0) yield KEEP_TURN;
+  if (depth === ITEM_DEPTH || !isObject(value)) {
+    writeMessage(writer, value, shape, place, depth);
+    return writer.finish();
+  }
+  for (const [name, member] of Object.entries(value)) {
+    const field = shape.byName.get(name);
+    if (field?.isRepeated !== true || typeof field.type === 'string' || !Array.isArray(member)) {
+      writeMember(writer, name, member, shape, place, depth);
+      continue;
+    }
+    for (const [index, item] of member.entries()) {
+      const bytes = yield* fromJsonValueInSteps(
+        item,
+        field.type,
+        `${pathOf(place, name)}[${index}]`,
+        depth + 1,
+        progress,
+      );
+      writer.uint32((field.number << 3) | LENGTH_DELIMITED).bytes(bytes);
+    }
+  }
   return writer.finish();
 }
 
+const isObject = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+const pathOf = (place: string, name: string): string => (place === '' ? name : `${place}.${name}`);
+
 function writeMessage(writer: protobuf.Writer, value: unknown, shape: Shape, place: string, depth: number): void {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalidValue(place, 'an object');
+  if (!isObject(value)) throw invalidValue(place, 'an object');
   if (depth > MAX_DEPTH) throw new RangeError(`objects are nested more than ${MAX_DEPTH} levels deep`);
-  for (const [name, member] of Object.entries(value)) {
-    const field = shape.byName.get(name);
-    if (field === undefined || member === null) continue;
-    const childPath = place === '' ? name : `${place}.${name}`;
-    if (!field.isRepeated) writeValue(writer, member, field, childPath, depth);
-    else if (!Array.isArray(member)) throw invalidValue(childPath, 'an array');
-    else writeValues(writer, member, field, childPath, depth);
-  }
+  for (const [name, member] of Object.entries(value)) writeMember(writer, name, member, shape, place, depth);
+}
+
+function writeMember(
+  writer: protobuf.Writer,
+  name: string,
+  member: unknown,
+  shape: Shape,
+  place: string,
+  depth: number,
+): void {
+  const field = shape.byName.get(name);
+  if (field === undefined || member === null) return;
+  const childPath = pathOf(place, name);
+  if (!field.isRepeated) writeValue(writer, member, field, childPath, depth);
+  else if (!Array.isArray(member)) throw invalidValue(childPath, 'an array');
+  else writeValues(writer, member, field, childPath, depth);
 }
 
 function writeValues(writer: protobuf.Writer, items: unknown[], field: Field, at: string, depth: number): void {

@@ -2,11 +2,13 @@
  * The three OTLP services. Messages are validated but kept as bytes, so a gateway stores exactly what was sent,
  * including fields added by later OpenTelemetry releases.
  */
+import { KEEP_TURN, runToEnd } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import protobuf from 'protobufjs/minimal.js';
 import { BarnabasError } from '../errors.js';
 import { parseJson } from '../json-text.js';
 import { checkJsonLimits } from '../request-limits.js';
-import { fromJsonValue, toJsonValue } from './json.js';
+import { fromJsonValueInSteps, toJsonValue } from './json.js';
 import { checkMessage, shapeOf } from './message-schemas.js';
 import type { Shape } from './message-schemas.js';
 import { encodeResources, messagesIn } from './telemetry.js';
@@ -110,9 +112,21 @@ export function requestFromBytes(signal: Signal, bytes: Uint8Array): ExportReque
 
 /** Parses a JSON export request. Throws INVALID_REQUEST, naming the invalid field. */
 export function requestFromJson(signal: Signal, text: string): ExportRequest {
+  return runToEnd(requestFromJsonInSteps(signal, text));
+}
+
+const LARGE_TEXT = 1024 * 1024;
+
+/** Like `requestFromJson`, for `runSliced`. */
+export function* requestFromJsonInSteps(signal: Signal, text: string): Steps<ExportRequest> {
+  const isLarge = text.length > LARGE_TEXT;
   try {
+    if (isLarge) yield;
     checkJsonLimits(text);
-    return SERVICES[signal].methods.export.requestType.decode(fromJsonValue(parseJson(text), SHAPES[signal][0]));
+    if (isLarge) yield;
+    const bytes = yield* fromJsonValueInSteps(parseJson(text), SHAPES[signal][0]);
+    if (isLarge) yield KEEP_TURN;
+    return SERVICES[signal].methods.export.requestType.decode(bytes);
   } catch (error) {
     throw invalidRequest(signal, 'JSON', error);
   }

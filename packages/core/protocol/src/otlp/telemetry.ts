@@ -24,11 +24,10 @@ const TRACE_ID = 1;
 /** The Metric fields gauge, sum, histogram, exponential histogram and summary. Each holds its points in field 1. */
 const POINTS: ReadonlySet<number> = new Set([5, 7, 9, 10, 11]);
 
-/** Yields each field's number and raw encoding. `content` is set for length-delimited fields. */
-function* fieldsOf(bytes: Uint8Array): Generator<{ number: number; raw: Uint8Array; content: Uint8Array | undefined }> {
+/** Yields each field's number. `content` is set for length-delimited fields. */
+function* fieldsOf(bytes: Uint8Array): Generator<{ number: number; content: Uint8Array | undefined }> {
   const reader = protobuf.Reader.create(bytes);
   while (reader.pos < reader.len) {
-    const from = reader.pos;
     const tag = reader.uint32();
     let content: Uint8Array | undefined;
     if ((tag & 7) === LENGTH_DELIMITED) {
@@ -36,7 +35,7 @@ function* fieldsOf(bytes: Uint8Array): Generator<{ number: number; raw: Uint8Arr
       content = bytes.subarray(reader.pos, last);
       reader.pos = last;
     } else reader.skipType(tag & 7);
-    yield { number: tag >>> 3, raw: bytes.subarray(from, reader.pos), content };
+    yield { number: tag >>> 3, content };
   }
 }
 
@@ -47,31 +46,44 @@ export function messagesIn(bytes: Uint8Array, number: number): Uint8Array[] {
   return results;
 }
 
-function opened(bytes: Uint8Array): { readonly own: Uint8Array; readonly inner: readonly Uint8Array[] } {
-  const [own, inner]: Uint8Array[][] = [[], []];
-  for (const { number, raw, content } of fieldsOf(bytes)) {
-    if (number === INNER && content !== undefined) inner?.push(content);
-    else own?.push(raw);
+function* innerMessages(bytes: Uint8Array): Generator<Uint8Array, void> {
+  for (const { number, content } of fieldsOf(bytes)) if (number === INNER && content !== undefined) yield content;
+}
+
+/** The encoded fields other than the inner messages. */
+function ownFields(bytes: Uint8Array): Uint8Array {
+  const own: Uint8Array[] = [];
+  for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len; ) {
+    const from = reader.pos;
+    const tag = reader.uint32();
+    reader.skipType(tag & 7);
+    if (tag !== ((INNER << 3) | LENGTH_DELIMITED)) own.push(bytes.subarray(from, reader.pos));
   }
-  return { own: Buffer.concat(own ?? []), inner: inner ?? [] };
+  return Buffer.concat(own);
 }
 
 /** Whether the resources contain any items. Exporters may send empty resources. */
 export function hasItems(resources: readonly Uint8Array[]): boolean {
-  const holds = (bytes: Uint8Array) => messagesIn(bytes, INNER).length > 0;
-  return resources.some((resource) => messagesIn(resource, INNER).some(holds));
+  return eachItem(resources).next().done !== true;
 }
 
 export function itemsOf(resources: readonly Uint8Array[]): TelemetryItem[] {
-  const items: TelemetryItem[] = [];
-  for (const currentResource of resources) {
-    const resource = opened(currentResource);
-    for (const innerScope of resource.inner) {
-      const scope = opened(innerScope);
-      for (const bytes of scope.inner) items.push({ resource: resource.own, scope: scope.own, bytes });
+  return [...eachItem(resources)];
+}
+
+/** Like `itemsOf`, but lazy. */
+export function* eachItem(resources: readonly Uint8Array[]): Generator<TelemetryItem, void> {
+  for (const resourceBytes of resources) {
+    let resource: Uint8Array | undefined;
+    for (const scopeBytes of innerMessages(resourceBytes)) {
+      let scope: Uint8Array | undefined;
+      for (const bytes of innerMessages(scopeBytes)) {
+        resource ??= ownFields(resourceBytes);
+        scope ??= ownFields(scopeBytes);
+        yield { resource, scope, bytes };
+      }
     }
   }
-  return items;
 }
 
 /** Reassembles items into encoded resources. The items must be in the order that `itemsOf` returned. */

@@ -59,6 +59,7 @@ export function* consumedRecords(
     if (header.isControl) continue;
     // `validateBatch` would read the header again, so it is called only to report a mismatch.
     if (checkCrcs && computeCrc(batches, position, header.sizeInBytes) !== header.crc) validateBatch(batches, position);
+    if (header.lastOffset < from || header.baseOffset >= until) continue;
     const reader = openOrPlaceholder(batches, position, header, maxRecordBytes < Infinity);
     if (!(reader instanceof RecordReader)) {
       if (reader.offset >= from && reader.offset < until) records.push({ ...reader, topic, partition });

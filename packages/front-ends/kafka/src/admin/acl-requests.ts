@@ -1,6 +1,7 @@
 /**
  * Kafka's admin requests to list, create and delete ACLs. They operate on the cluster's own ACLs (docs/security.md).
  */
+import { mapPaced } from '@barnabas/common/system';
 import { ruleKey, ruleMatches, v1 } from '@barnabas/protocol';
 import type { AccessRuleFilter } from '@barnabas/protocol';
 import { NO_ERROR, errorFields } from '../listener/request-handler.js';
@@ -95,7 +96,7 @@ async function change(
 }
 
 export const createAcls: RequestHandler<typeof KEYS.createAcls> = async (ports, { creations }) => {
-  const results = creations.map(async ({ resourcePatternType, principal, host, ...rule }) => {
+  const results = mapPaced(creations, async ({ resourcePatternType, principal, host, ...rule }) => {
     const fields = {
       resourceType: RESOURCES[rule.resourceType] ?? UNKNOWN,
       resourceName: rule.resourceName,
@@ -106,19 +107,19 @@ export const createAcls: RequestHandler<typeof KEYS.createAcls> = async (ports, 
       await change(ports, { ...fields, principal, host }, PERMISSIONS[rule.permissionType] ?? UNKNOWN),
     );
   });
-  return { results: await Promise.all(results) };
+  return { results: await results };
 };
 
 export const deleteAcls: RequestHandler<typeof KEYS.deleteAcls> = async (ports, { filters }) => {
   const found = await rulesOf(ports).catch(codeAndMessageOf);
-  const filterResults = filters.map(async (filter) => {
+  const filterResults = mapPaced(filters, async (filter) => {
     if ('code' in found) return errorFields(found);
     const rules = found.filter((rule) => matches(patternOf(filter), rule));
-    const deleted = rules.map(async (rule) => ({
+    const deleted = mapPaced(rules, async (rule) => ({
       ...toKafka(rule),
       ...errorFields(await change(ports, rule, undefined)),
     }));
-    return { ...NO_ERROR, matchingAcls: await Promise.all(deleted) };
+    return { ...NO_ERROR, matchingAcls: await deleted };
   });
-  return { filterResults: await Promise.all(filterResults) };
+  return { filterResults: await filterResults };
 };

@@ -2,7 +2,8 @@
  * Kafka's admin requests to read and change configuration. When one node represents all brokers, it reports the
  * configuration of one live broker, and applies changes to all of them.
  */
-import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
+import { mapPaced } from '@barnabas/common/system';
+import { BarnabasError, errorFromProto, RequestBudget, v1 } from '@barnabas/protocol';
 import { errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
 import { codeAndMessageOf, errorResult } from '../listener/apis.js';
@@ -68,9 +69,11 @@ export const describeConfigs: RequestHandler<typeof KEYS.describeConfigs> = asyn
   ports,
   { resources, includeSynonyms, includeDocumentation },
 ) => {
-  const results = resources.map(async ({ resourceType, resourceName, configurationKeys }) => {
+  const budget = new RequestBudget();
+  const results = mapPaced(resources, async ({ resourceType, resourceName, configurationKeys }) => {
     const resource = { type: resourceType, name: resourceName };
     const { error, settings } = await settingsOf(ports, resource, configurationKeys ?? undefined);
+    budget.charge('describedValues', settings.length);
     const configs = settings.map((setting) => ({
       ...configOf(setting),
       configType: Math.max(0, VALUE_TYPES.indexOf(OTHER_TYPES.get(setting.key) ?? setting.type ?? '')),
@@ -79,7 +82,7 @@ export const describeConfigs: RequestHandler<typeof KEYS.describeConfigs> = asyn
     }));
     return { resourceType, resourceName, ...errorFields(error), configs };
   });
-  return { results: await Promise.all(results) };
+  return { results: await results };
 };
 
 /** Kafka's value type codes are indexes into this list. */
@@ -102,7 +105,7 @@ export function configOf({ key: name, value, readOnly, source: configSource, sen
 
 /** Sets the listed keys, and resets all others. */
 export const alterConfigs: RequestHandler<typeof KEYS.alterConfigs> = async (ports, { resources, validateOnly }) => {
-  const changes = resources.map(async ({ resourceType: type, resourceName: name, configs }): Promise<Change> => {
+  const changes = mapPaced(resources, async ({ resourceType: type, resourceName: name, configs }): Promise<Change> => {
     const { settings } = await settingsOf(ports, { type, name }, undefined);
     const configNames = new Set(configs.map((config) => config.name));
     const others = settings.filter(({ key, source }) => (name === '' || SET.has(source)) && !configNames.has(key));
@@ -112,7 +115,7 @@ export const alterConfigs: RequestHandler<typeof KEYS.alterConfigs> = async (por
     ];
     return { type, name, ops };
   });
-  return { responses: await alter(ports, await Promise.all(changes), validateOnly) };
+  return { responses: await alter(ports, await changes, validateOnly) };
 };
 
 export const incrementalAlterConfigs: RequestHandler<typeof KEYS.incrementalAlterConfigs> = async (
@@ -160,10 +163,10 @@ export const listConfigResources: RequestHandler<typeof KEYS.listConfigResources
     }
   };
   try {
-    const all = types.map(async (resourceType) =>
+    const all = mapPaced(types, async (resourceType) =>
       (await named(resourceType)).map((resourceName) => ({ resourceName, resourceType })),
     );
-    return { configResources: (await Promise.all(all)).flat() };
+    return { configResources: (await all).flat() };
   } catch (error) {
     return { errorCode: codeAndMessageOf(error).code };
   }
@@ -171,7 +174,7 @@ export const listConfigResources: RequestHandler<typeof KEYS.listConfigResources
 
 async function alter(ports: AdminPorts, changes: readonly Change[], validateOnly: boolean) {
   const { channel, cluster } = ports;
-  const responses = changes.map(async ({ type, name, ops }) => {
+  const responses = mapPaced(changes, async ({ type, name, ops }) => {
     const change = async (): Promise<v1.Error | undefined> => {
       const resource = { type: typeOf(type), name: type === BROKER && !cluster.hasBrokers ? '' : name };
       const shareEntries = type === GROUP ? ops.filter(({ key }) => isShareKey(key)) : [];
@@ -190,7 +193,7 @@ async function alter(ports: AdminPorts, changes: readonly Change[], validateOnly
     const error = await change().catch((thrown: unknown) => errorResult(thrown).error);
     return { resourceType: type, resourceName: name, ...errorFields(error) };
   });
-  return Promise.all(responses);
+  return responses;
 }
 
 /**

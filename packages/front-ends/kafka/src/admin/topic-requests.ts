@@ -2,6 +2,7 @@
  * Kafka's admin requests to create and delete topics, add partitions and delete records. Applications often create
  * their own topics at startup.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { v1 } from '@barnabas/protocol';
 import { NO_ERROR, inOrder, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
@@ -74,24 +75,21 @@ export const createTopics: RequestHandler<typeof KEYS.createTopics> = async (
     .catch((error: unknown) => ({ results: newTopics.map(() => errorResult(error)), throttleTimeMs: 0 }));
   return {
     throttleTimeMs,
-    topics: await Promise.all(
-      topics.map(async (topic) => {
-        const { name, configs } = topic;
-        const result = results[valid.indexOf(topic)];
-        const error =
-          validationErrorOf(topic, cluster.hasBrokers) ??
-          quotaErrorFor(version, FIRST_VERSION_WITH_QUOTA_ERROR.createTopics, result?.error);
-        if (error !== undefined || result === undefined || !('topicId' in result))
-          return { name, ...errorFields(error) };
-        const { topicId, partitions: numPartitions, replicationFactor } = result;
-        const topicResult = { name, topicId, ...NO_ERROR, numPartitions, replicationFactor };
-        if (version < FIRST_VERSION_WITH_TOPIC_DETAILS) return topicResult;
-        if (!validateOnly) return { ...topicResult, ...(await configsOf(ports, name)) };
-        // The topic does not exist, so its other keys cannot be reported.
-        const requested = configs.map((config) => ({ ...config, configSource: DYNAMIC_TOPIC }));
-        return { ...topicResult, configs: requested };
-      }),
-    ),
+    topics: await mapPaced(topics, async (topic) => {
+      const { name, configs } = topic;
+      const result = results[valid.indexOf(topic)];
+      const error =
+        validationErrorOf(topic, cluster.hasBrokers) ??
+        quotaErrorFor(version, FIRST_VERSION_WITH_QUOTA_ERROR.createTopics, result?.error);
+      if (error !== undefined || result === undefined || !('topicId' in result)) return { name, ...errorFields(error) };
+      const { topicId, partitions: numPartitions, replicationFactor } = result;
+      const topicResult = { name, topicId, ...NO_ERROR, numPartitions, replicationFactor };
+      if (version < FIRST_VERSION_WITH_TOPIC_DETAILS) return topicResult;
+      if (!validateOnly) return { ...topicResult, ...(await configsOf(ports, name)) };
+      // The topic does not exist, so its other keys cannot be reported.
+      const requested = configs.map((config) => ({ ...config, configSource: DYNAMIC_TOPIC }));
+      return { ...topicResult, configs: requested };
+    }),
   };
 };
 

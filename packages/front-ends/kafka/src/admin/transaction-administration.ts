@@ -1,4 +1,5 @@
 /** Kafka's admin requests to list transactions and producers. */
+import { mapPaced } from '@barnabas/common/system';
 import { TopicPattern, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { inOrder, partitionsByTopic, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
@@ -107,15 +108,15 @@ export const abortHangingTransaction: RequestHandler<typeof KEYS.writeTxnMarkers
     const { error } = await client.abortTransaction(request).catch(errorResult);
     return error?.code ?? 0;
   };
-  const responses = markers.map(async ({ producerId, transactionResult: isCommit, topics }) => {
-    const topicResults = topics.map(async ({ name, partitionIndexes }) => {
-      const partitions = partitionIndexes.map(async (partitionIndex) => {
+  const responses = mapPaced(markers, async ({ producerId, transactionResult: isCommit, topics }) => {
+    const topicResults = mapPaced(topics, async ({ name, partitionIndexes }) => {
+      const partitions = mapPaced(partitionIndexes, async (partitionIndex) => {
         const errorCode = isCommit ? v1.ErrorCode.INVALID_REQUEST : await abort(name, partitionIndex, producerId);
         return { partitionIndex, errorCode };
       });
-      return { name, partitions: await Promise.all(partitions) };
+      return { name, partitions: await partitions };
     });
-    return { producerId, topics: await Promise.all(topicResults) };
+    return { producerId, topics: await topicResults };
   });
-  return { markers: await Promise.all(responses) };
+  return { markers: await responses };
 };

@@ -1,4 +1,5 @@
 /** Metadata and FindCoordinator: topics with their leaders, and the coordinators of groups and transactions. */
+import { mapPaced } from '@barnabas/common/system';
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, errorFromProto, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { authorizedClusterOperations, authorizedTopicOperations } from '../admin/authorized-operations.js';
 import { NO_ERROR, errorFields } from '../listener/request-handler.js';
@@ -100,7 +101,7 @@ const [GROUPS, TRANSACTIONS, SHARE_STATE] = [0, 1, 2];
 
 export const findCoordinator: RequestHandler<typeof KEYS.findCoordinator> = async (ports, request) => {
   const keys = ports.version < FIRST_BATCHED_VERSION ? [request.key] : request.coordinatorKeys;
-  const found = keys.map(async (key) => {
+  const found = mapPaced(keys, async (key) => {
     try {
       const { id: nodeId, host, port } = await coordinatorOf(ports, request.keyType, key);
       return { key, nodeId, host, port, ...NO_ERROR };
@@ -108,7 +109,7 @@ export const findCoordinator: RequestHandler<typeof KEYS.findCoordinator> = asyn
       return { key, nodeId: -1, host: '', port: -1, ...errorFields(codeAndMessageOf(error)) };
     }
   });
-  const coordinators = await Promise.all(found);
+  const coordinators = await found;
   return ports.version < FIRST_BATCHED_VERSION ? { ...coordinators[0] } : { coordinators };
 };
 

@@ -7,6 +7,7 @@
  * treats that as no committed offset. Here the value is resolved to the offset that it denotes, except that -1 does not
  * skip the records that follow the deleted ones.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
 import { specOf } from '../fetch/offset-lookups.js';
@@ -45,7 +46,7 @@ export class GroupOffsets {
     given: readonly PlacedOffset[],
     transaction?: v1.OffsetTransaction,
   ): Promise<readonly number[]> {
-    const placed = await Promise.all(given.map((place) => this.#resolve(groupId, place)));
+    const placed = await mapPaced(given, (place) => this.#resolve(groupId, place));
     const offsets = placed.map(({ offset, leaderEpoch, metadata, ...place }) =>
       v1.OffsetToCommit.create({ partition: place, offset, leaderEpoch, metadata, replaces: true }),
     );

@@ -1,4 +1,5 @@
 /** Handles the requests of Kafka's classic group protocol (group-members.ts, classic-members.ts). */
+import { mapPaced } from '@barnabas/common/system';
 import {
   BarnabasError,
   KafkaReader,
@@ -81,7 +82,7 @@ export const leaveGroup: RequestHandler<typeof KEYS.leaveGroup, GroupPorts> = as
       ? members.leave(groups, members.get(groupId, leaver))
       : leaveClassic(groups, { groupId, memberId: leaver, instanceId, generation: -1 });
   if (version < FIRST_BATCHED_VERSION) return { errorCode: await errorCodeOf(() => leave(memberId, '')) };
-  const memberResults = request.members.map(async ({ memberId: leaver, groupInstanceId }) => {
+  const memberResults = mapPaced(request.members, async ({ memberId: leaver, groupInstanceId }) => {
     const instanceId = groupInstanceId ?? '';
     const remove = () =>
       leave(leaver, instanceId).catch((error: unknown) =>
@@ -89,7 +90,7 @@ export const leaveGroup: RequestHandler<typeof KEYS.leaveGroup, GroupPorts> = as
       );
     return { memberId: leaver, groupInstanceId, errorCode: await errorCodeOf(remove) };
   });
-  return { members: await Promise.all(memberResults) };
+  return { members: await memberResults };
 };
 
 /** The client-side assignors that the coordinator replaces with its own. kafkajs has a different name for one. */

@@ -1,4 +1,5 @@
 /** OffsetCommit and OffsetFetch (see group-offsets.ts). Topics are identified by name, or by id in newer versions. */
+import { mapPaced } from '@barnabas/common/system';
 import { v1 } from '@barnabas/protocol';
 import { inOrder } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
@@ -78,7 +79,7 @@ type Group = Requests[typeof KEYS.offsetFetch]['groups'][number];
 export const fetchOffsets: RequestHandler<typeof KEYS.offsetFetch, OffsetPorts> = async (ports, request) => {
   const { requireStable } = request;
   if (ports.version >= FIRST_BATCHED_VERSION) {
-    return { groups: await Promise.all(request.groups.map((group) => toPartitions(ports, group, requireStable))) };
+    return { groups: await mapPaced(request.groups, (group) => toPartitions(ports, group, requireStable)) };
   }
   const topics = request.topics?.map((topic) => ({ ...topic, topicId: '' })) ?? null;
   const group = { groupId: request.groupId, memberId: null, memberEpoch: -1, topics };

@@ -1,4 +1,5 @@
 /** The requests with which Kafka producers begin and end transactions, and commit consumer offsets in them. */
+import { mapPaced } from '@barnabas/common/system';
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { inOrder } from '../listener/request-handler.js';
@@ -120,13 +121,13 @@ export const addPartitions: RequestHandler<typeof KEYS.addPartitionsToTxn, Trans
     });
   };
   if (ports.version >= FIRST_BATCHED_VERSION) {
-    const all = request.transactions.map(async (transaction) => {
+    const all = mapPaced(request.transactions, async (transaction) => {
       return {
         transactionalId: transaction.transactionalId,
         topicResults: await added(transaction, transaction.topics, transaction.verifyOnly),
       };
     });
-    return { resultsByTransaction: await Promise.all(all) };
+    return { resultsByTransaction: await all };
   }
   const { v3AndBelowTransactionalId: transactionalId, v3AndBelowTopics: topics } = request;
   const { v3AndBelowProducerId: producerId, v3AndBelowProducerEpoch: producerEpoch } = request;

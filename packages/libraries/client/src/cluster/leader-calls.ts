@@ -72,14 +72,16 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
 
   async ensureTopics(): Promise<void> {
     const { entries, timeoutMs } = this.#call;
+    const byTopic = new Map(entries.map(({ topic }): [string, Entry[]] => [topic, []]));
+    for (const entry of entries) byTopic.get(entry.topic)?.push(entry);
     const ensure = async (topic: string): Promise<void> => {
       try {
         await this.#router.view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: false });
       } catch (error) {
-        for (const entry of entries) if (entry.topic === topic) this.#close(entry, toBarnabasError(error));
+        for (const entry of byTopic.get(topic) ?? []) this.#close(entry, toBarnabasError(error));
       }
     };
-    await Promise.all([...new Set(entries.map(({ topic }) => topic))].map(ensure));
+    await Promise.all([...byTopic.keys()].map(ensure));
   }
 
   async runToCompletion(): Promise<void> {

@@ -6,10 +6,11 @@
  *
  * Errors per resource: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, BROKER_ID_NOT_REGISTERED, INVALID_REQUEST
  * (unknown resource type), and any error from a call to another broker. The whole request fails with INVALID_REQUEST
- * (too many resources), or with BROKER_NOT_AVAILABLE until this node has metadata.
+ * (too many resources or values), or with BROKER_NOT_AVAILABLE until this node has metadata.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { InvariantError } from '@barnabas/common';
-import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorToProto, RequestBudget, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
 import { describeBrokerConfig, describeOwnConfig, describeTopicConfig } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataSource } from '@barnabas/metadata';
@@ -39,8 +40,15 @@ export async function describeConfigs(
   if (request.resources.length > MAX_RESOURCES) {
     throw new BarnabasError('INVALID_REQUEST', `A request can describe at most ${MAX_RESOURCES} resources`);
   }
-  const results = request.resources.map((resource) => describeOne(options, resource, request.keys, context));
-  return { results: await Promise.all(results) };
+  const budget = new RequestBudget();
+  const results = mapPaced(request.resources, async (resource) => {
+    // The keys are looked up for each resource.
+    budget.charge('values', request.keys.length);
+    const result = await describeOne(options, resource, request.keys, context);
+    budget.charge('describedValues', result.entries.length);
+    return result;
+  });
+  return { results: await results };
 }
 
 async function describeOne(

@@ -5,6 +5,7 @@
  *
  * Errors: RESOURCE_NOT_FOUND for an unknown link, BROKER_NOT_AVAILABLE until this node has metadata.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
@@ -56,7 +57,7 @@ export async function describeMirrors(
     throw new BarnabasError('RESOURCE_NOT_FOUND', `Link ${JSON.stringify(missing)} does not exist`, { link: missing });
   }
   const names = requested.length === 0 ? known : known.filter((name) => requested.includes(name));
-  const links = await Promise.all(names.map((name) => describeLink(options, image, name, context)));
+  const links = await mapPaced(names, (name) => describeLink(options, image, name, context));
   const topics = [...image.topics.values()].filter(
     ({ mirror }) => mirror !== undefined && (requested.length === 0 || requested.includes(mirror.link)),
   );

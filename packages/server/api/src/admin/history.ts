@@ -5,6 +5,7 @@
  * Errors: INVALID_REQUEST for too many names. Per broker: BROKER_ID_NOT_REGISTERED, BROKER_NOT_AVAILABLE,
  * UNSUPPORTED_VERSION if it does not keep a history yet, and any error from the call to it.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Connector, ServiceRegistration } from '@barnabas/rpc';
@@ -51,7 +52,12 @@ export function historyService(options: HistoryOptions): ServiceRegistration {
           return v1.BrokerHistory.create({ brokerId, error: errorToProto(toBarnabasError(error)) });
         }
       };
-      return { brokers: await Promise.all([...ids].sort((a, b) => a - b).map(one)) };
+      return {
+        brokers: await mapPaced(
+          [...ids].sort((a, b) => a - b),
+          one,
+        ),
+      };
     },
   });
 }

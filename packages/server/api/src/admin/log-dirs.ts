@@ -5,6 +5,7 @@
  * Errors per broker or replica: UNKNOWN_TOPIC_OR_PARTITION, LOG_DIR_NOT_FOUND, BROKER_ID_NOT_REGISTERED,
  * BROKER_NOT_AVAILABLE, and any error from the call to the broker.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
 import type { MetadataSource } from '@barnabas/metadata';
@@ -53,7 +54,12 @@ export async function describeLogDirs(
       return { brokerId, logDirs: [], error: errorToProto(toBarnabasError(error)) };
     }
   };
-  return { brokers: await Promise.all([...ids].sort((a, b) => a - b).map(one)) };
+  return {
+    brokers: await mapPaced(
+      [...ids].sort((a, b) => a - b),
+      one,
+    ),
+  };
 }
 
 export async function alterReplicaLogDirs(
@@ -81,7 +87,7 @@ export async function alterReplicaLogDirs(
       return { replica, error: errorToProto(toBarnabasError(error)) };
     }
   };
-  return { results: await Promise.all(replicas.map(one)) };
+  return { results: await mapPaced(replicas, one) };
 }
 
 function queryBroker<Res>(

@@ -105,8 +105,9 @@ async function split(
     const at = partition ?? partitionForKey(placeOf(payload.conditional, records) ?? Buffer.from(requestId), count);
     return [{ entry, partition: at, indexes: [...records.keys()], records: [...records] }];
   }
+  const defaultKey = Buffer.from(requestId);
   for (const [index, record] of records.entries()) {
-    const key = record.key ?? Buffer.from(requestId);
+    const key = record.key ?? defaultKey;
     const at = partition ?? partitionForKey(key, count);
     const part = parts.get(at) ?? { entry, partition: at, indexes: [], records: [] };
     parts.set(at, part);

@@ -97,7 +97,7 @@ async function scan(
 function findInBatch(batch: Buffer, from: number, timestamp: number): TimestampAndOffset | undefined {
   const header = readBatchHeader(batch);
   if (header.isControl || header.maxTimestamp < timestamp) return undefined;
-  const reader = new RecordReader(batch);
+  const reader = new RecordReader(batch, 0, { headerNames: [] });
   while (reader.remaining > 0) {
     const record: StoredRecord = reader.read();
     if (record.offset >= from && record.timestamp >= timestamp) {

@@ -4,6 +4,7 @@
  * The call fails with INVALID_REQUEST if it names no groups or too many. Per-group errors: INVALID_GROUP_ID,
  * GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, and those of coordinator-runtime.ts and coordinator.ts.
  */
+import { mapPaced } from '@barnabas/common/system';
 import type { v1 } from '@barnabas/protocol';
 import { checkGroupId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
@@ -15,7 +16,7 @@ export async function deleteGroups(
   coordinator: GroupCoordinator,
 ): Promise<v1.DeleteGroupsResponse> {
   checkGroupCount(groupIds.length);
-  return { results: await Promise.all(groupIds.map((groupId) => deleteGroup(groupId, coordinator))) };
+  return { results: await mapPaced(groupIds, (groupId) => deleteGroup(groupId, coordinator)) };
 }
 
 async function deleteGroup(groupId: string, coordinator: GroupCoordinator): Promise<v1.DeletedGroup> {

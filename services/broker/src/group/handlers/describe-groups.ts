@@ -4,6 +4,7 @@
  * The call fails with INVALID_REQUEST if it names no groups or too many. Per-group errors: INVALID_GROUP_ID,
  * GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts.
  */
+import { mapPaced } from '@barnabas/common/system';
 import type { MetadataImage } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import { checkGroupId } from '../core/index.js';
@@ -19,7 +20,7 @@ export async function describeGroups(
   coordinator: GroupCoordinator,
 ): Promise<v1.DescribeGroupsResponse> {
   checkGroupCount(groupIds.length);
-  return { groups: await Promise.all(groupIds.map((groupId) => describe(groupId, coordinator))) };
+  return { groups: await mapPaced(groupIds, (groupId) => describe(groupId, coordinator)) };
 }
 
 async function describe(groupId: string, coordinator: GroupCoordinator): Promise<v1.DescribedGroup> {

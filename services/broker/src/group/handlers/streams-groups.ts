@@ -6,6 +6,7 @@
  * COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT). DescribeStreamsGroups fails with
  * INVALID_REQUEST if it names no groups or too many.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { v1 } from '@barnabas/protocol';
 import { peerHost } from '@barnabas/rpc';
 import type { CallContext } from '@barnabas/rpc';
@@ -40,7 +41,7 @@ export async function describeStreamsGroups(
   coordinator: GroupCoordinator,
 ): Promise<v1.DescribeStreamsGroupsResponse> {
   checkGroupCount(groupIds.length);
-  const described = groupIds.map(async (groupId): Promise<v1.DescribedStreamsGroup> => {
+  const described = mapPaced(groupIds, async (groupId): Promise<v1.DescribedStreamsGroup> => {
     try {
       const runner = await coordinator.runnerFor(groupId);
       return await runner.request((shard, _now, image) => shard.describeStreamsGroup(groupId, image));
@@ -48,5 +49,5 @@ export async function describeStreamsGroups(
       return v1.DescribedStreamsGroup.create({ groupId, error: errorOf(error) });
     }
   });
-  return { groups: await Promise.all(described) };
+  return { groups: await described };
 }

@@ -51,6 +51,7 @@ const FAILURES_BEFORE_REPORT = 2;
 const NOBODY_NAMED: v1.ConsumedPartition[] = [];
 /** How long positions wait to be sent with records, since a simple client expects records in its first message. */
 const POSITIONS_DELAY_MS = 1_000;
+const LARGE_CHUNK_BYTES = 64 * 1024;
 
 /** One partition of the call. */
 interface Reading {
@@ -100,6 +101,8 @@ export class ConsumeStream {
   #left: number;
   #isBlocked = false;
   #isFlowing = false;
+  /** Waiting for the next turn of the event loop. */
+  #isYielding = false;
   #isOver = false;
   #stopWatching: () => void = () => {};
   #retryTimer: Timer | undefined;
@@ -431,7 +434,7 @@ export class ConsumeStream {
     if (this.#isFlowing) return;
     this.#isFlowing = true;
     try {
-      while (!this.#isBlocked && !this.#isOver && this.#step());
+      while (!this.#isBlocked && !this.#isYielding && !this.#isOver && this.#step());
     } finally {
       this.#isFlowing = false;
     }
@@ -466,6 +469,17 @@ export class ConsumeStream {
     reading.clientPosition = (wanted.at(-1)?.offset ?? -1) + 1;
     this.#outgoing.add(wanted, bytes);
     if (this.#left === 0) this.#finish(undefined);
+    else if (bytes >= LARGE_CHUNK_BYTES) this.#yieldIfDue();
+  }
+
+  /** A reader in this process takes messages in microtasks, so its backpressure never ends the turn. */
+  #yieldIfDue(): void {
+    const pause = this.#log.timers.slicer?.pause();
+    this.#isYielding = pause !== undefined;
+    void pause?.then(() => {
+      this.#isYielding = false;
+      this.#guarded(() => this.#flow());
+    });
   }
 
   #sendRecords(chunks: readonly v1.ConsumedRecord[][]): void {

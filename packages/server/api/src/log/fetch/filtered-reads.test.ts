@@ -1,6 +1,7 @@
 /** Flow control of filtered reads, on a log that delivers whenever it has credit and is not blocked. */
 import { VirtualTime } from '@barnabas/common';
 import { BatchBuilder, patchBatch, v1 } from '@barnabas/protocol';
+import { ManualSlicer } from '../../../../../../test/support/manual-slicer.js';
 import { FilteredReads } from './filtered-reads.js';
 import type { LogReads, ReadSink } from './port.js';
 
@@ -53,4 +54,35 @@ test('sends one offset update, not many, when a fetch filter skips many small ba
   expect(received).toEqual([]);
   timers.advance(500);
   expect(received.map(({ nextOffset }) => nextOffset)).toEqual([100]);
+});
+
+test.each([
+  [false, [3, 4]],
+  [true, []],
+])('filters a large message in slices, and keeps later ones in order (closed: %s)', async (isClosed, offsets) => {
+  const timers = Object.assign(new VirtualTime(), { slicer: new ManualSlicer() });
+  const builder = new BatchBuilder({ compression: 'gzip', maxBytes: 1 << 22, maxBatchBytes: 1 << 22 });
+  builder.tryAppend({ key: null, value: Buffer.alloc(3_000_000), headers: [], timestamp: 1 });
+  const batch = builder.build();
+  const [release, drained, received] = [jest.fn(), jest.fn(), [] as number[]];
+  const open = jest.fn((_sink: ReadSink) => ({ read: () => ({ close() {} }), grant() {}, drained }));
+  const sink: ReadSink = ({ nextOffset }, done) => {
+    done?.();
+    return received.push(nextOffset) > 0;
+  };
+  const reads = new FilteredReads({ open, timers } as unknown as LogReads, sink, undefined);
+  const read = reads.read(v1.FetchSubscribe.create({ filter: { key: Buffer.from('absent') } }));
+  const deliver = open.mock.calls[0]?.[0];
+  expect(
+    deliver?.(v1.FetchResponse.create({ batches: Buffer.concat([batch, batch, batch]), nextOffset: 3 }), release),
+  ).toBe(false);
+  deliver?.(v1.FetchResponse.create({ nextOffset: 4, ended: true }), release);
+  expect(received).toEqual([]);
+  if (isClosed) read.close();
+  timers.slicer.finish();
+  await Promise.resolve();
+  timers.advance(1);
+  expect(received).toEqual(offsets);
+  expect(release).toHaveBeenCalledTimes(2);
+  expect(drained).toHaveBeenCalled();
 });

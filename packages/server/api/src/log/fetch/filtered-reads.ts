@@ -6,9 +6,11 @@
  *   FRE2  filtering gives up the event loop after TURN_BYTES, so a filter that matches nothing starves no other stream
  *   FRE3  a position that has only skipped records is reported within HOLD_MS, and before the subscription ends. The
  *         delay keeps a stream of small writes from causing a message each
+ *   FRE4  while a large message is filtered in slices, later messages wait in order
  */
-import type { Timer, Timers } from '@barnabas/common';
-import { checkFilter, filterBatches } from '@barnabas/protocol';
+import { runSliced } from '@barnabas/common';
+import type { Steps, Timer, Timers } from '@barnabas/common';
+import { checkFilter, filterBatchesInSteps } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 import type { LogReads, PartitionRead, PartitionReads, ReadSink } from './port.js';
@@ -36,6 +38,9 @@ export class FilteredReads implements PartitionReads {
   #refund = 0;
   #turnBytes = 0;
   #isSinkFull = false;
+  /** The messages that are being filtered in slices, or wait for one that is (FRE4). */
+  #suspended = 0;
+  #isClosed = false;
   #nextTurn: Timer | undefined;
   #holdTimer: Timer | undefined;
 
@@ -79,10 +84,11 @@ export class FilteredReads implements PartitionReads {
 
   drained(): void {
     this.#isSinkFull = false;
-    if (this.#turnBytes < TURN_BYTES) this.#reads.drained();
+    if (this.#turnBytes < TURN_BYTES && this.#suspended === 0) this.#reads.drained();
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#nextTurn?.cancel();
     this.#holdTimer?.cancel();
     this.#filterings.clear();
@@ -92,12 +98,31 @@ export class FilteredReads implements PartitionReads {
   #receive(message: v1.FetchResponse, release: (() => void) | undefined): boolean {
     const filtering = this.#filterings.get(message.subscriptionId);
     if (filtering === undefined) return this.#send(message, release);
+    const mayContinue = runSliced(this.#timers, this.#filter(filtering, message, release), this);
+    if (typeof mayContinue === 'boolean') return mayContinue;
+    this.#suspended += 1;
+    void mayContinue.then(() => {
+      this.#suspended -= 1;
+      if (!this.#isSinkFull && !this.#isClosed) this.drained();
+    });
+    return false;
+  }
+
+  *#filter(filtering: Filtering, message: v1.FetchResponse, release: (() => void) | undefined): Steps<boolean> {
+    const isOpen = (): boolean => this.#filterings.get(message.subscriptionId) === filtering;
+    if (!isOpen()) return this.#discard(message, release);
     if (message.ended || message.batches.length === 0 || message.filtered === true) {
       if (message.ended) this.#filterings.delete(message.subscriptionId);
       this.#sendHeld(filtering);
       return this.#send(message, release);
     }
-    const { batches, isEmpty, scannedBytes } = filterBatches(message.batches, filtering.filter, this.#checkCrcs);
+    const steps = filterBatchesInSteps(message.batches, filtering.filter, this.#checkCrcs);
+    let step = steps.next();
+    for (; step.done !== true; step = steps.next()) {
+      yield step.value;
+      if (!isOpen()) return this.#discard(message, release);
+    }
+    const { batches, isEmpty, scannedBytes } = step.value;
     const filtered = { ...message, batches, filtered: true };
     this.#refund += Math.max(0, message.batches.length - batches.length) + (filtering.held?.batches.length ?? 0);
     this.#turnBytes += scannedBytes;
@@ -112,6 +137,13 @@ export class FilteredReads implements PartitionReads {
       release?.();
     } else this.#sendHeld(filtering, release);
     return !this.#isSinkFull && this.#turnBytes < TURN_BYTES;
+  }
+
+  /** The subscription was closed while its message was waiting. */
+  #discard({ batches }: v1.FetchResponse, release: (() => void) | undefined): boolean {
+    release?.();
+    if (!this.#isClosed && batches.length > 0) this.#reads.grant(batches.length);
+    return true;
   }
 
   #sendHeld(filtering: Filtering, release?: () => void): void {
@@ -133,6 +165,6 @@ export class FilteredReads implements PartitionReads {
     this.#refund = 0;
     this.#turnBytes = 0;
     if (refund > 0) this.#reads.grant(refund);
-    if (wasPaused && !this.#isSinkFull && this.#turnBytes < TURN_BYTES) this.#reads.drained();
+    if (wasPaused && !this.#isSinkFull) this.drained();
   }
 }

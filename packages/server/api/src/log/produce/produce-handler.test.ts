@@ -1,6 +1,7 @@
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Caller, MessageStream } from '@barnabas/rpc';
+import { ManualSlicer } from '../../../../../../test/support/manual-slicer.js';
 import { ProduceHandler } from './produce-handler.js';
 import { WriteBudget } from './write-budget.js';
 import type { Receipt, WriteOutcome, Writer, WriteTerms } from './write-port.js';
@@ -94,6 +95,20 @@ test('rejected entries and requests with acks=0 are logged, at a limited rate', 
     [message, { topic: 'orders', suppressedErrors: 1, error: { errorName: 'RECORD_LIST_TOO_LARGE' } }],
   ]);
   expect(stream.write).not.toHaveBeenCalled();
+});
+
+test('a large request is charged at once and dispatched in slices, and only its own caller waits for it', () => {
+  const [rig, slicer] = [new Rig(), new ManualSlicer()];
+  Object.assign(rig.time, { slicer });
+  const append = jest.spyOn(rig, 'appendBatches');
+  const send = (caller: Caller, count: number, tag: string): void =>
+    void rig.handler.produce(request(new Array(count).fill(batchEntry(Buffer.from(tag)))), { caller, peer: 'local' });
+  send(CALLER, 600, 'a');
+  send(CALLER, 1, 'b');
+  send({ ...CALLER }, 1, 'c');
+  expect(rig.budget.usedBytes).toBe(602);
+  slicer.finish();
+  expect(append.mock.calls.map(([, batch]) => batch).join('')).toBe(`${'a'.repeat(500)}c${'a'.repeat(100)}b`);
 });
 
 describe('produce responses', () => {

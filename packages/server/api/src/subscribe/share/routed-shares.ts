@@ -5,6 +5,7 @@
  * Once started, a stream ends when the coordinator's stream does, and the client opens a new one. Errors of unary calls
  * are returned in the response message.
  */
+import { mapPaced } from '@barnabas/common/system';
 import { callCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { FORWARDED_HEADERS, isForwarded } from '../../forwarding.js';
@@ -118,7 +119,7 @@ export class RoutedShares {
       });
       return { ...nothing, ...found };
     };
-    return { groups: await Promise.all(groupIds.map(describe)) };
+    return { groups: await mapPaced(groupIds, describe) };
   }
 
   async #delete(
@@ -133,7 +134,7 @@ export class RoutedShares {
       });
       return { groupId, error };
     };
-    return { groups: await Promise.all(groupIds.map(remove)) };
+    return { groups: await mapPaced(groupIds, remove) };
   }
 
   /** Groups move with their coordinators. If a group is listed twice, the later response wins. */
