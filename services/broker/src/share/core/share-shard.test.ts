@@ -423,3 +423,14 @@ describe('prefetched records', () => {
     ]);
   });
 });
+
+test('the last offset applies if a request names a partition twice', () => {
+  core = new ShareShard(DEFAULT_SHARE_SETTINGS);
+  const starts = (...offsets: number[]) => offsets.map((startOffset) => ({ topicId: 't', partition: 0, startOffset }));
+  write(core.alterOffsets('g', starts(7, 5)));
+  expect(core.readState('g').response.partitions).toMatchObject([{ startOffset: 5 }]);
+  const decision = core.alterOffsets('g', starts(0, -1));
+  write(decision);
+  expect(() => core.check(decision.records)).not.toThrow();
+  expect(core.readState('g').response.partitions).toEqual([]);
+});

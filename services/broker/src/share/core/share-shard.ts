@@ -366,7 +366,7 @@ export class ShareShard {
     else checkEmpty(group);
     const records: ShareRecord[] =
       group === undefined ? [{ type: 'group', groupId, value: { settings: undefined, config: undefined } }] : [];
-    for (const { topicId, partition, startOffset } of starts) {
+    for (const { topicId, partition, startOffset } of lastPerPartition(starts)) {
       const sharePartition = { groupId, topicId, partition };
       const known = group?.partition(topicId, partition);
       if (known !== undefined) records.push(...known.progress.tombstones(sharePartition));
@@ -411,7 +411,7 @@ export class ShareShard {
       groupId,
       value: { settings, config, mirrored: isMirrored || undefined },
     };
-    const moved = partitions.flatMap((partition) =>
+    const moved = lastPerPartition(partitions).flatMap((partition) =>
       recordsOf(partition, group?.partition(partition.topicId, partition.partition)),
     );
     return { records: isKnown ? moved : [groupRecord, ...moved], response: undefined };
@@ -462,6 +462,13 @@ export class ShareShard {
 }
 
 export type { SharePartition };
+
+/** The records for each entry are derived from the state before the request, so only one may apply to a partition. */
+function lastPerPartition<Entry extends { readonly topicId: string; readonly partition: number }>(
+  entries: readonly Entry[],
+): Entry[] {
+  return [...new Map(entries.map((entry) => [`${entry.topicId}/${entry.partition}`, entry])).values()];
+}
 
 /**
  * A record's holder may send any type of acknowledgement. A record without a current holder (its lock has expired, its
