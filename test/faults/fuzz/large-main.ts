@@ -28,7 +28,7 @@ async function main(): Promise<void> {
     }
     const reading = await node.read();
     if (reading === undefined) {
-      console.log(`FAILED ${name}: ${await node.failure()}\n${node.newLogLines().slice(-5).join('\n').slice(-2_000)}`);
+      console.log(`FAILED ${name}: ${await node.failure()}`);
       process.exitCode = 1;
       await node.close();
       node = await ProbedNode.start();

@@ -11,7 +11,7 @@ import type { Request } from './probed-node.js';
 const WAIT_MS = 250;
 /** Used until a target's first accepted request, so that a slow machine cannot cause every request to be cancelled. */
 const FIRST_WAIT_MS = 3_000;
-const isBug = (line: string): boolean => /unexpected error/i.test(line) || PROGRAMMING_ERROR.test(line);
+const isBug = (line: string): boolean => /unexpected error|invariant/i.test(line) || PROGRAMMING_ERROR.test(line);
 
 export class PortRunner {
   /** The CPU time of the nodes that have been closed. */
@@ -39,8 +39,7 @@ export class PortRunner {
     if (status === 'accepted') result.accepted++;
     const reading = await node.read();
     if (reading === undefined) {
-      const cause = await node.failure();
-      const detail = `${cause}: ${node.newLogLines().slice(-12).join('\n').slice(-1_500)}`;
+      const detail = await node.failure();
       await this.close();
       return [{ checker: 'crash', index, detail }];
     }

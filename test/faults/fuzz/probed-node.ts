@@ -122,7 +122,9 @@ export class ProbedNode {
   async failure(): Promise<string> {
     if (this.#isStuck) return 'the node is stuck';
     const { code, signal } = await this.child.exited;
-    return `the node exited with ${signal ?? code}`;
+    // A node that fails stops gracefully, so the cause may be many cases back.
+    const log = readFileSync(path.join(this.directory, 'log'), 'utf8');
+    return `the node exited with ${signal ?? code}\n${log.slice(-4_000)}`;
   }
 
   /** The complete lines that were logged since the last call. */

@@ -14,6 +14,8 @@ export const REQUEST_LIMITS = {
   produceEntries: 10_000,
   /** List items that each cause work, such as topics, partitions and spans. */
   entries: 250_000,
+  /** The topics plus partitions of a Kafka request for records or offsets, which is served for at most 10,000 partitions. */
+  logEntries: 40_000,
   /** Records, headers, numbers in lists, and JSON objects and arrays. Also limits each record batch. */
   elements: 1_000_000,
   /** JSON values, OTLP attributes and buckets, and the items of PostgreSQL arrays. */
@@ -40,11 +42,19 @@ const [QUOTE, COMMA, OPEN_ARRAY, BACKSLASH, OPEN_OBJECT] = [0x22, 0x2c, 0x5b, 0x
 export class RequestBudget {
   readonly #used = { entries: 0, elements: 0, values: 0, expandedBytes: 0, describedValues: 0 };
 
-  constructor(private readonly maxElements: number = REQUEST_LIMITS.elements) {}
+  constructor(
+    private readonly maxElements: number = REQUEST_LIMITS.elements,
+    private readonly maxEntries: number = REQUEST_LIMITS.entries,
+  ) {}
+
+  /** The entries and elements that have been charged. */
+  get items(): number {
+    return this.#used.entries + this.#used.elements;
+  }
 
   /** Throws INVALID_REQUEST if the request exceeds the limit. */
   charge(kind: 'entries' | 'elements' | 'values' | 'expandedBytes' | 'describedValues', count: number): void {
-    const limit = kind === 'elements' ? this.maxElements : REQUEST_LIMITS[kind];
+    const limit = kind === 'elements' ? this.maxElements : kind === 'entries' ? this.maxEntries : REQUEST_LIMITS[kind];
     this.#used[kind] += Math.max(0, count);
     if (this.#used[kind] <= limit) return;
     throw new BarnabasError(

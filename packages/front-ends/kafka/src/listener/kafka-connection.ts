@@ -1,7 +1,15 @@
 /** One Kafka client connection: dispatches each request to its handler. For authentication, see authentication.ts. */
 import type { Clock, ReadAheadMemory } from '@barnabas/common';
 import type { ConnectionMemory } from '@barnabas/common/connection-memory';
-import { BarnabasError, KafkaReader, KafkaWriter, piecesOf, RequestBudget, v1 } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  KafkaReader,
+  KafkaWriter,
+  piecesOf,
+  REQUEST_LIMITS,
+  RequestBudget,
+  v1,
+} from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { ADMIN_HANDLERS } from '../admin/administration.js';
 import { API, readHeader, writeApiVersions } from './apis.js';
@@ -64,6 +72,7 @@ interface Session extends PrincipalState {
 }
 
 const SERVED: ReadonlyMap<number, Api> = new Map(Object.values<Api>(API).map((api) => [api.key, api]));
+const LOG_KEYS: ReadonlySet<number> = new Set([KEYS.produce, KEYS.fetch, KEYS.listOffsets, KEYS.offsetForLeaderEpoch]);
 const { ErrorCode } = v1;
 
 export class KafkaConnection {
@@ -91,7 +100,9 @@ export class KafkaConnection {
       const token = await this.authentication.handleToken(frame);
       return token && [token];
     }
-    const reader = new KafkaReader(frame, new RequestBudget());
+    const { elements, entries, logEntries } = REQUEST_LIMITS;
+    const isForLogs = frame.length > logEntries && LOG_KEYS.has(frame.readInt16BE(0));
+    const reader = new KafkaReader(frame, new RequestBudget(elements, isForLogs ? logEntries : entries));
     const header = readHeader(reader);
     const writer = new KafkaWriter().int32(header.correlationId);
     const written = await this.#handle(header, reader, writer);

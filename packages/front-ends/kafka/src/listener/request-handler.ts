@@ -2,6 +2,8 @@
  * Helpers for handlers that work on decoded requests. A handler accepts every version of its request that Kafka
  * supports, and is independent of the wire encoding (messages/codec.ts).
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { budgetOf } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import { groupByTopic } from './apis.js';
 import type { AdminPorts } from './apis.js';
@@ -20,6 +22,9 @@ export type RequestHandler<Key extends RequestKey, Ports = AdminPorts> = (
 /** Decodes a request and encodes its response. */
 export type WireHandler<Ports> = (ports: Ports, reader: KafkaReader, writer: KafkaWriter) => Promise<KafkaWriter>;
 
+/** A larger request is decoded, handled and answered in separate turns of the event loop. */
+const LARGE_ITEMS = 5_000;
+
 /** Pairs a handler with the API key by which it is looked up. */
 export function handlerEntry<Key extends RequestKey, Ports extends { readonly version: number }>(
   key: Key,
@@ -27,8 +32,14 @@ export function handlerEntry<Key extends RequestKey, Ports extends { readonly ve
 ): readonly [Key, WireHandler<Ports>] {
   return [
     key,
-    async (ports, reader, writer) =>
-      writeResponse(key, ports.version, writer, await handler(ports, readRequest(key, ports.version, reader))),
+    async (ports, reader, writer) => {
+      const request = readRequest(key, ports.version, reader);
+      const isLarge = (budgetOf(reader)?.items ?? 0) > LARGE_ITEMS;
+      if (isLarge) await nextTurn();
+      const response = await handler(ports, request);
+      if (isLarge) await nextTurn();
+      return writeResponse(key, ports.version, writer, response);
+    },
   ];
 }
 
