@@ -269,6 +269,7 @@ export class MetadataDelta implements ImageChanges {
       lastKnownElr: [...record.lastKnownElr],
       offlineReplicas: [...record.offlineReplicas],
       ...lostReplicasOf(record.lostReplicas),
+      ...(record.uncleanLeaderEpoch !== undefined && { uncleanLeaderEpoch: record.uncleanLeaderEpoch }),
       ...mirrorPartitionOf(record.mirror),
     });
   }
@@ -287,7 +288,7 @@ export class MetadataDelta implements ImageChanges {
       partition: record.partition,
       leader,
     });
-    partitions[record.partition] = {
+    const next: PartitionImage = {
       replicas,
       isr,
       leader,
@@ -306,6 +307,8 @@ export class MetadataDelta implements ImageChanges {
         ? partition.mirror && { mirror: partition.mirror }
         : mirrorPartitionOf(record.mirror)),
     };
+    const uncleanLeaderEpoch = leadsWithLoss(next) ? next.leaderEpoch : partition.uncleanLeaderEpoch;
+    partitions[record.partition] = uncleanLeaderEpoch === undefined ? next : { ...next, uncleanLeaderEpoch };
   }
 
   #draft(topicId: string): TopicDraft {
@@ -401,13 +404,19 @@ export function configResourceOf(record: internal.ConfigRecord): ConfigResource 
   }
 }
 
+/** True from an unclean election until the leader has confirmed it. */
+function leadsWithLoss({ leader, lostReplicas, offlineReplicas }: PartitionImage): boolean {
+  return lostReplicas?.some(({ brokerId }) => brokerId === leader) === true && !offlineReplicas.includes(leader);
+}
+
 function lostReplicasOf(replicas: readonly internal.LostReplica[]): Pick<PartitionImage, 'lostReplicas'> {
   const offsetIfKnown = (offset: number) => (offset < 0 ? undefined : offset);
   return withLost(
-    replicas.map(({ brokerId, fromOffset, toOffset }) => ({
+    replicas.map(({ brokerId, fromOffset, toOffset, isOutdated }) => ({
       brokerId,
       fromOffset: offsetIfKnown(fromOffset),
       toOffset: offsetIfKnown(toOffset),
+      ...(isOutdated === true && { isOutdated }),
     })),
   );
 }

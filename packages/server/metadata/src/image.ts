@@ -59,6 +59,12 @@ export interface LostReplicaImage {
   readonly fromOffset: number | undefined;
   /** Exclusive. */
   readonly toOffset: number | undefined;
+  /** Other replicas have continued without this one, so its own log does not show which offsets were assigned. */
+  readonly isOutdated?: boolean;
+}
+
+export function outdatedReplica(brokerId: number): LostReplicaImage {
+  return { brokerId, fromOffset: undefined, toOffset: undefined, isOutdated: true };
 }
 
 /**
@@ -111,6 +117,8 @@ export interface PartitionImage {
    * until an operator accepts the loss, and stay listed until they confirm that they have resumed without the records.
    */
   readonly lostReplicas?: readonly LostReplicaImage[] | undefined;
+  /** The leader epoch of the latest unclean election. A log from before it may have records that the ISR lacks. */
+  readonly uncleanLeaderEpoch?: number;
   /** Set if the partition is or was a mirror. */
   readonly mirror?: MirrorPartitionImage | undefined;
 }

@@ -123,7 +123,7 @@ function* topicRecords(image: MetadataImage): Generator<internal.MetadataRecord,
       yield { record: { $case: 'mirrorTopic', mirrorTopic: mirrorTopicMessage(topicId, mirror) } };
     }
     for (const [partition, state] of partitions.entries()) {
-      const { leader, leaderEpoch, partitionEpoch } = state;
+      const { leader, leaderEpoch, partitionEpoch, uncleanLeaderEpoch } = state;
       const lists = {
         replicas: [...state.replicas],
         isr: [...state.isr],
@@ -135,7 +135,16 @@ function* topicRecords(image: MetadataImage): Generator<internal.MetadataRecord,
         lostReplicas: lostReplicaMessages(state.lostReplicas),
       };
       const mirrored = state.mirror && { mirror: mirrorPartitionMessage(state.mirror) };
-      const record = { topicId, partition, leader, leaderEpoch, partitionEpoch, ...lists, ...mirrored };
+      const record = {
+        topicId,
+        partition,
+        leader,
+        leaderEpoch,
+        partitionEpoch,
+        uncleanLeaderEpoch,
+        ...lists,
+        ...mirrored,
+      };
       yield { record: { $case: 'partition', partition: record } };
     }
   }
@@ -143,7 +152,12 @@ function* topicRecords(image: MetadataImage): Generator<internal.MetadataRecord,
 
 /** Converts lost replicas to the messages used in records and by MetadataService. */
 export function lostReplicaMessages(replicas: PartitionImage['lostReplicas']): internal.LostReplica[] {
-  return (replicas ?? []).map(({ brokerId, fromOffset = -1, toOffset = -1 }) => ({ brokerId, fromOffset, toOffset }));
+  return (replicas ?? []).map(({ brokerId, fromOffset = -1, toOffset = -1, isOutdated }) => ({
+    brokerId,
+    fromOffset,
+    toOffset,
+    ...(isOutdated === true && { isOutdated }),
+  }));
 }
 
 function* configRecords(

@@ -27,7 +27,7 @@ export interface Assignment {
   /** Out of the ISR, but known to hold everything committed (KIP-966). */
   readonly eligibleLeaderReplicas: readonly number[];
   /** Records that this broker's replica has lost and that no other replica is known to have. */
-  readonly lost?: (LostOffsets & { readonly isAccepted: boolean }) | undefined;
+  readonly lost?: (LostOffsets & { readonly isAccepted: boolean; readonly isOutdated?: boolean }) | undefined;
   /** This intact replica was elected while it was out of sync, and has not confirmed that yet. */
   readonly isElectedOutOfSync?: boolean;
   /** The leader has lost records, and leads in name only. */

@@ -155,10 +155,14 @@ export class Partition<Token = unknown> {
   get mayRepairLog(): boolean {
     return this.isLeader && this.#assignment.lost?.isAccepted === true;
   }
-  /** Nothing is known about which records this replica has lost. */
+  /** The controller knows that other replicas have continued without this one. */
+  get isKnownOutdated(): boolean {
+    return this.#assignment.lost?.isOutdated === true;
+  }
+  /** This replica may have lost any of its records. */
   get isLossUnbounded(): boolean {
     const { lost } = this.#assignment;
-    return lost !== undefined && lost.fromOffset === undefined && lost.toOffset === undefined;
+    return lost !== undefined && (lost.fromOffset ?? 0) === 0 && lost.toOffset === undefined;
   }
   /** This replica was elected out of sync, which its log must record before it serves. */
   get mustRecordLoss(): boolean {

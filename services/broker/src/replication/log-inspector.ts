@@ -6,6 +6,7 @@
  */
 import { InvariantError, deferred } from '@barnabas/common';
 import type { Logger, Timers } from '@barnabas/common';
+import type { PartitionLog } from '@barnabas/log';
 import { BarnabasError, internal } from '@barnabas/protocol';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 
@@ -29,7 +30,13 @@ interface Inspection {
   readonly result: Promise<internal.InspectedLog>;
 }
 
+/** The partitions are unavailable meanwhile, so larger and further logs are trusted. */
+const MAX_VERIFIED_BYTES = 16 * 1024 * 1024;
+const MAX_VERIFICATIONS = 64;
+
 export class LogInspector {
+  readonly #verifications = new WeakMap<PartitionLog, { leaderEpoch: number; result: Promise<unknown> }>();
+  #verifying = 0;
   readonly #inspections = new WeakMap<ReplicaPartition, Inspection>();
 
   constructor(private readonly options: LogInspectorOptions) {}
@@ -69,10 +76,21 @@ export class LogInspector {
     return result;
   }
 
+  /** Damage that no read has met yet takes the log offline, so that the election prefers an intact one. */
+  async #verify(log: PartitionLog, { leaderEpoch }: ReplicaPartition): Promise<unknown> {
+    const known = this.#verifications.get(log);
+    if (known?.leaderEpoch === leaderEpoch) return known.result;
+    if (log.sizeInBytes > MAX_VERIFIED_BYTES || this.#verifying >= MAX_VERIFICATIONS) return undefined;
+    this.#verifying++;
+    const result = log.verify().finally(() => this.#verifying--);
+    this.#verifications.set(log, { leaderEpoch, result });
+    return result;
+  }
+
   async #read(partition: ReplicaPartition): Promise<internal.InspectedLog> {
     const { driver, logger, onFault } = this.options;
     try {
-      const { gaps, epochs, ...offsets } = await driver.inspectLog(partition);
+      const { gaps, epochs, ...offsets } = await driver.inspectLog(partition, (log) => this.#verify(log, partition));
       const { log, lost } = partition;
       const isDamaged = gaps.length > 0 || lost !== undefined || (log.kind === 'offline' && log.lost !== undefined);
       const usable = partition.isLogFailed ? LogCondition.FAILED : LogCondition.ONLINE;

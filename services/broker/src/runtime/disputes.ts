@@ -3,7 +3,7 @@
  * metadata-copy.ts detects that, and stores the disputes. Pure. Protocol: docs/protocols/metadata.md, section 10.
  */
 import { partitionDataId } from '@barnabas/common';
-import type { LogConfig } from '@barnabas/log';
+import type { AcceptedLoss, LogConfig } from '@barnabas/log';
 import { ACTIVATIONS_KEY, historyOf, isIncompleteIn } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 
@@ -33,11 +33,12 @@ export interface LogInventory {
   readonly strays: ReadonlySet<string>;
 }
 
-/** `latestEpoch` is known only for an open log. */
+/** `latestEpoch` and `losses` are known only for an open log. */
 export interface LogState {
   readonly topicId: string;
   readonly partition: number;
   readonly latestEpoch?: number;
+  readonly losses?: readonly AcceptedLoss[];
 }
 
 /** Whether the log may have committed records that the current ISR lacks. That ends once it continues the new history. */

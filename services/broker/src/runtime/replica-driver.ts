@@ -206,10 +206,12 @@ export class ReplicaDriver {
   }
 
   /** Describes a log in any role and state. An unused log is opened first, which is faster than reading all of it. */
-  async inspectLog(partition: ReplicaPartition): Promise<LogSummary> {
+  async inspectLog(partition: ReplicaPartition, verify?: (log: PartitionLog) => Promise<unknown>): Promise<LogSummary> {
     if (!partition.isLogFailed && partition.lost === undefined) {
       // If this fails, the log goes offline, and its files are read instead.
-      await this.#whenOpen(partition, undefined).catch(() => undefined);
+      await this.#whenOpen(partition, undefined)
+        .then(verify)
+        .catch(() => undefined);
     }
     return this.#logs.inspect(partition);
   }

@@ -82,7 +82,8 @@ export class ReplicaLogs {
       if (partition.log.kind !== 'opening') return;
       await this.#orFail(partition, async () => {
         const { mayRepairLog: acceptLoss, leaderEpoch } = partition;
-        const isOutdated = partition.isLossUnbounded && this.options.strays.isDisputed(partition);
+        const isOutdated =
+          partition.isKnownOutdated || (partition.isLossUnbounded && this.options.strays.isDisputed(partition));
         const options = { acceptLoss, isOutdated, leaderEpoch };
         const log = await logs.openLog(partition, configs.logConfig(partition.topic), options);
         this.#logs.set(partition, log);

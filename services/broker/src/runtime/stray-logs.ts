@@ -3,7 +3,8 @@
  * which is used again if its partition is assigned here again.
  *
  * Invariant: a log is deleted only if the metadata shows that its topic was deleted, or that other brokers hold its
- * partition and the log is not disputed (disputes.ts). Any other may be the last copy, and is kept indefinitely.
+ * partition and the log is neither disputed (disputes.ts) nor older than an unclean election. Any other may be the last
+ * copy, and is kept indefinitely.
  */
 import { partitionDataId } from '@barnabas/common';
 import type { DestructionReason, Logger } from '@barnabas/common';
@@ -80,6 +81,8 @@ export class StrayLogs {
       return { kind: 'unknown', detail: 'the metadata has neither the partition nor its deletion' };
     if (this.isDisputed(log))
       return { kind: 'unknown', detail: 'the controllers have forgotten changes that this broker had seen' };
+    if (Math.max(log.latestEpoch ?? -1, log.losses?.at(-1)?.leaderEpoch ?? -1) < (state.uncleanLeaderEpoch ?? -1))
+      return { kind: 'unknown', detail: 'it may have records that an unclean election has lost' };
     const holders = completeReplicasOf(state).filter((id) => !state.offlineReplicas.includes(id));
     return {
       kind: 'held-elsewhere',

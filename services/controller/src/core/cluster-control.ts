@@ -16,7 +16,7 @@
  * DUPLICATE_BROKER_REGISTRATION, BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH.
  */
 import { partitionDataId, present } from '@barnabas/common';
-import { completeReplicasOf } from '@barnabas/metadata';
+import { completeReplicasOf, outdatedReplica } from '@barnabas/metadata';
 import type { BrokerImage, EndpointImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
@@ -226,7 +226,7 @@ export class ClusterControl {
           if (!peers.has(id)) return undefined;
           if (partition.isr.includes(brokerId)) return { mayMissRecords: peer };
           const isLost = isRecent && !this.sessions.hasHadContact(peer) && completeReplicasOf(partition).includes(peer);
-          return isLost ? { lost: { brokerId: peer, fromOffset: undefined, toOffset: undefined } } : undefined;
+          return isLost ? { lost: outdatedReplica(peer) } : undefined;
         },
         this.full,
       );
@@ -261,7 +261,7 @@ export class ClusterControl {
         const counts = leader === id || isr.includes(id) || eligibleLeaderReplicas.includes(id);
         if (!counts && !offlineReplicas.includes(id)) return undefined;
         if (counts && !hasLostDisk && incomplete.has(partitionDataId({ topicId: topic.id, partition: number })))
-          return { restarted: id, lost: { brokerId: id, fromOffset: undefined, toOffset: undefined } };
+          return { restarted: id, lost: outdatedReplica(id) };
         const mayMissRecords = wasUnclean && counts && elections.rulesOf(topic).mayLoseWrites(asRegistered);
         return { restarted: id, ...(mayMissRecords ? { mayMissRecords: id } : {}), ...lost };
       },

@@ -289,8 +289,12 @@ class Transition {
   /** Returns the replicas that have lost records and have not yet confirmed that they continue without them. */
   #lostReplicas(): readonly LostReplicaImage[] {
     const { lost, isr } = this.event;
-    const known = (this.partition.lostReplicas ?? []).filter(({ brokerId }) => brokerId !== lost?.brokerId);
-    return [...known, ...(lost === undefined ? [] : [lost])].filter(({ brokerId }) => isr?.includes(brokerId) !== true);
+    const { lostReplicas = [] } = this.partition;
+    const known = lostReplicas.filter(({ brokerId }) => brokerId !== lost?.brokerId);
+    // The broker's own report cannot include this.
+    const isOutdated = lostReplicas.some((one) => one.brokerId === lost?.brokerId && one.isOutdated === true);
+    const added = lost === undefined ? [] : [{ ...lost, ...(isOutdated && { isOutdated }) }];
+    return [...known, ...added].filter(({ brokerId }) => isr?.includes(brokerId) !== true);
   }
 }
 

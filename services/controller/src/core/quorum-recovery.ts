@@ -19,6 +19,7 @@ import {
   lacksPosition,
   historyOf,
   isIncompleteIn,
+  outdatedReplica,
   recoveryEpochOf,
   stateRecord,
 } from '@barnabas/metadata';
@@ -159,7 +160,7 @@ function withoutReplicas(partition: PartitionImage, isIncomplete: (brokerId: num
     eligibleLeaderReplicas: others(eligibleLeaderReplicas),
   };
   if (others(isr).length > 0) return { ...next, isr: others(isr) };
-  const lost = isr.map((brokerId) => ({ brokerId, fromOffset: undefined, toOffset: undefined }));
+  const lost = isr.map(outdatedReplica);
   return { ...next, offlineReplicas: [...others(offlineReplicas), ...isr], lostReplicas: [...lostReplicas, ...lost] };
 }
 

@@ -115,4 +115,7 @@ test.each([
     },
   });
   expect(core.partition('moved', 0)).toMatchObject({ offlineReplicas });
+  expect(core.partition('moved', 0).lostReplicas ?? []).toEqual(
+    offlineReplicas.map((brokerId) => ({ brokerId, isOutdated: true })),
+  );
 });

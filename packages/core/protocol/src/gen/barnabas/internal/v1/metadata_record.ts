@@ -213,7 +213,11 @@ export interface PartitionRecord {
    */
   lostReplicas: LostReplica[];
   /** Set if the partition is or was a mirror. Requires metadata.version 4. */
-  mirror?: MirrorPartitionState | undefined;
+  mirror?:
+    | MirrorPartitionState
+    | undefined;
+  /** The leader epoch of the latest unclean election. Only snapshots have it, and earlier releases ignore it. */
+  uncleanLeaderEpoch?: number | undefined;
 }
 
 /** The mirroring state that the replicas of a partition need. */
@@ -247,6 +251,8 @@ export interface LostReplica {
   fromOffset: number;
   /** The first intact offset after the loss, or -1 if unknown. */
   toOffset: number;
+  /** Other replicas have continued without this one, in metadata that was forgotten. Earlier releases ignore it. */
+  isOutdated?: boolean | undefined;
 }
 
 /** Wraps a list so that it can be absent. */
@@ -1365,6 +1371,7 @@ function createBasePartitionRecord(): PartitionRecord {
     offlineReplicas: [],
     lostReplicas: [],
     mirror: undefined,
+    uncleanLeaderEpoch: undefined,
   };
 }
 
@@ -1425,6 +1432,9 @@ export const PartitionRecord = {
     }
     if (message.mirror !== undefined) {
       MirrorPartitionState.encode(message.mirror, writer.uint32(114).fork()).ldelim();
+    }
+    if (message.uncleanLeaderEpoch !== undefined) {
+      writer.uint32(120).int32(message.uncleanLeaderEpoch);
     }
     return writer;
   },
@@ -1604,6 +1614,13 @@ export const PartitionRecord = {
 
           message.mirror = MirrorPartitionState.decode(reader, reader.uint32());
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.uncleanLeaderEpoch = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1634,6 +1651,7 @@ export const PartitionRecord = {
     message.mirror = (object.mirror !== undefined && object.mirror !== null)
       ? MirrorPartitionState.fromPartial(object.mirror)
       : undefined;
+    message.uncleanLeaderEpoch = object.uncleanLeaderEpoch ?? undefined;
     return message;
   },
 };
@@ -1773,7 +1791,7 @@ export const MirrorCut = {
 };
 
 function createBaseLostReplica(): LostReplica {
-  return { brokerId: 0, fromOffset: 0, toOffset: 0 };
+  return { brokerId: 0, fromOffset: 0, toOffset: 0, isOutdated: undefined };
 }
 
 export const LostReplica = {
@@ -1786,6 +1804,9 @@ export const LostReplica = {
     }
     if (message.toOffset !== 0) {
       writer.uint32(24).int64(message.toOffset);
+    }
+    if (message.isOutdated !== undefined) {
+      writer.uint32(32).bool(message.isOutdated);
     }
     return writer;
   },
@@ -1818,6 +1839,13 @@ export const LostReplica = {
 
           message.toOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isOutdated = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1835,6 +1863,7 @@ export const LostReplica = {
     message.brokerId = object.brokerId ?? 0;
     message.fromOffset = object.fromOffset ?? 0;
     message.toOffset = object.toOffset ?? 0;
+    message.isOutdated = object.isOutdated ?? undefined;
     return message;
   },
 };

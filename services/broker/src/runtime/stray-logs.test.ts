@@ -1,0 +1,39 @@
+import { DestructionRule, silentLogger as logger } from '@barnabas/common';
+import { decodeImageFile, emptyImage, encodeImageFile, MetadataDelta } from '@barnabas/metadata';
+import { internal } from '@barnabas/protocol';
+import { StrayLogs } from './stray-logs.js';
+
+const ID = { topicId: 'id', partition: 0 };
+
+/** Broker 2 is elected out of sync in epoch 1, and the partition is then moved away from broker 1. */
+function imageAfterUncleanElection() {
+  const delta = new MetadataDelta(emptyImage);
+  delta.replay({ record: { $case: 'topic', topic: { topicId: 'id', name: 'orders' } } });
+  const partition = internal.PartitionRecord.create({ ...ID, replicas: [1, 2], isr: [1], leader: 1 });
+  delta.replay({ record: { $case: 'partition', partition } });
+  for (const partitionChange of [
+    { ...ID, leader: 2, isr: { ids: [2] }, lostReplicas: { replicas: [{ brokerId: 2, fromOffset: 0, toOffset: 0 }] } },
+    { ...ID, leader: 2, replicas: { ids: [2] }, lostReplicas: { replicas: [] } },
+  ])
+    delta.replay({ record: { $case: 'partitionChange', partitionChange } });
+  return decodeImageFile(Buffer.concat([...encodeImageFile(delta.apply({ offset: 4, term: 1 }))]));
+}
+
+test.each([
+  ['kept if it has not followed the new leader', { latestEpoch: 0 }, true],
+  ['kept if it is not open', {}, true],
+  ['deleted if it has records of the new leader', { latestEpoch: 1 }, false],
+  ['deleted if it has adopted the loss', { latestEpoch: 0, losses: [{ leaderEpoch: 1, offset: 3 }] }, false],
+])('a replica that is removed after an unclean election is %s', async (_, state, isKept) => {
+  const logs = { storedLogs: jest.fn(), deleteLog: jest.fn(), rule: new DestructionRule({ logger }) };
+  const strays = new StrayLogs({
+    nodeId: 1,
+    logs,
+    image: imageAfterUncleanElection,
+    isDisputed: () => false,
+    keepMs: 1,
+    logger,
+  });
+  await strays.planRemoval({ topic: 'orders', ...ID, ...state }, true)();
+  expect(logs.deleteLog.mock.calls).toEqual([['id', 0, isKept ? { keepMs: 9e14 } : { keepsDamagedCopies: true }]]);
+});
