@@ -79,7 +79,7 @@ export async function planRecovery(options: RecoveryPlanOptions): Promise<Recove
   const newerBrokers = idsOf(brokers.filter((broker) => !sources.some(({ image }) => includes(image, broker))));
   if (newerBrokers.length > 0 && !acceptsLoss) {
     throw rejected(
-      `these brokers have newer metadata than every source: ${newerBrokers.join(', ')}. Add --from with their current data directories, or add --accept-loss, which can lose acknowledged records.`,
+      `these brokers have newer metadata than every source: ${newerBrokers.join(', ')}. Add --from with their current data directories, or add --accept-loss, which can lose acknowledged records. A broker that is still starting does not update its copy, so stop it first.`,
     );
   }
 

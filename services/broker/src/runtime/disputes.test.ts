@@ -1,16 +1,20 @@
-import { decideDroppedRecords } from '../core/index.js';
-import type { LeaderLog } from '../core/index.js';
-import { NO_DISPUTES, isDisputed } from './disputes.js';
+import { emptyImage, MetadataDelta } from '@barnabas/metadata';
+import { internal } from '@barnabas/protocol';
+import { assignedLogs, incompleteReplicas } from './disputes.js';
 
-const disputed = { ...NO_DISPUTES, logs: { 'id/0': 100 } };
-const leader = { position: { kind: 'diverging' }, mark: { logStartOffset: 0, logEndOffset: 5 } } as LeaderLog;
+function hostedBy(leader: number) {
+  const delta = new MetadataDelta(emptyImage);
+  delta.replay({ record: { $case: 'topic', topic: { topicId: 'id', name: 'orders' } } });
+  const partition = internal.PartitionRecord.create({ topicId: 'id', replicas: [leader], isr: [leader], leader });
+  delta.replay({ record: { $case: 'partition', partition } });
+  return delta.apply({ offset: 2, term: 1 });
+}
 
 test.each([
-  ['sets aside records of a forgotten history', disputed, 3, 'set-aside'],
-  ['drops uncommitted records of the new history', disputed, 100, 'destroy'],
-  ['loses the forgotten records with the injected bug that disputes are not stored', NO_DISPUTES, 3, 'destroy'],
-])('a follower that truncates above its high watermark %s', (_, disputes, latestEpoch, verdict) => {
-  const offsets = { logStartOffset: 0, highWatermark: 5, logEndOffset: 9 };
-  const log = { topic: 'orders', topicId: 'id', partition: 0, latestEpoch, ...offsets };
-  expect(decideDroppedRecords(log, 5, leader, isDisputed(disputes, log)).verdict).toBe(verdict);
+  ['complete if the abandoned history never used it', 2, []],
+  ['incomplete if the abandoned history moved it to another broker', 1, ['id/0']],
+])('after a return to its history, a stray is %s', (_, firstHost, expected) => {
+  const disputes = { logs: { 'id/0': 1 }, assigned: assignedLogs(1, { 'id/0': 1 }, hostedBy(firstHost)), cleanup: {} };
+  const logs = { stored: new Set<string>(), strays: new Set(['id/0']) };
+  expect(incompleteReplicas({ nodeId: 1, logs, disputes }, hostedBy(2), hostedBy(1))).toEqual(expected);
 });

@@ -21,6 +21,8 @@ export interface CleanupHold {
 export interface Disputes {
   /** By TOPIC_ID/PARTITION: the first leader epoch that cannot belong to the forgotten changes. */
   readonly logs: Readonly<Record<string, number>>;
+  /** Those of `logs` that the new history assigned to this broker, and may therefore have continued. */
+  readonly assigned?: readonly string[] | undefined;
   /** By topic id, for the topics whose forgotten configuration retained more. */
   readonly cleanup: Readonly<Record<string, CleanupHold>>;
 }
@@ -56,6 +58,13 @@ export function disputedLogs({ stored, strays }: LogInventory, image: MetadataIm
   return Object.fromEntries([...stored, ...strays].map((id) => [id, epochOf(id)]));
 }
 
+export function assignedLogs(nodeId: number, logs: Disputes['logs'], { topics }: MetadataImage): string[] {
+  return Object.keys(logs).filter((id) => {
+    const [topicId = '', partition] = id.split('/');
+    return topics.partition(topicId, Number(partition))?.replicas.includes(nodeId) === true;
+  });
+}
+
 /**
  * The broker's replicas in `image` that must not count as in sync. Without the `forgotten` image, those are the ones that
  * have no log.
@@ -65,11 +74,12 @@ export function incompleteReplicas(
   forgotten: MetadataImage | undefined,
   image: MetadataImage,
 ): string[] {
+  const assigned = new Set(disputes.assigned);
   return [...image.topics.values()].flatMap(({ id: topicId, partitions }) =>
     partitions.flatMap(({ replicas }, partition) => {
       const id = partitionDataId({ topicId, partition });
       // A stray from an earlier dispute is unchanged, and a recovery has returned to the history that it belongs to.
-      if (!replicas.includes(nodeId) || (logs.strays.has(id) && id in disputes.logs)) return [];
+      if (!replicas.includes(nodeId) || (logs.strays.has(id) && id in disputes.logs && !assigned.has(id))) return [];
       const isIncomplete = forgotten ? isIncompleteIn(forgotten, topicId, partition, nodeId) : !logs.stored.has(id);
       return isIncomplete ? [id] : [];
     }),

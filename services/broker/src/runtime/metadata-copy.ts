@@ -18,6 +18,7 @@ import { BarnabasError, crc32c } from '@barnabas/protocol';
 import type { ObjectStore } from '@barnabas/store';
 import {
   NO_DISPUTES,
+  assignedLogs,
   cleanupHold,
   disputedLogs,
   incompletePeers,
@@ -170,9 +171,9 @@ export class MetadataCopy implements MetadataPublisher {
     try {
       const bytes = await this.options.files.read(this.#disputesFile, 0, Number.MAX_SAFE_INTEGER);
       if (bytes === undefined) return NO_DISPUTES;
-      const { logs, cleanup } = JSON.parse(bytes.toString()) as Partial<Disputes>;
+      const { logs, assigned, cleanup } = JSON.parse(bytes.toString()) as Partial<Disputes>;
       if (!logs || !cleanup) throw new Error('a field is missing');
-      return { logs, cleanup };
+      return { logs, assigned, cleanup };
     } catch (error) {
       this.options.logger.warn('Treating every log as disputed, because the list of disputed logs is unreadable', {
         error,
@@ -198,7 +199,8 @@ export class MetadataCopy implements MetadataPublisher {
       if (hold === undefined) cleanup.delete(id);
       else cleanup.set(id, hold);
     }
-    return { logs: disputedLogs(this.#logs, image), cleanup: Object.fromEntries(cleanup) };
+    const logs = disputedLogs(this.#logs, image);
+    return { logs, assigned: assignedLogs(this.options.nodeId, logs, image), cleanup: Object.fromEntries(cleanup) };
   }
 
   /** Enforces BMC2. Later images need no decision, because `checkImage` accepts only those that include the last one. */

@@ -55,6 +55,9 @@ export async function recoverQuorum(world: CarelessWorld, command: RecoveryComma
   } catch (error) {
     if (!(error instanceof BarnabasError || error instanceof StoreError)) throw error;
     world.note('recoveries rejected', `${controller.name}: ${error.message}`);
+    if (error.message.includes('still starting')) {
+      for (const broker of world.brokers) if (!broker.isServing) broker.kill();
+    }
     return false;
   } finally {
     scope.end();
