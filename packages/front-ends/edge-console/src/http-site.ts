@@ -19,8 +19,9 @@ import type { LocalServer } from '@barnabas/edge/local-server';
 import { viewOf } from './gateway-access.js';
 import type { CallerView, ConnectWorkers } from './gateway-access.js';
 import { CHANGES, PAGES } from './api.js';
+import { SQL_RESULT_BYTES } from './api/sql.js';
 import { readFiles } from './static-files.js';
-import { fail, jsonOf, OriginGuard, Parameters, readBody, send, sendJson } from '@barnabas/edge/http';
+import { fail, jsonOf, OriginGuard, Parameters, readBody, reserveForBody, send, sendJson } from '@barnabas/edge/http';
 import type { RecentChanges } from './recent-changes.js';
 import { search } from './search.js';
 import type { SearchEvent } from './search.js';
@@ -127,7 +128,11 @@ export class ConsoleSite implements HttpSite {
     if (request.method === 'POST') {
       const change = CHANGES.get(name);
       if (change === undefined) sendNotFound(API + name, response);
-      else sendJson(response, 200, (await change(view, jsonOf(await readBody(request, MAX_BODY_BYTES)))) ?? {});
+      else {
+ const body = await readBody(request, MAX_BODY_BYTES);
+ if (name === 'sql') await reserveForBody(request, body, SQL_RESULT_BYTES);
+ sendJson(response, 200, (await change(view, jsonOf(body))) ?? {});
+ }
       return;
     }
     const parameters = new Parameters(query);

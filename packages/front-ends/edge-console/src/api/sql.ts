@@ -6,6 +6,9 @@ import { change } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 
 const MAX_ROWS = 1_000;
+const MAX_CHARACTERS = 2 * 1024 * 1024;
+/** The memory of the largest result, as cells and as JSON. */
+export const SQL_RESULT_BYTES = 4 * MAX_CHARACTERS;
 /** Shorter than the timeout of the page's request. */
 const MAX_MS = 12_000;
 
@@ -32,13 +35,15 @@ export const changes: Readonly<Record<string, Change>> = {
     const timer = timers.after(MAX_MS, end);
     let isCut = false;
     try {
-      for (let count = 0; ; count++) {
+      for (let count = 0, characters = 0; ; count++) {
         const next = await Promise.race([rows.next(), finished]);
         if (next !== 'over' && next.done === true) break;
-        isCut = next === 'over' || count === MAX_ROWS;
+        isCut = next === 'over' || count === MAX_ROWS || characters >= MAX_CHARACTERS;
         if (isCut || next === 'over') break;
         const result = results.at(-1);
-        result?.rows.push(result.columns.map(({ name }) => cellOf(next.value[name])));
+        const cells = result?.columns.map(({ name }) => cellOf(next.value[name])) ?? [];
+ result?.rows.push(cells);
+ for (const cell of cells) characters += cell?.length ?? 0;
       }
     } finally {
       timer.cancel();

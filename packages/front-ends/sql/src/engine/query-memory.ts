@@ -65,8 +65,7 @@ export class QueryMemory implements SharedMemory, Transfer {
   /** Yields the query's results, and releases its memory when it ends. */
   async *run<T>(results: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
     const { signal } = this;
-    this.#account = this.caller?.budget.account(this.caller.client);
-    this.caller?.budget.watch(this);
+    this.#open();
     // The caller may never ask for another row, so the generator's state is freed here.
     signal.addEventListener('abort', () => {
       const close = (): void => this.#close();
@@ -84,6 +83,24 @@ export class QueryMemory implements SharedMemory, Transfer {
       this.#close();
     }
     signal.throwIfAborted();
+  }
+
+  /** Like `run`, for work with a single result. */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    this.#open();
+    try {
+      return await work();
+    } catch (error) {
+      this.signal.throwIfAborted();
+      throw error;
+    } finally {
+      this.#close();
+    }
+  }
+
+  #open(): void {
+    this.#account = this.caller?.budget.account(this.caller.client);
+    this.caller?.budget.watch(this);
   }
 
   #close(): void {

@@ -12,6 +12,7 @@ import { isObject, narrowInteger } from '../values/convert.js';
 import { BIGINT, BOOLEAN, BYTES, commonType, DOUBLE, JSON_TYPE, NULL, TIMESTAMP, VARCHAR } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import type { Caller } from './caller.js';
+import { QueryMemory } from './query-memory.js';
 import { latestSchema } from './value-schemas.js';
 
 export interface Found {
@@ -22,6 +23,8 @@ export interface Found {
 /** Maximum records sampled per partition. */
 const RECORDS = 50;
 const MAX_PARTITIONS = 20;
+/** Of larger samples, only the newest values are kept. */
+const MAX_SAMPLE_BYTES = 16 * 1024 * 1024;
 /** This many of the latest records indicate a topic's current use, regardless of earlier ones. */
 const NEWEST = 2;
 /** Limits on the older records of all partitions together. */
@@ -35,8 +38,15 @@ export interface Sampled {
   readonly wantsKey: boolean;
 }
 
-export async function sampleColumns(
+export function sampleColumns(caller: Caller, schemas: SchemaDecoder, sampled: Sampled): Promise<Found> {
+  const shared = new QueryMemory(caller.memory);
+  const signal = AbortSignal.any([caller.signal, shared.signal]);
+  return shared.during(() => sample({ ...caller, signal }, shared, schemas, sampled));
+}
+
+async function sample(
   { client, log, signal }: Caller,
+  shared: QueryMemory,
   schemas: SchemaDecoder,
   { topic, partitions, wantsKey }: Sampled,
 ): Promise<Found> {
@@ -54,12 +64,18 @@ export async function sampleColumns(
   }));
   const inTime = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
   const values: Buffer[] = [];
+  let bytes = 0;
   let keys = 0;
   let records = 0;
-  for await (const { key, value } of inOrder({ log, signal: inTime }, read)) {
+  for await (const { key, value } of inOrder({ log, signal: inTime, shared }, read)) {
     records += 1;
     if (key !== undefined && isText(key)) keys += 1;
-    if (value !== undefined) values.push(Buffer.from(value));
+    if (value === undefined) continue;
+    const before = bytes;
+    values.push(Buffer.from(value));
+    bytes += value.length;
+    while (bytes > MAX_SAMPLE_BYTES && values.length > NEWEST) bytes -= values.shift()?.length ?? 0;
+    shared.take(bytes - before);
   }
   if (values.length === 0) {
     const schema = wantsKey ? undefined : await latestSchema(topic, client).catch(() => undefined);
@@ -83,7 +99,7 @@ export async function sampleColumns(
     // The newest records are read again, and older ones may be larger than those.
     let remainingBytes = 2 * OLDER.bytes;
     try {
-      for await (const { value } of inOrder({ log, signal: inTime }, earlier)) {
+      for await (const { value } of inOrder({ log, signal: inTime, shared }, earlier)) {
         if (value !== undefined) yield Buffer.from(value);
         remainingBytes -= value?.length ?? 0;
         if (remainingBytes < 0) return;

@@ -55,7 +55,8 @@ async function newest(records: AsyncIterable<v1.ConsumedRecord>, memory: Memory)
     if (before !== undefined) memory.take(-sizeOf(before));
     if (record.value === undefined) rows.delete(name);
     else {
-      rows.set(name, record);
+      // A view would keep its whole batch alive.
+      rows.set(name, { ...record, key: Buffer.from(record.key), value: Buffer.from(record.value), headers: [] });
       memory.take(sizeOf(record));
     }
   }
