@@ -1,87 +1,85 @@
 /**
  * Changes one key of a resource's configuration without modifying earlier images. All ACLs are the keys of one resource,
- * so a copy for each record would make replay quadratic. A large configuration therefore collects its changes, and is
- * copied once when it is read. Unlike a PersistentMap, it keeps its keys in insertion order.
+ * so a copy for each record would make replay quadratic. Versions of a large configuration therefore share their
+ * entries. Unlike a PersistentMap, it keeps its keys in insertion order.
  */
+import { PersistentMap } from './persistent-map.js';
+
 type Entries = ReadonlyMap<string, string>;
 
-/** Smaller configurations are copied immediately. */
-const MIN_DEFERRED_KEYS = 128;
-
-interface Change {
-  readonly key: string;
-  readonly value: string | undefined;
-  readonly previous: Change | undefined;
-  /** The number of changes up to this one. */
-  readonly count: number;
-}
+/** Smaller configurations are copied. */
+const MIN_SHARED_KEYS = 128;
 
 /** An undefined value deletes the key. Returns undefined if no key remains. */
 export function withEntry(entries: Entries, key: string, value: string | undefined): Entries | undefined {
-  const [base, previous] = entries instanceof DeferredEntries ? entries.parts : [entries, undefined];
-  const change = { key, value, previous, count: (previous?.count ?? 0) + 1 };
-  // With fewer changes than keys, the result cannot be empty, and the changes at most double the memory.
-  if (base.size >= MIN_DEFERRED_KEYS && change.count < base.size) return new DeferredEntries(base, change);
-  const copy = applyChanges(base, change);
+  if (entries.size >= MIN_SHARED_KEYS) return SharedEntries.of(entries).with(key, value);
+  const copy = new Map(entries);
+  if (value === undefined) copy.delete(key);
+  else copy.set(key, value);
   return copy.size === 0 ? undefined : copy;
 }
 
-function applyChanges(base: Entries, last: Change): Entries {
-  const changes: Change[] = [];
-  for (let change: Change | undefined = last; change !== undefined; change = change.previous) changes.push(change);
-  const copy = new Map(base);
-  for (const { key, value } of changes.reverse()) {
-    if (value === undefined) copy.delete(key);
-    else copy.set(key, value);
-  }
-  return copy;
+/** The keys whose values may differ. For two versions of a large configuration, the cost follows their number. */
+export function changedEntryKeys(before: Entries, after: Entries): readonly string[] {
+  if (before instanceof SharedEntries && after instanceof SharedEntries)
+    return after.byKey.keysChangedSince(before.byKey);
+  return [...new Set([...before.keys(), ...after.keys()])].filter((key) => before.get(key) !== after.get(key));
 }
 
-class DeferredEntries implements Entries {
-  #base: Entries;
-  #last: Change | undefined;
+class SharedEntries implements Entries {
+  private constructor(
+    readonly byKey: PersistentMap<string, { readonly value: string; readonly position: number }>,
+    private readonly nextPosition: number,
+  ) {}
 
-  constructor(base: Entries, last: Change) {
-    this.#base = base;
-    this.#last = last;
+  static of(entries: Entries): SharedEntries {
+    if (entries instanceof SharedEntries) return entries;
+    return [...entries].reduce(
+      (shared, [key, value]) => shared.with(key, value),
+      new SharedEntries(PersistentMap.empty(), 0),
+    );
   }
 
-  get parts(): readonly [base: Entries, last: Change | undefined] {
-    return [this.#base, this.#last];
+  with(key: string, value: string | undefined): SharedEntries {
+    const { byKey, nextPosition } = this;
+    if (value === undefined) return new SharedEntries(byKey.delete(key), nextPosition);
+    return new SharedEntries(
+      byKey.set(key, { value, position: byKey.get(key)?.position ?? nextPosition }),
+      nextPosition + 1,
+    );
   }
 
-  get #current(): Entries {
-    if (this.#last !== undefined) this.#base = applyChanges(this.#base, this.#last);
-    this.#last = undefined;
-    return this.#base;
+  get #ordered(): Entries {
+    const sorted = [...this.byKey].sort(([, one], [, other]) => one.position - other.position);
+    return new Map(sorted.map(([key, { value }]) => [key, value]));
   }
 
   get size(): number {
-    return this.#current.size;
+    return this.byKey.size;
   }
 
   get(key: string): string | undefined {
-    return this.#current.get(key);
+    return this.byKey.get(key)?.value;
   }
 
   has(key: string): boolean {
-    return this.#current.has(key);
+    return this.byKey.has(key);
   }
 
   forEach(visit: (value: string, key: string, entries: Entries) => void, thisArg?: unknown): void {
-    this.#current.forEach(visit, thisArg);
+    this.#ordered.forEach(visit, thisArg);
   }
 
   keys(): ReturnType<Entries['keys']> {
-    return this.#current.keys();
+    return this.#ordered.keys();
   }
 
   values(): ReturnType<Entries['values']> {
-    return this.#current.values();
+    return this.#ordered.values();
   }
 
   entries(): ReturnType<Entries['entries']> {
-    return this.#current.entries();
+    return this.#ordered.entries();
   }
 
   [Symbol.iterator](): ReturnType<Entries['entries']> {

@@ -1,5 +1,6 @@
 export * from './changes.js';
 export * from './client-api-config.js';
+export { withEntry } from './config-entries.js';
 export * from './config-values.js';
 export * from './controller-state.js';
 export * from './delta.js';

@@ -52,3 +52,17 @@ test('an update that changes nothing returns the same map', () => {
   expect(PersistentMap.empty().delete('c')).toBe(PersistentMap.empty());
   expect(map.delete('a').delete('b')).toBe(PersistentMap.empty());
 });
+
+test('lists exactly the keys that changed between two versions', () => {
+  const after = (map: PersistentMap<number, number>, changes: readonly Step[]) =>
+    changes.reduce((next, { key, value }) => (value === undefined ? next.delete(key) : next.set(key, value)), map);
+  fc.assert(
+    fc.property(steps, steps, (first, second) => {
+      const one = after(PersistentMap.empty(), first);
+      const other = after(one, second);
+      const changed = second.map(({ key }) => key).filter((key) => one.get(key) !== other.get(key));
+      expect(other.keysChangedSince(one).sort()).toEqual([...new Set(changed)].sort());
+    }),
+    { seed: 1, numRuns: 500 },
+  );
+});

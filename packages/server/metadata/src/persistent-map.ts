@@ -73,6 +73,13 @@ export class PersistentMap<K extends Key, V> implements Iterable<readonly [K, V]
     return this.size === 1 ? PersistentMap.empty() : new PersistentMap(remove(this.#root, 0, hash, key), this.size - 1);
   }
 
+  /** The keys that were added, removed or given another value. Parts that both maps share cost nothing. */
+  keysChangedSince(before: PersistentMap<K, V>): K[] {
+    const keys = new Set<K>();
+    collectUnshared(before.#root, this.#root, keys);
+    return [...keys].filter((key) => before.get(key) !== this.get(key) || before.has(key) !== this.has(key));
+  }
+
   *entries(): IterableIterator<readonly [K, V]> {
     for (const leaf of leavesOf(this.#root)) yield [leaf.key, leaf.value];
   }
@@ -167,7 +174,28 @@ function remove<K, V>(node: Node<K, V>, shift: number, hash: number, key: K): No
   return { ...node, bitmap: node.bitmap & ~bit, children: node.children.toSpliced(index, 1) };
 }
 
-function* leavesOf<K, V>(node: Node<K, V> | undefined): IterableIterator<Leaf<K, V>> {
-  if (node?.kind === 'branch') for (const child of node.children) yield* leavesOf(child);
-  else for (let leaf = node; leaf !== undefined; leaf = leaf.next) yield leaf;
+function collectUnshared<K, V>(one: Node<K, V> | undefined, other: Node<K, V> | undefined, keys: Set<K>): void {
+  if (one === other) return;
+  if (one?.kind !== 'branch' || other?.kind !== 'branch') {
+    for (const node of [one, other]) for (const { key } of leavesOf(node)) keys.add(key);
+    return;
+  }
+  for (let bit = 1; bit !== 0; bit <<= 1) collectUnshared(childAt(one, bit), childAt(other, bit), keys);
+}
+
+function childAt<K, V>({ bitmap, children }: Branch<K, V>, bit: number): Node<K, V> | undefined {
+  return (bitmap & bit) === 0 ? undefined : children[indexOf(bitmap, bit)];
+}
+
+/** Uses a stack, because recursion would create a generator for every node. */
+function* leavesOf<K, V>(root: Node<K, V> | undefined): IterableIterator<Leaf<K, V>> {
+  const stack = [root];
+  for (let node = stack.pop(); node !== undefined; node = stack.pop()) {
+    if (node.kind === 'branch') {
+      for (let index = node.children.length - 1; index >= 0; index--) stack.push(node.children[index]);
+    } else {
+      yield node;
+      if (node.next !== undefined) stack.push(node.next);
+    }
+  }
 }

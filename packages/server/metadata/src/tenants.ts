@@ -65,9 +65,17 @@ export interface Tenant {
   readonly entries: ReadonlyMap<string, string>;
 }
 
+/** A change to one tenant leaves the others' objects as they are. */
+const parsedTenants = new WeakMap<ReadonlyMap<string, string>, Tenant>();
+const tenantRules = new WeakMap<Tenant, readonly AccessRule[]>();
+
 export function tenantOf(name: string, entries: ReadonlyMap<string, string>): Tenant {
+  const known = parsedTenants.get(entries);
+  if (known?.name === name) return known;
   const settings = tenantConfig.parse(Object.fromEntries(entries));
-  return { name, prefix: settings.prefix ?? `${name}.`, settings, entries };
+  const tenant = { name, prefix: settings.prefix ?? `${name}.`, settings, entries };
+  parsedTenants.set(entries, tenant);
+  return tenant;
 }
 
 /** A user's name without `User:`. */
@@ -114,16 +122,26 @@ export class Tenants {
 
   /** The implicit ACLs of all tenants' users. */
   rules(): readonly AccessRule[] {
-    return this.all.flatMap(({ name, prefix: resourceName }) =>
-      (['TOPIC', 'GROUP', 'TRANSACTIONAL_ID'] as const).map((resourceType) => ({
-        resourceType,
-        patternType: 'PREFIXED' as const,
-        resourceName,
-        principal: tenantPrincipal(name),
-        host: '*',
-        operation: 'ALL' as const,
-        allow: true,
-      })),
-    );
+    const rules: AccessRule[] = [];
+    for (const tenant of this.all) rules.push(...rulesOf(tenant));
+    return rules;
   }
+}
+
+function rulesOf(tenant: Tenant): readonly AccessRule[] {
+  const known = tenantRules.get(tenant);
+  if (known !== undefined) return known;
+  const rules = (['TOPIC', 'GROUP', 'TRANSACTIONAL_ID'] as const).map(
+    (resourceType): AccessRule => ({
+      resourceType,
+      patternType: 'PREFIXED',
+      resourceName: tenant.prefix,
+      principal: tenantPrincipal(tenant.name),
+      host: '*',
+      operation: 'ALL',
+      allow: true,
+    }),
+  );
+  tenantRules.set(tenant, rules);
+  return rules;
 }

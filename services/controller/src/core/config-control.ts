@@ -20,6 +20,7 @@ import {
   QUOTAS_METADATA_VERSION,
   TENANTS_METADATA_VERSION,
   USERS_METADATA_VERSION,
+  withEntry,
 } from '@barnabas/metadata';
 import type { ConfigResource, MetadataImage } from '@barnabas/metadata';
 import { USER_GROUPS } from '@barnabas/metadata/acls';
@@ -180,11 +181,9 @@ function entriesAfter(
   resource: ConfigResource,
   records: readonly internal.MetadataRecord[],
 ): ReadonlyMap<string, string> {
-  const after = new Map(image.configs.of(resource));
+  let after = image.configs.of(resource);
   for (const { record } of records) {
-    if (record?.$case !== 'config') continue;
-    if (record.config.value === undefined) after.delete(record.config.key);
-    else after.set(record.config.key, record.config.value);
+    if (record?.$case === 'config') after = withEntry(after, record.config.key, record.config.value) ?? new Map();
   }
   return after;
 }

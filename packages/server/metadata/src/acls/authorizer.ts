@@ -8,10 +8,12 @@
  * A request for the name `*` covers all resources of a type. Any ACL of that type can deny it, and only an ACL for `*`
  * can allow it.
  */
-import { fromKafkaSpelling } from '@barnabas/common/text';
 import { BarnabasError, CLUSTER_NAME, OPERATIONS, PATTERN_TYPES, RESOURCE_TYPES, ruleKey } from '@barnabas/protocol';
 import type { AccessRule, Operation, PatternType, ResourceType } from '@barnabas/protocol';
+import { changedEntryKeys } from '../config-entries.js';
 import { tenantPrincipal } from '../tenant-principal.js';
+import { RuleIndex, normalizePrincipal } from './rule-index.js';
+import type { RulesByPrincipal } from './rule-index.js';
 import { groupPrincipal } from './user-groups.js';
 
 export { CLUSTER_NAME, OPERATIONS, PATTERN_TYPES, RESOURCE_TYPES, ruleKey } from '@barnabas/protocol';
@@ -40,6 +42,7 @@ export interface AccessDecision {
 /** Tenant membership, and the ACLs that it implies. */
 export interface Memberships {
   ofUser(principal: string): { readonly name: string } | undefined;
+  /** A rule that has not changed should be the same object as before. */
   rules(): readonly AccessRule[];
 }
 
@@ -85,37 +88,43 @@ const IMPLIED_BY: Partial<Record<Operation, readonly Operation[]>> = {
   DESCRIBE_CONFIGS: ['ALTER_CONFIGS'],
 };
 
-/**
- * A cluster's ACLs, indexed by name for literal patterns and by length for prefixed ones. `all` lists the explicit
- * ACLs. Tenants also have implicit ones, derived from their prefixes.
- */
+/** A cluster's explicit ACLs, and the implicit ones that tenants derive from their prefixes. */
 export class AclAuthorizer {
-  readonly all: readonly AccessRule[];
-  readonly #literal = new Map<string, AccessRule[]>();
-  readonly #prefixed = new Map<string, AccessRule[]>();
-  readonly #lengths = new Set<number>();
-  /** Maps a principal to the ACL principals that name the same certificate in Kafka's format. */
-  readonly #kafkaPrincipals = new Map<string, Set<string>>();
+  #entries: ReadonlyMap<string, string> = new Map();
+  readonly #byKey = new Map<string, AccessRule>();
+  readonly #explicit = new RuleIndex();
+  #tenants: Memberships | undefined;
+  #tenantRules: ReadonlySet<AccessRule> = new Set();
+  readonly #implicit = new RuleIndex();
 
-  constructor(
-    entries: Iterable<readonly [key: string, effect: string]>,
-    private readonly tenants?: Memberships,
-  ) {
-    this.all = [...entries].map(([key, effect]) => parseRule(key, effect));
-    for (const rule of [...this.all, ...(tenants?.rules() ?? [])]) {
-      const index = rule.patternType === 'LITERAL' ? this.#literal : this.#prefixed;
-      const id = `${rule.resourceType}:${rule.resourceName}`;
-      const others = index.get(id);
-      if (others === undefined) index.set(id, [rule]);
-      else others.push(rule);
-      if (rule.patternType === 'PREFIXED') this.#lengths.add(rule.resourceName.length);
-      const normalized = normalizePrincipal(rule.principal);
-      if (normalized === rule.principal) continue;
-      this.#kafkaPrincipals.set(
-        normalized,
-        (this.#kafkaPrincipals.get(normalized) ?? new Set<string>()).add(rule.principal),
-      );
+  constructor(entries: Iterable<readonly [key: string, effect: string]>, tenants?: Memberships) {
+    this.update(new Map(entries), tenants);
+  }
+
+  /** The explicit ACLs, oldest first. */
+  get all(): readonly AccessRule[] {
+    return [...this.#entries.keys()].flatMap((key) => this.#byKey.get(key) ?? []);
+  }
+
+  /** Replaces all ACLs, at the cost of those that have changed. Changes nothing if one is invalid. */
+  update(entries: ReadonlyMap<string, string>, tenants?: Memberships): void {
+    const changes = changedEntryKeys(this.#entries, entries).map((key) => {
+      const effect = entries.get(key);
+      return { key, before: this.#byKey.get(key), after: effect === undefined ? undefined : parseRule(key, effect) };
+    });
+    for (const { key, before, after } of changes) {
+      if (before !== undefined) this.#explicit.delete(before);
+      this.#byKey.delete(key);
+      if (after === undefined) continue;
+      this.#explicit.add(after);
+      this.#byKey.set(key, after);
     }
+    this.#entries = entries;
+    if (tenants === this.#tenants) return;
+    const rules = new Set(tenants?.rules());
+    for (const rule of this.#tenantRules) if (!rules.has(rule)) this.#implicit.delete(rule);
+    for (const rule of rules) if (!this.#tenantRules.has(rule)) this.#implicit.add(rule);
+    [this.#tenants, this.#tenantRules] = [tenants, rules];
   }
 
   /** `groups` are the names of the groups that the principal belongs to. */
@@ -131,17 +140,22 @@ export class AclAuthorizer {
     if (superUser !== undefined) return { allowed: true, rule: undefined, reason: `${superUser} is in super.users` };
     const { operation, resourceType, resourceName } = access;
     const rules = this.#aclsFor(resourceType, resourceName);
-    const tenant = this.tenants?.ofUser(principal);
-    const principals = [principal, 'User:*', ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)])];
-    principals.push(...groupPrincipals, ...(this.#kafkaPrincipals.get(principal) ?? []));
-    const matches = (rule: AccessRule) =>
-      principals.includes(rule.principal) && (rule.host === host || rule.host === '*');
+    const tenant = this.#tenants?.ofUser(principal);
+    const principals = [
+      principal,
+      'User:*',
+      ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)]),
+      ...groupPrincipals,
+    ];
+    const matchesHost = (rule: AccessRule) => rule.host === host || rule.host === '*';
     const matchesOperation = (rule: AccessRule) => rule.operation === operation || rule.operation === 'ALL';
-    const denyRule = rules.find((rule) => !rule.allow && matches(rule) && matchesOperation(rule));
+    const denyRule = findRule(rules, principals, (rule) => !rule.allow && matchesHost(rule) && matchesOperation(rule));
     if (denyRule !== undefined) return { allowed: false, rule: denyRule, reason: 'an ACL denies it' };
     const implying = IMPLIED_BY[operation] ?? [];
-    const allowRule = this.#allowingAcl(access, rules).find(
-      (rule) => rule.allow && matches(rule) && (matchesOperation(rule) || implying.includes(rule.operation)),
+    const allowRule = findRule(
+      this.#allowingAcl(access, rules),
+      principals,
+      (rule) => rule.allow && matchesHost(rule) && (matchesOperation(rule) || implying.includes(rule.operation)),
     );
     if (allowRule !== undefined) return { allowed: true, rule: allowRule, reason: 'an ACL allows it' };
     if (rules.length === 0 && settings.allowEveryoneIfNoAclFound) {
@@ -151,27 +165,31 @@ export class AclAuthorizer {
   }
 
   /** The ACLs that can allow an access: those of the resource, and any broader ones. */
-  #allowingAcl({ operation, resourceType, resourceName }: Access, rules: readonly AccessRule[]): readonly AccessRule[] {
+  #allowingAcl(
+    { operation, resourceType, resourceName }: Access,
+    rules: readonly RulesByPrincipal[],
+  ): readonly RulesByPrincipal[] {
     if (operation === 'CREATE' && resourceType === 'TOPIC') {
       return [...rules, ...this.#aclsFor('CLUSTER', CLUSTER_NAME)];
     }
-    return resourceName === '*' ? (this.#literal.get(`${resourceType}:*`) ?? []) : rules;
+    return resourceName === '*' ? this.#explicit.ofWildcard(resourceType) : rules;
   }
 
-  #aclsFor(type: ResourceType, name: string): readonly AccessRule[] {
-    if (name === '*') return this.all.filter(({ resourceType }) => resourceType === type);
-    const rules = [...(this.#literal.get(`${type}:${name}`) ?? []), ...(this.#literal.get(`${type}:*`) ?? [])];
-    for (const length of this.#lengths) {
-      if (length <= name.length) rules.push(...(this.#prefixed.get(`${type}:${name.slice(0, length)}`) ?? []));
-    }
-    return rules;
+  #aclsFor(type: ResourceType, name: string): readonly RulesByPrincipal[] {
+    if (name === '*') return this.#explicit.ofType(type);
+    return [...this.#explicit.covering(type, name), ...this.#implicit.covering(type, name)];
   }
 }
 
-const USER = 'User:';
-
-function normalizePrincipal(principal: string): string {
-  return principal.startsWith(USER) ? USER + fromKafkaSpelling(principal.slice(USER.length)) : principal;
+function findRule(
+  patterns: readonly RulesByPrincipal[],
+  principals: readonly string[],
+  matches: (rule: AccessRule) => boolean,
+): AccessRule | undefined {
+  for (const rules of patterns) {
+    for (const principal of principals) for (const rule of rules.get(principal) ?? []) if (matches(rule)) return rule;
+  }
+  return undefined;
 }
 
 const normalizedSuperUsers = new WeakMap<ReadonlySet<string>, ReadonlySet<string>>();

@@ -411,7 +411,8 @@ export class AccessControl {
     const tenants = Tenants.of(configs);
     const hasSameRules = known?.entries === entries && known.tenants === tenants;
     if (hasSameRules && known.users === configs.users) return known;
-    const rules = hasSameRules ? known.rules : new AclAuthorizer(entries, tenants);
+    const rules = known?.rules ?? new AclAuthorizer(NO_RULES);
+    if (!hasSameRules) rules.update(entries, tenants);
     return (this.#current = { entries, tenants, users: configs.users, rules, decisions: new WeakMap() });
   }
 
