@@ -48,7 +48,7 @@ export class Purgatory<T extends Deadlined> {
     const due: T[] = [];
     for (const [bucket, waiting] of this.#buckets) {
       if (bucket * RESOLUTION_MS > now) continue;
-      due.push(...waiting);
+      for (const entry of waiting) due.push(entry);
       this.#buckets.delete(bucket);
       this.#size -= waiting.size;
     }

@@ -43,6 +43,10 @@ export class ClassicGroup {
   leaderId = '';
   /** In join order. */
   #members = new Map<string, ClassicMember>();
+  /** Member ids by instance id. */
+  readonly #staticMembers = new Map<string, string>();
+  /** The number of members that support each protocol. */
+  readonly #supporters = new Map<string, number>();
   /** The members that have joined, or requested their assignment, in the current phase. */
   readonly #present = new Set<string>();
   /** The leader's assignments, held until they are in the log. */
@@ -60,7 +64,7 @@ export class ClassicGroup {
     const { protocolType, protocol, leaderId } = recorded;
     Object.assign(group, { phase: 'stable', protocolType, protocol, leaderId });
     for (const { memberId, metadata, ...member } of recorded.members) {
-      group.#members.set(memberId, { ...member, id: memberId, protocols: [{ name: protocol, metadata }] });
+      group.put({ ...member, id: memberId, protocols: [{ name: protocol, metadata }] });
     }
     return group;
   }
@@ -89,23 +93,32 @@ export class ClassicGroup {
   }
 
   holderOf(instanceId: string): ClassicMember | undefined {
-    if (instanceId === '') return undefined;
-    return [...this.#members.values()].find((member) => member.instanceId === instanceId);
+    const memberId = this.#staticMembers.get(instanceId);
+    return memberId === undefined ? undefined : this.#members.get(memberId);
   }
 
   /** Whether a member with these protocols satisfies CG1. The earlier protocols of `memberId` itself are ignored. */
   accepts(memberId: string, protocolType: string, protocols: readonly v1.GroupProtocol[]): boolean {
-    const others = [...this.#members.values()].filter(({ id }) => id !== memberId);
-    if (others.length === 0) return true;
-    return protocolType === this.protocolType && sharedProtocols([{ protocols }, ...others]).length > 0;
+    const earlier = this.#members.get(memberId);
+    const others = this.#members.size - (earlier === undefined ? 0 : 1);
+    if (others === 0) return true;
+    const own = new Set(earlier?.protocols.map(({ name }) => name));
+    const isShared = ({ name }: v1.GroupProtocol): boolean =>
+      this.#supporters.get(name) === others + (own.has(name) ? 1 : 0);
+    return protocolType === this.protocolType && protocols.some(isShared);
   }
 
   put(member: ClassicMember): void {
+    this.#index(this.#members.get(member.id), -1);
+    this.#index(member, 1);
     this.#members.set(member.id, member);
   }
 
   /** Replaces a static member with its new process. */
   replace(oldId: string, member: ClassicMember): void {
+    this.#index(this.#members.get(oldId), -1);
+    if (member.id !== oldId) this.remove(member.id);
+    this.#index(member, 1);
     const all = [...this.#members].map(([id, one]) =>
       id === oldId ? ([member.id, member] as const) : ([id, one] as const),
     );
@@ -115,8 +128,21 @@ export class ClassicGroup {
   }
 
   remove(memberId: string): void {
+    this.#index(this.#members.get(memberId), -1);
     this.#members.delete(memberId);
     this.#present.delete(memberId);
+  }
+
+  #index(member: ClassicMember | undefined, change: 1 | -1): void {
+    if (member === undefined) return;
+    const { id, instanceId, protocols } = member;
+    if (change === -1) this.#staticMembers.delete(instanceId);
+    else if (instanceId !== '') this.#staticMembers.set(instanceId, id);
+    for (const name of new Set(protocols.map((protocol) => protocol.name))) {
+      const count = (this.#supporters.get(name) ?? 0) + change;
+      if (count === 0) this.#supporters.delete(name);
+      else this.#supporters.set(name, count);
+    }
   }
 
   arrive(memberId: string): void {

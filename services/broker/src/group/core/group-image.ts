@@ -143,7 +143,12 @@ export function targetOf(group: GroupImage, memberId: string): ReadonlySet<Parti
   return group.targets.get(memberId) ?? NO_TARGET;
 }
 
+const sortedVersions = new WeakMap<GroupImage['members'], readonly MemberImage[]>();
+
 /** Members sorted by id, so that the order is the same in every process. */
-export function sortedMembers(group: GroupImage): MemberImage[] {
-  return [...group.members.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
+export function sortedMembers({ members }: GroupImage): readonly MemberImage[] {
+  const sorted =
+    sortedVersions.get(members) ?? [...members.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
+  sortedVersions.set(members, sorted);
+  return sorted;
 }

@@ -43,7 +43,7 @@ import { streamsTombstones } from './streams/streams-records.js';
 import type { StreamsResponse, StreamsHeartbeat } from './streams/streams-request.js';
 import { PatternTable } from './subscription.js';
 import { isAffectedByTopics, refreshTarget } from './target-assignment.js';
-import { endTransaction, isKept } from './transactions.js';
+import { endTransaction, expireTransactions, isKept } from './transactions.js';
 import type { OffsetTransaction, TransactionEnd } from './transactions.js';
 import type { AssignmentContext } from './target-assignment.js';
 
@@ -148,9 +148,11 @@ export class GroupShard {
       plan.add(...streamsTombstones(request.groupId, this.#groups.get(request.groupId)?.streams));
     }
     const response = heartbeat(plan, request, now, this.#context(image));
-    this.#timers.promise(request);
+    const isMember = this.#groups.get(request.groupId)?.members.has(request.memberId) === true;
+    // Nothing would release the entry of an unknown member that leaves.
+    if (isMember || request.memberEpoch >= 0) this.#timers.promise(request);
     // The member is alive whether or not the records are written. A leaving member's timers go once it has left.
-    if (request.memberEpoch >= 0 && this.#groups.get(request.groupId)?.members.has(request.memberId) === true) {
+    if (request.memberEpoch >= 0 && isMember) {
       this.#timers.renewSession(request.groupId, request.memberId, now.monotonicMs);
     }
     return plan.decide(response);
@@ -281,6 +283,7 @@ export class GroupShard {
     if (now.monotonicMs >= this.#nextOffsetCheck) {
       this.#nextOffsetCheck = now.monotonicMs + this.settings.offsetsRetentionCheckIntervalMs;
       decisions.push(this.#expireOffsets(now, image));
+      this.#patterns.retain(this.#patternsInUse());
     }
     return decisions.filter(({ records, wakeups }) => records.length + wakeups.length > 0);
   }
@@ -295,15 +298,13 @@ export class GroupShard {
     const context = this.#context(image);
     const affected = new AffectedGroups(image, changes);
     for (const group of affected.isEmpty ? [] : this.#groups.values()) {
-      if (changes !== undefined) forgetTopics(plan, group.id, (topicId) => changes.removedTopics.has(topicId));
+      if (changes !== undefined && changes.removedTopics.size > 0)
+        forgetTopics(plan, group.id, (topicId) => changes.removedTopics.has(topicId));
       if (!affected.touches(group, this.#patterns) || !isAffectedByTopics(group, context)) continue;
       refreshTarget(plan, group.id, 'look', context);
       wakeOthers(plan, group.id, undefined);
     }
-    if (!affected.isEmpty) {
-      this.#streams.metadataChanged(plan, image);
-      this.#patterns.retain(this.#patternsInUse());
-    }
+    if (!affected.isEmpty) this.#streams.metadataChanged(plan, image);
     return plan.decide(undefined);
   }
 
@@ -311,7 +312,8 @@ export class GroupShard {
     const plan = new Plan(this.#groups);
     for (const groupId of this.#groups.keys()) {
       const isActive = (this.#classic.find(groupId) ?? this.#streams.find(groupId)) !== undefined;
-      if (!isActive) expireOffsets(plan, groupId, now, this.#context(image));
+      if (isActive) expireTransactions(plan, groupId, now);
+      else expireOffsets(plan, groupId, now, this.#context(image));
     }
     return plan.decide(undefined);
   }

@@ -12,7 +12,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import type { PartitionKey, TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import { parsePartitionKey, partitionKey, toTopicPartitions } from '../../coordinator/core/partition-key.js';
-import { JOINING_EPOCH, LEAVING_EPOCH, STATIC_LEAVING_EPOCH, sortedMembers, targetOf } from './group-image.js';
+import { JOINING_EPOCH, LEAVING_EPOCH, STATIC_LEAVING_EPOCH, targetOf } from './group-image.js';
 import type { GroupImage, MemberImage } from './group-image.js';
 import { checkRequest } from './heartbeat-request.js';
 import type { HeartbeatRequest, HeartbeatResponse } from './heartbeat-request.js';
@@ -71,14 +71,26 @@ export function removeMember(
 /** Nudges the members whose assignment would change if they sent a heartbeat now. */
 export function wakeOthers(plan: Plan, groupId: string, except: string | undefined): void {
   const group = plan.group(groupId);
-  const affected = sortedMembers(group).filter(
+  const isLarge = group.members.size > MAX_MEMBERS_WOKEN_FOR_EPOCH;
+  const affected = [...group.members.values()].filter(
     (member) =>
-      member.id !== except && member.epoch > 0 && reconcileMember(group, member, UNKNOWN_OWNERSHIP) !== member,
+      member.id !== except &&
+      member.epoch > 0 &&
+      !(isLarge && hasItsTarget(group, member)) &&
+      reconcileMember(group, member, UNKNOWN_OWNERSHIP) !== member,
   );
-  plan.wakeMembers(
-    groupId,
-    affected.map(({ id }) => id),
-  );
+  plan.wakeMembers(groupId, affected.map(({ id }) => id).sort());
+}
+
+/**
+ * In a larger group, a member whose partitions stay learns the new epoch with its next regular heartbeat. Otherwise every
+ * join would cost a call and a record for each member.
+ */
+const MAX_MEMBERS_WOKEN_FOR_EPOCH = 32;
+
+function hasItsTarget(group: GroupImage, { id, state, assigned }: MemberImage): boolean {
+  const target = targetOf(group, id);
+  return state === 'stable' && target.size === assigned.size && [...target].every((key) => assigned.has(key));
 }
 
 // --- joining ---

@@ -24,21 +24,22 @@ export interface ResolvedSubscriptions {
 
 /** The patterns in use, with the topics that they match in the latest image. */
 export class PatternTable {
-  readonly #patterns = new Map<string, { readonly pattern: NameMatcher; topics: ResolvedTopics }>();
+  readonly #patterns = new Map<string, ResolvedPattern>();
 
   /** Throws INVALID_REGULAR_EXPRESSION. */
   check(source: string): void {
     if (!(this.#patterns.get(source)?.pattern instanceof TopicPattern)) new TopicPattern(source);
   }
 
+  /** The result changes with the next call for another image. */
   topicsOf(source: string, image: MetadataImage): ReadonlySet<string> {
     let entry = this.#patterns.get(source);
     if (entry === undefined) {
-      entry = { pattern: storedPattern(source), topics: NOTHING_RESOLVED };
+      entry = { pattern: storedPattern(source), idsByName: undefined, matched: new Set() };
       this.#patterns.set(source, entry);
     }
-    entry.topics = resolveTopics(entry.pattern, entry.topics, image);
-    return entry.topics.matched;
+    resolveTopics(entry, image);
+    return entry.matched;
   }
 
   /** Drops all patterns except `sources`, those that members still use. */
@@ -61,27 +62,26 @@ function storedPattern(source: string): NameMatcher {
   }
 }
 
-interface ResolvedTopics {
-  readonly idsByName: MetadataImage['topics']['idsByName'] | undefined;
-  /** Caches whether each name matches, which never changes. */
-  readonly verdicts: ReadonlyMap<string, boolean>;
-  readonly matched: ReadonlySet<string>;
+interface ResolvedPattern {
+  readonly pattern: NameMatcher;
+  /** The topics that `matched` reflects. */
+  idsByName: MetadataImage['topics']['idsByName'] | undefined;
+  readonly matched: Set<string>;
 }
 
-const NOTHING_RESOLVED: ResolvedTopics = { idsByName: undefined, verdicts: new Map(), matched: new Set() };
-
-/** Tests only new names. `idsByName` changes only when a topic is created or deleted. */
-function resolveTopics(pattern: NameMatcher, before: ResolvedTopics, { topics }: MetadataImage): ResolvedTopics {
-  if (before.idsByName === topics.idsByName) return before;
-  const verdicts = new Map<string, boolean>();
-  const matched = new Set<string>();
-  for (const name of topics.idsByName.keys()) {
-    const isMatch = before.verdicts.get(name) ?? (!isInternalTopic(name) && pattern.matches(name));
-    verdicts.set(name, isMatch);
-    if (isMatch) matched.add(name);
+/** Tests only the names of topics that were created since the last call. */
+function resolveTopics(resolved: ResolvedPattern, { topics: { idsByName } }: MetadataImage): void {
+  const { pattern, matched, idsByName: before } = resolved;
+  if (before === idsByName) return;
+  for (const name of before === undefined ? idsByName.keys() : idsByName.keysChangedSince(before)) {
+    if (idsByName.has(name) && !isInternalTopic(name) && pattern.matches(name)) matched.add(name);
+    else matched.delete(name);
   }
-  return { idsByName: topics.idsByName, verdicts, matched };
+  resolved.idsByName = idsByName;
 }
+
+/** Equal for equal subscriptions. Cached, because every change of membership needs it for every member. */
+const subscriptionIds = new WeakMap<Subscription, string>();
 
 export function resolveSubscriptions(
   group: GroupImage,
@@ -91,14 +91,15 @@ export function resolveSubscriptions(
   const sets = new Map<string, ReadonlySet<string>>();
   const topicIdsOf = (member: Subscription): ReadonlySet<string> => {
     // Members usually have identical subscriptions, so they share one set.
-    const id = JSON.stringify([member.topicNames, member.topicPattern]);
+    let id = subscriptionIds.get(member);
+    if (id === undefined) subscriptionIds.set(member, (id = JSON.stringify([member.topicNames, member.topicPattern])));
     const existing = sets.get(id) ?? topicIds(member, image, patterns);
     sets.set(id, existing);
     return existing;
   };
   const topics = new Map<string, TopicView>();
-  for (const member of sortedMembers(group)) {
-    for (const topicId of topicIdsOf(member)) {
+  for (const subscribed of new Set(sortedMembers(group).map(topicIdsOf))) {
+    for (const topicId of subscribed) {
       const topic = topics.has(topicId) ? undefined : image.topics.withId(topicId);
       if (topic !== undefined) topics.set(topicId, viewOf(topic, image));
     }

@@ -1,0 +1,78 @@
+/** The work of one operation beside many members or topics, counted in steps, and the release of unused state. */
+import { TopicPattern } from '@barnabas/protocol';
+import { ClassicGroup } from './classic-group.js';
+import { PatternTable } from './subscription.js';
+import { createCoordinator, state } from './test-kit/coordinator.js';
+import { TestMember } from './test-kit/member.js';
+
+const PROTOCOLS = [{ name: 'range', metadata: Buffer.alloc(0) }];
+const CLASSIC = { clientId: '', clientHost: '', sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000 };
+
+afterEach(() => jest.restoreAllMocks());
+
+test('a join wakes only the members of a large group whose partitions move', () => {
+  const coordinator = createCoordinator(51);
+  const members = Array.from({ length: 50 }, (_, n) => new TestMember(coordinator, `member-${n}`));
+  const settle = (): void => {
+    for (let round = 0; round < 5; round++) for (const member of members) member.heartbeat();
+    expect(state(coordinator)).toBe('Stable');
+  };
+  settle();
+  coordinator.wakeups = [];
+  const last = new TestMember(coordinator, 'last');
+  last.heartbeat();
+  members.push(last);
+  settle();
+  expect(coordinator.wakeups.flatMap(({ memberIds }) => memberIds)).toEqual([expect.any(String), 'last']);
+});
+
+test('a pattern examines only the new topic', () => {
+  const { metadata } = createCoordinator();
+  for (let n = 0; n < 100; n++) metadata.addTopic(`topic-${n}`, 1);
+  const patterns = new PatternTable();
+  patterns.topicsOf('topic.*', metadata.image);
+  metadata.addTopic('topic-new', 1);
+  const [matches, scans] = [
+    jest.spyOn(TopicPattern.prototype, 'matches'),
+    jest.spyOn(metadata.image.topics.idsByName, 'keys'),
+  ];
+  expect(patterns.topicsOf('topic.*', metadata.image).size).toBe(101);
+  expect([matches.mock.calls.length, scans.mock.calls.length]).toEqual([1, 0]);
+});
+
+test('a classic group checks a joining member without visiting the others', () => {
+  const group = new ClassicGroup('g', 0);
+  for (let n = 0; n < 100; n++)
+    group.put({ ...CLASSIC, id: `${n}`, instanceId: `host-${n}`, protocols: PROTOCOLS, assignment: Buffer.alloc(0) });
+  group.remove('8');
+  const scans = jest.spyOn(group.members, 'values');
+  expect([group.holderOf('host-7')?.id, group.holderOf('host-8')]).toEqual(['7', undefined]);
+  expect([group.accepts('7', '', PROTOCOLS), group.accepts('new', '', PROTOCOLS)]).toEqual([true, true]);
+  expect(group.accepts('7', '', [{ name: 'other', metadata: Buffer.alloc(0) }])).toBe(false);
+  expect(scans).not.toHaveBeenCalled();
+});
+
+test('a classic group with members forgets the producers of old transactions', () => {
+  const coordinator = createCoordinator();
+  const { shard } = coordinator;
+  coordinator.take(
+    shard.endTransaction(
+      'g',
+      { producerId: 1, producerEpoch: 1, committed: true, keepsPartitions: false },
+      coordinator.now,
+    ),
+  );
+  coordinator.advance(2 * 86_400_000);
+  const join = {
+    groupId: 'g',
+    memberId: 'm',
+    instanceId: '',
+    begins: true,
+    protocolType: 'work',
+    protocols: PROTOCOLS,
+  };
+  coordinator.take(shard.joinGroup({ ...CLASSIC, ...join }, coordinator.now));
+  expect(shard.group('g')?.transactions.size).toBe(1);
+  coordinator.tick();
+  expect(shard.group('g')?.transactions.size ?? 0).toBe(0);
+});
