@@ -62,7 +62,7 @@ function group() {
     held: new Set<Entry>(),
     backlog: new Backlog(),
   };
-  shard.group('g')?.members.set('m', member);
+  shard.group('g')?.addMember(member);
   partition?.begin();
   const record = { timestampMs: 0, keyHash: -1, deliverAtMs: 0, expiresAtMs: Infinity };
   partition?.offer(

@@ -162,10 +162,13 @@ export class ShareRunner implements Runner {
     );
     if (isPromoted) this.#deadLetters.poll();
     if (this.#consumers.size === 0) return;
-    for (const [{ topicIds }, consumer] of [...this.#consumers]) {
+    for (const [{ topicIds }, consumer] of changes.removedTopics.size > 0 ? [...this.#consumers] : []) {
       if (topicIds.some((id) => changes.removedTopics.has(id))) consumer.end(topicDeleted());
     }
-    if (changes.changedTopics.length > 0 || changes.removedTopics.size > 0) this.#followAll();
+    const grown = changes.changedTopics.filter(
+      ({ topic, previous }) => topic.partitions.length !== previous?.partitions.length,
+    );
+    this.#followTopics([...grown.map(({ topic }) => topic.id), ...changes.removedTopics.keys()]);
   }
 
   advance(): void {
@@ -243,8 +246,9 @@ export class ShareRunner implements Runner {
 
   // --- reading ---
 
-  #followAll(): void {
-    const groups = [...this.shard.groups()].filter(({ members }) => members.size > 0);
+  #followTopics(topicIds: readonly string[]): void {
+    if (topicIds.length === 0) return;
+    const groups = [...this.shard.groups()].filter((group) => topicIds.some((id) => group.isSubscribedTo(id)));
     for (const { groupId } of groups) this.#follow(groupId);
   }
 
@@ -449,8 +453,9 @@ export class ShareRunner implements Runner {
   #dispatch(groupId: string): void {
     let deliveries: readonly Delivery[] = [];
     const { highWatermark, logEndOffset } = this.options.log;
-    for (const partition of this.shard.group(groupId)?.partitions() ?? [])
-      partition.settle(highWatermark, logEndOffset);
+    const group = this.shard.group(groupId);
+    for (const partition of group?.partitions() ?? []) partition.settle(highWatermark, logEndOffset);
+    if (group?.ready === 0) return;
     this.#writes.decide((shard, now) => {
       const decision = shard.dispatch(groupId, now);
       deliveries = decision.response;

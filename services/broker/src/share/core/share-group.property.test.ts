@@ -135,7 +135,7 @@ class RandomizedRun {
     const memberId = `m${++this.#members}`;
     const group = this.#core.group('g');
     const maxRecords = 1 + this.#random.below(6);
-    group?.members.set(memberId, {
+    group?.addMember({
       memberId,
       clientId: '',
       topicIds: ['t'],

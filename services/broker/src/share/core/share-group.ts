@@ -100,7 +100,11 @@ export class ShareGroup {
   #consumerSettings: v1.ShareGroupSettings | undefined;
   #config: v1.ShareGroupSettings | undefined;
   #isMirrored = false;
-  readonly members = new Map<string, ShareMember>();
+  readonly #members = new Map<string, ShareMember>();
+  /** The members in join order. */
+  readonly #rotation: ShareMember[] = [];
+  /** The number of subscribed members, by topic id. */
+  readonly #subscribers = new Map<string, number>();
   readonly #partitions = new Map<string, SharePartition[]>();
   /** Index of the member that is served first. Rotates with each dispatch. */
   #turn = 0;
@@ -115,6 +119,33 @@ export class ShareGroup {
     private readonly retentionOf: RetentionOf = () => ({ retentionMs: Infinity, isUncertain: false }),
   ) {
     this.settings = settingsOf(undefined, defaults);
+  }
+
+  get members(): ReadonlyMap<string, ShareMember> {
+    return this.#members;
+  }
+
+  addMember(member: ShareMember): void {
+    this.removeMember(member.memberId);
+    this.#members.set(member.memberId, member);
+    this.#rotation.push(member);
+    for (const topicId of member.topicIds) this.#subscribers.set(topicId, (this.#subscribers.get(topicId) ?? 0) + 1);
+  }
+
+  removeMember(memberId: string): void {
+    const member = this.#members.get(memberId);
+    if (member === undefined) return;
+    this.#members.delete(memberId);
+    this.#rotation.splice(this.#rotation.indexOf(member), 1);
+    for (const topicId of member.topicIds) {
+      const others = (this.#subscribers.get(topicId) ?? 0) - 1;
+      if (others > 0) this.#subscribers.set(topicId, others);
+      else this.#subscribers.delete(topicId);
+    }
+  }
+
+  isSubscribedTo(topicId: string): boolean {
+    return this.#subscribers.has(topicId);
   }
 
   get requestedSettings(): v1.ShareGroupSettings | undefined {
@@ -140,8 +171,7 @@ export class ShareGroup {
 
   /** A departed consumer remains the holder of its records until its departure can be written to the log. */
   hasConsumer(holder: Holder | undefined): boolean {
-    for (const member of this.members.values()) if (member === holder) return true;
-    return false;
+    return holder !== undefined && this.#members.get((holder as ShareMember).memberId) === holder;
   }
 
   *partitions(): Generator<SharePartition> {
@@ -166,8 +196,7 @@ export class ShareGroup {
 
   /** Subscribed partitions that have no start offset yet. `isNew` marks one added to a topic already being consumed. */
   unstarted(image: MetadataImage): { readonly partition: SharePartition; readonly isNew: boolean }[] {
-    const topicIds = new Set([...this.members.values()].flatMap((member) => member.topicIds));
-    return [...topicIds].flatMap((topicId) => {
+    return [...this.#subscribers.keys()].flatMap((topicId) => {
       const count = image.topics.withId(topicId)?.partitions.length ?? 0;
       const all = Array.from({ length: count }, (_, number) => this.ensure(topicId, number));
       const isNew = all.some(({ startOffset }) => startOffset >= 0);
@@ -177,8 +206,7 @@ export class ShareGroup {
 
   /** The partitions that must be read for the group's consumers. */
   wanted(): Set<SharePartition> {
-    const topicIds = new Set([...this.members.values()].flatMap((member) => member.topicIds));
-    const all = [...topicIds].flatMap((topicId) => this.#partitions.get(topicId) ?? []);
+    const all = [...this.#subscribers.keys()].flatMap((topicId) => this.#partitions.get(topicId) ?? []);
     return new Set(all.filter((partition) => partition !== undefined && partition.startOffset >= 0));
   }
 
@@ -193,20 +221,22 @@ export class ShareGroup {
   dispatch(now: Now): Failed & { readonly deliveries: Delivery[] } {
     const deliveries = new Map<string, Delivery>();
     const expired: Entry[] = [];
-    const members = [...this.members.values()];
+    const members = this.#rotation;
     const lockedUntilMs = now.monotonicMs + this.settings.recordLockDurationMs;
     this.#turn = members.length === 0 ? 0 : (this.#turn + 1) % members.length;
-    const rotated = [...members.slice(this.#turn), ...members.slice(0, this.#turn)];
+    const memberAt = (step: number): ShareMember => members[(this.#turn + step) % members.length] as ShareMember;
     const isolatedAttempt = Math.min(ISOLATED_ATTEMPT, this.settings.deliveryCountLimit);
     const hasCapacity = (member: ShareMember): boolean => acceptsMore(member, isolatedAttempt);
-    for (
-      let withCapacity = rotated.filter(hasCapacity);
-      withCapacity.length > 0;
-      withCapacity = withCapacity.filter(hasCapacity)
-    ) {
-      const share = Math.max(1, Math.floor(this.#ready() / withCapacity.length));
+    // Both inner loops end early, so a few records cost the same with any number of idle consumers.
+    for (let { ready } = this; ready > 0; { ready } = this) {
+      let withCapacity = 0;
+      for (let step = 0; step < members.length && withCapacity < ready; step++)
+        if (hasCapacity(memberAt(step))) withCapacity += 1;
+      if (withCapacity === 0) break;
+      const share = Math.floor(ready / withCapacity);
       let taken = 0;
-      for (const member of withCapacity) {
+      for (let step = 0; step < members.length && taken < ready; step++) {
+        const member = memberAt(step);
         const batchSize = member.holdMs > FAST_CONSUMER_MS ? share : Math.max(share, FAST_CONSUMER_BATCH);
         for (let remaining = batchSize; remaining > 0 && hasCapacity(member); remaining--) {
           const entry = this.#next(member, this.settings.maxRecordLocks, lockedUntilMs);
@@ -225,9 +255,11 @@ export class ShareGroup {
     return { deliveries: [...deliveries.values()], ...failed };
   }
 
-  #ready(): number {
+  /** The number of records that wait for a consumer. */
+  get ready(): number {
     let ready = 0;
-    for (const partition of this.partitions()) ready += partition.ready;
+    for (const partitions of this.#partitions.values())
+      for (const partition of partitions) ready += partition?.ready ?? 0;
     return ready;
   }
 

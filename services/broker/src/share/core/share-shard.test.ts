@@ -51,7 +51,7 @@ function member(memberId: string, topicIds: readonly string[], maxRecords: numbe
     held: new Set(),
     backlog: new Backlog(),
   };
-  core.group('g')?.members.set(memberId, created);
+  core.group('g')?.addMember(created);
   return created;
 }
 
@@ -433,4 +433,15 @@ test('the last offset applies if a request names a partition twice', () => {
   write(decision);
   expect(() => core.check(decision.records)).not.toThrow();
   expect(core.readState('g').response.partitions).toEqual([]);
+});
+
+test('delivering one record visits one of a thousand idle consumers', () => {
+  const visited = new Set<number>();
+  for (let n = 0; n < 1_000; n++) {
+    Object.defineProperty(member(`m${n}`, ['t'], 10), 'isBlocked', { get: () => !visited.add(n) });
+  }
+  expect(dispatch()).toEqual({});
+  partition('t', 1);
+  expect(Object.values(dispatch())).toEqual([['t/0']]);
+  expect(visited.size).toBe(1);
 });

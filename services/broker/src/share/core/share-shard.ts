@@ -186,7 +186,7 @@ export class ShareShard {
       held: new Set(),
       backlog: new Backlog(),
     };
-    this.#requireGroup(groupId).members.set(memberId, member);
+    this.#requireGroup(groupId).addMember(member);
     return member;
   }
 
@@ -200,7 +200,7 @@ export class ShareShard {
     if (group === undefined || member === undefined) return { records: [], response: undefined };
     // The consumer gets no more records even if this write fails. In that case its locks are held until they expire.
     member.isBlocked = true;
-    group.members.delete(memberId);
+    group.removeMember(memberId);
     if (!isBroken) {
       for (const entry of [...member.held]) entry.partition.putBack(entry, now.wallMs);
       return { records: [], response: undefined };

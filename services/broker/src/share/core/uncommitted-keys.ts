@@ -20,6 +20,7 @@ export class UnsettledKeys {
 
   /** All changes so far must be below `logEndOffset`. */
   settle(highWatermark: number, logEndOffset: number): void {
+    if (this.#older.size + this.#newer.size === 0) return;
     if (highWatermark >= logEndOffset) this.#newer.clear();
     if (highWatermark < this.#olderEndOffset) return;
     this.#older = this.#newer;
