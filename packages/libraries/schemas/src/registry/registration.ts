@@ -211,11 +211,11 @@ function findVersion(
 function hasSchema(state: RegistryState, stored: StoredSchema, content: SchemaContent, parsed: ParsedSchema): boolean {
   const other = stored.type === content.type ? state.parsedIfValid(stored) : undefined;
   if (other === undefined) return false;
+  // The texts first: nearly all versions differ in them, and they are cheaper to compare.
+  const isForm = languageOf(content.type).isFormOf?.(parsed, other) === true;
+  if (!isForm && other.canonical !== parsed.canonical) return false;
   const hasReferences = referencesIdentity(stored.references) === referencesIdentity(content.references);
-  if (hasReferences && other.canonical === parsed.canonical) return true;
-  return (
-    (hasReferences || content.references.length === 0) && languageOf(content.type).isFormOf?.(parsed, other) === true
-  );
+  return hasReferences || (isForm && content.references.length === 0);
 }
 
 /** A request need not repeat the version property. */

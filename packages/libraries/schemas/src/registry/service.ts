@@ -58,7 +58,7 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
         }),
       listSubjects: ({ prefix, includeDeleted }) =>
         registry.read((state) => {
-          const subjects = state.subjects.filter((subject) => subject.startsWith(prefix));
+          const subjects = state.subjectsWith(prefix);
           return {
             versions: subjects.flatMap((subject) => state.versions(subject, includeDeleted).map(versionMessage)),
           };

@@ -37,6 +37,8 @@ const INHERITED_OPTIONS = ['normalize', 'validateFields', 'validateNewSchemas', 
 
 export class RegistryState {
   readonly #subjects = new Map<string, Map<number, StoredSchema>>();
+  /** Caches `versions` until the subject changes. */
+  readonly #sorted = new Map<string, { readonly all: StoredSchema[]; readonly live: StoredSchema[] }>();
   readonly #byId = new Map<number, Set<StoredSchema>>();
   readonly #inContextsById = new Map<number, Set<StoredSchema>>();
   /** By the subject and version that they refer to. */
@@ -47,7 +49,7 @@ export class RegistryState {
    */
   readonly #keys = new Map<string, string>();
   readonly #parsed: ParsedSchemas;
-  /** Ids by the identity of their schemas. An entry is stale if its id has been deleted permanently. */
+  /** Ids by the identity of their schemas. An entry may be stale if its id has been deleted permanently. */
   readonly #identities = new Map<string, Set<number>>();
   /** Schemas that are not in `#identities` yet: they are parsed when the next schema is registered. */
   #unidentified = new Set<StoredSchema>();
@@ -97,6 +99,7 @@ export class RegistryState {
       const [same] = this.#byId.get(stored.id) ?? [];
       if (same !== undefined && same !== before && !isInContext(stored) && !this.#mayShareId(same, stored)) return;
     }
+    this.#sorted.delete(subject);
     if (before !== undefined) this.#forget(before);
     if (stored === undefined) versions.delete(version);
     else {
@@ -129,13 +132,12 @@ export class RegistryState {
   }
 
   #forget(stored: StoredSchema): void {
-    this.#unidentified.delete(stored);
+    const wasIdentified = !this.#unidentified.delete(stored);
+    for (const reference of stored.references) removeFrom(this.#references, versionKey(reference), stored);
+    removeFrom(this.#idsOf(stored), stored.id, stored);
+    if (wasIdentified && !this.#byId.has(stored.id))
+      removeFrom(this.#identities, this.#identityOf(stored) ?? '', stored.id);
     this.#parsed.delete(stored);
-    for (const reference of stored.references) this.#references.get(versionKey(reference))?.delete(stored);
-    const byId = this.#idsOf(stored);
-    const counterpart = byId.get(stored.id);
-    counterpart?.delete(stored);
-    if (counterpart?.size === 0) byId.delete(stored.id);
   }
 
   /** The highest id known to have been assigned. */
@@ -145,14 +147,23 @@ export class RegistryState {
 
   /** The subjects, sorted by name. */
   get subjects(): readonly string[] {
-    return [...this.#subjects.keys()].sort();
+    return this.subjectsWith('');
+  }
+
+  subjectsWith(prefix: string): readonly string[] {
+    return [...this.#subjects.keys()].filter((subject) => subject.startsWith(prefix)).sort();
   }
 
   /** A subject's versions, from oldest to latest. */
   versions(subject: string, withDeleted = false): readonly StoredSchema[] {
-    return [...(this.#subjects.get(subject)?.values() ?? [])]
-      .filter(({ deleted }) => withDeleted || !deleted)
-      .sort((one, other) => one.version - other.version);
+    const versions = this.#subjects.get(subject);
+    if (versions === undefined) return [];
+    let sorted = this.#sorted.get(subject);
+    if (sorted === undefined) {
+      const all = [...versions.values()].sort((one, other) => one.version - other.version);
+      this.#sorted.set(subject, (sorted = { all, live: all.filter(({ deleted }) => !deleted) }));
+    }
+    return withDeleted ? sorted.all : sorted.live;
   }
 
   version(subject: string, version: number): StoredSchema | undefined {
@@ -270,6 +281,12 @@ export class RegistryState {
     visit(references);
     return referredSchemas;
   }
+}
+
+function removeFrom<K, V>(sets: Map<K, Set<V>>, key: K, value: V): void {
+  const set = sets.get(key);
+  set?.delete(value);
+  if (set?.size === 0) sets.delete(key);
 }
 
 const versionKey = ({ subject, version }: Pick<StoredSchema, 'subject' | 'version'>): string => `${version} ${subject}`;

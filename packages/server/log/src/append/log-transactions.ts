@@ -148,17 +148,23 @@ export class LogTransactions {
    * that hold the rest.
    */
   abortedIn(from: number, to: number): { readonly known: AbortedTransaction[]; readonly onDisk: number[] } {
-    const overlaps = (one: AbortedTransaction): boolean => one.lastOffset >= from && one.firstOffset < to;
-    const known = this.#aborted.filter(overlaps);
+    const known = overlapping(this.#aborted, from, to);
     const onDisk: number[] = [];
     for (const { endOffset, firstOffset } of this.#segments) {
       if (endOffset <= from || firstOffset >= to) continue;
       const list = this.#lists.get(endOffset);
       if (list === undefined) onDisk.push(endOffset);
-      else known.push(...list.filter(overlaps));
+      else for (const one of overlapping(list, from, to)) known.push(one);
     }
     return { known, onDisk };
   }
+}
+
+/** The transactions that overlap the range. The list is in marker order, so a read at its end visits few. */
+function overlapping(aborted: readonly AbortedTransaction[], from: number, to: number): AbortedTransaction[] {
+  return aborted
+    .slice(firstNotBefore(aborted, ({ lastOffset }) => lastOffset < from))
+    .filter(({ firstOffset }) => firstOffset < to);
 }
 
 /** Returns a predicate for batches of aborted transactions, efficient for many transactions and batches. */

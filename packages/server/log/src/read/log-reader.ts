@@ -154,7 +154,10 @@ export class LogReader {
   /** Aborted transactions with records in the range. */
   async abortedIn(from: number, to: number): Promise<readonly AbortedTransaction[]> {
     const { known, onDisk } = this.options.state().transactions.abortedIn(from, to);
-    for (const endOffset of onDisk) known.push(...(await this.#abortedOf(endOffset)));
+    for (const endOffset of onDisk) {
+      for (const one of await this.#abortedOf(endOffset))
+        if (one.lastOffset >= from && one.firstOffset < to) known.push(one);
+    }
     return known;
   }
 
