@@ -35,6 +35,7 @@ import type {
   ShareRecord,
   ShareShard,
 } from './core/index.js';
+import { TurnAgenda } from './core/index.js';
 import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import { reportAbandoned } from './abandoned-records.js';
@@ -93,6 +94,8 @@ export class ShareRunner implements Runner {
   readonly #readings = new Map<SharePartition, PartitionReadAhead>();
   /** Partitions with no subscribed consumer that still have locks whose release has not been persisted. */
   readonly #abandoned = new Set<SharePartition>();
+  readonly #agenda = new TurnAgenda();
+  readonly #groupIds = new WeakMap<ShareMember, string>();
   readonly #starting = new Set<string>();
   readonly #writes: RetryingWrites;
   readonly #lookup: RecordLookup;
@@ -201,6 +204,7 @@ export class ShareRunner implements Runner {
     if (this.#runtime.stopped !== undefined) throw this.#runtime.stopped;
     const member = this.shard.admit(request, this.options.image());
     this.#consumers.set(member, consumer);
+    this.#groupIds.set(member, request.groupId);
     this.#follow(request.groupId);
     return member;
   }
@@ -226,7 +230,7 @@ export class ShareRunner implements Runner {
     const pendingWrite = this.#writes.request((shard, now) =>
       shard.acknowledge(groupId, member.memberId, request, now),
     );
-    this.#scheduleDispatch(request.offsets.length >= member.maxRecords);
+    this.#scheduleDispatch(groupId, request.offsets.length >= member.maxRecords);
     const rejected = await pendingWrite;
     this.options.metrics.acknowledged(request.type, request.offsets.length - rejected.length);
     return rejected;
@@ -235,13 +239,13 @@ export class ShareRunner implements Runner {
   /** Sets the number of records that the consumer is requesting. */
   demand(member: ShareMember, records: number): void {
     member.demand = records;
-    if (records > 0) this.#scheduleDispatch(true);
+    if (records > 0) this.#scheduleDispatch(this.#groupIds.get(member), true);
   }
 
   /** Called when the consumer's stream accepts records again. */
   unblocked(member: ShareMember): void {
     member.isBlocked = false;
-    this.#scheduleDispatch();
+    this.#scheduleDispatch(this.#groupIds.get(member));
   }
 
   // --- reading ---
@@ -268,7 +272,7 @@ export class ShareRunner implements Runner {
     for (const partition of wanted) if (!this.#readings.has(partition)) this.#read(partition);
     this.#forgetAbandoned();
     if (group !== undefined) this.#startPartitions(group);
-    this.#scheduleDispatch();
+    this.#scheduleDispatch(groupId);
   }
 
   /**
@@ -298,7 +302,7 @@ export class ShareRunner implements Runner {
       router: this.options.router,
       memory: this.options.readAheadMemory,
       readsUncommitted: this.shard.group(partition.sharePartition.groupId)?.settings.readsUncommitted ?? false,
-      onData: () => this.#scheduleDispatch(),
+      onData: () => this.#scheduleDispatch(partition.sharePartition.groupId),
       onError: (error) => this.#readingFailed(readAhead, error),
     });
     this.#readings.set(partition, readAhead);
@@ -403,10 +407,11 @@ export class ShareRunner implements Runner {
   // --- turns ---
 
   /**
-   * Schedules a turn. It runs immediately unless consumers are busy. In that case events within a few milliseconds
-   * share a turn, so that each consumer gets more records per message.
+   * Schedules a turn for one group or all. It runs immediately unless consumers are busy. In that case events within a
+   * few milliseconds share a turn, so that each consumer gets more records per message.
    */
-  #scheduleDispatch(isUrgent = false): void {
+  #scheduleDispatch(groupId?: string, isUrgent = false): void {
+    this.#agenda.add(groupId);
     if (this.#isDispatchDue) return;
     const { clock, timers } = this.options;
     if (isUrgent || !this.#isBusy || clock.monotonic() - this.#dispatchedAtMs >= DISPATCH_INTERVAL_MS) {
@@ -427,27 +432,44 @@ export class ShareRunner implements Runner {
 
   #turn(): void {
     const now = nowOf(this.options.clock);
-    if (this.#dueAt(now) <= now.monotonicMs) {
+    const groupIds = this.#agenda.beginTurn(now.monotonicMs);
+    const groups =
+      groupIds === undefined
+        ? [...this.shard.groups()].filter(({ members }) => members.size > 0)
+        : [...groupIds].flatMap((id) => this.shard.group(id) ?? []);
+    if (this.#dueAt(now, groups) <= now.monotonicMs) {
       if (!this.#writes.isPaused) this.#writes.decide((shard) => shard.expire(now));
       this.#forgetAbandoned();
-      for (const readAhead of this.#readings.values()) {
+      for (const readAhead of this.#readingsOf(groups)) {
         this.#prepare(readAhead, now);
         this.#readDue(readAhead, now);
       }
     }
-    const groupIds = new Set<string>();
+    const readings = this.#readingsOf(groups);
     let acquired = 0;
-    for (const readAhead of this.#readings.values()) {
+    for (const readAhead of readings) {
       const { groupId } = readAhead.partition.sharePartition;
       readAhead.feed(now.wallMs, this.#ordersByKey(groupId));
-      groupIds.add(groupId);
       acquired += readAhead.partition.acquired;
     }
-    this.#isBusy = acquired > this.#consumers.size * BUSY_RECORDS_PER_CONSUMER;
-    for (const groupId of groupIds) this.#dispatch(groupId);
+    this.#isBusy = acquired > groups.reduce((sum, { members }) => sum + members.size, 0) * BUSY_RECORDS_PER_CONSUMER;
+    for (const groupId of new Set(readings.map(({ partition }) => partition.sharePartition.groupId)))
+      this.#dispatch(groupId);
     // Consumers may have taken all that was read ahead, and have capacity for more.
-    if ([...this.#readings.values()].some(({ canFeed }) => canFeed)) this.#scheduleDispatch();
-    this.#arm();
+    for (const { canFeed, partition } of readings)
+      if (canFeed) this.#scheduleDispatch(partition.sharePartition.groupId);
+    this.#arm(groups);
+  }
+
+  #readingsOf(groups: readonly ShareGroup[]): PartitionReadAhead[] {
+    const readings: PartitionReadAhead[] = [];
+    for (const group of groups) {
+      for (const partition of group.partitions()) {
+        const reading = this.#readings.get(partition);
+        if (reading !== undefined) readings.push(reading);
+      }
+    }
+    return readings;
   }
 
   #dispatch(groupId: string): void {
@@ -598,9 +620,10 @@ export class ShareRunner implements Runner {
     return { topic: this.options.image().topics.withId(topicId)?.name ?? '', topicId, partition };
   }
 
-  #arm(): void {
+  #arm(visited: readonly ShareGroup[]): void {
     const now = nowOf(this.options.clock);
-    const position = this.#dueAt(now);
+    this.#agenda.endTurn(this.#dueAt(now, visited));
+    const position = this.#agenda.dueAtMs;
     this.#timer?.cancel();
     // A turn will follow when the paused writes are retried.
     const isPaused = position <= now.monotonicMs && this.#writes.isPaused;
@@ -610,15 +633,15 @@ export class ShareRunner implements Runner {
         : this.options.timers.after(Math.max(1, position - now.monotonicMs), () => this.#scheduleDispatch());
   }
 
-  #dueAt(now: Now): number {
-    let position = this.shard.dueAt(now, PREPARE_MS);
+  #dueAt(now: Now, groups: readonly ShareGroup[]): number {
+    let position = this.shard.dueAt(now, PREPARE_MS, groups);
     for (const { firstLockEndMs } of this.#abandoned) position = Math.min(position, firstLockEndMs);
     return position;
   }
 
   #onWritten(records: readonly ShareRecord[]): void {
     // Later records with the same keys may now be ready.
-    this.#scheduleDispatch();
+    for (const { groupId } of records) this.#scheduleDispatch(groupId);
     for (const { type, groupId } of records)
       if (type === 'group' && this.#hasIsolationMismatch(groupId)) this.#follow(groupId);
     const hasDeadLetters = records.some(

@@ -7,3 +7,4 @@ export * from './share-group.js';
 export * from './share-partition.js';
 export * from './share-shard.js';
 export * from './share-state.js';
+export { TurnAgenda } from './turn-agenda.js';

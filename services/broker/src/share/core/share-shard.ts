@@ -283,9 +283,9 @@ export class ShareShard {
   // --- timers ---
 
   /** When `expire`, `takeDue` or `prepare` (`prepareMs` in advance) is next due, in monotonic milliseconds. */
-  dueAt(now: Now, prepareMs: number): number {
+  dueAt(now: Now, prepareMs: number, groups: Iterable<ShareGroup> = this.groups()): number {
     let earliest = Infinity;
-    for (const group of this.#groups.values()) {
+    for (const group of groups) {
       if (group.members.size === 0) continue;
       for (const partition of group.partitions()) {
         const { firstLockEndMs, firstDueMs, firstUnpreparedMs } = partition;
