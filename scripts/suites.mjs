@@ -71,7 +71,10 @@ export const suites = {
   Benchmarks: {
     bench: ['throughput and latency, compared with the limits of the machine', program('bench/main')],
     'bench:kafka': ['Barnabas compared with Apache Kafka', program('bench/kafka/main')],
-    'bench:counts': ['CPU time and memory by the number of users, groups, topics and more', program('bench/counts/main')],
+    'bench:counts': [
+      'CPU time and memory by the number of users, groups, topics and more',
+      program('bench/counts/main'),
+    ],
     'bench:queues': ['share groups compared with RabbitMQ', program('bench/queues/main')],
     'bench:streams': ['the streams library compared with Kafka Streams', program('bench/streams/main')],
     'bench:client-costs': [

@@ -64,7 +64,8 @@ function configure(
   key: string,
   value: string,
 ): Promise<unknown> {
-  return node.client.admin().incrementalAlterConfigs([{ resource: { type, name }, ops: [{ key, value }] }]);
+  const resource = type === 'acl' ? ({ type, name: '' } as const) : { type, name };
+  return node.client.admin().incrementalAlterConfigs([{ resource, ops: [{ key, value }] }]);
 }
 
 function commit(node: MeasuredNode, groupId: string, offset: number, topic = BUSY, partitions = 1): Promise<unknown> {

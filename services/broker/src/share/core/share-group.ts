@@ -106,6 +106,7 @@ export class ShareGroup {
   /** The number of subscribed members, by topic id. */
   readonly #subscribers = new Map<string, number>();
   readonly #partitions = new Map<string, SharePartition[]>();
+  #allPartitions: readonly SharePartition[] | undefined;
   /** Index of the member that is served first. Rotates with each dispatch. */
   #turn = 0;
   /** By consumer and topic id. */
@@ -174,9 +175,9 @@ export class ShareGroup {
     return holder !== undefined && this.#members.get((holder as ShareMember).memberId) === holder;
   }
 
-  *partitions(): Generator<SharePartition> {
-    for (const partitions of this.#partitions.values())
-      for (const partition of partitions) if (partition !== undefined) yield partition;
+  partitions(): readonly SharePartition[] {
+    // `flat` skips the holes of partitions that do not exist yet.
+    return (this.#allPartitions ??= [...this.#partitions.values()].flat());
   }
 
   partition(topicId: string, partition: number): SharePartition | undefined {
@@ -187,11 +188,13 @@ export class ShareGroup {
   ensure(topicId: string, partition: number): SharePartition {
     let topicPartitions = this.#partitions.get(topicId);
     if (topicPartitions === undefined) this.#partitions.set(topicId, (topicPartitions = []));
+    if (topicPartitions[partition] === undefined) this.#allPartitions = undefined;
     return (topicPartitions[partition] ??= new SharePartition({ groupId: this.groupId, topicId, partition }));
   }
 
   forget(topicId: string): void {
     this.#partitions.delete(topicId);
+    this.#allPartitions = undefined;
   }
 
   /** Subscribed partitions that have no start offset yet. `isNew` marks one added to a topic already being consumed. */
@@ -258,8 +261,7 @@ export class ShareGroup {
   /** The number of records that wait for a consumer. */
   get ready(): number {
     let ready = 0;
-    for (const partitions of this.#partitions.values())
-      for (const partition of partitions) ready += partition?.ready ?? 0;
+    for (const partition of this.partitions()) ready += partition.ready;
     return ready;
   }
 
