@@ -164,7 +164,6 @@ export class ShareRunner implements Runner {
       ({ topic, previous }) => previous !== undefined && isMirror(previous) && !isMirror(topic),
     );
     if (isPromoted) this.#deadLetters.poll();
-    if (this.#consumers.size === 0) return;
     for (const [{ topicIds }, consumer] of changes.removedTopics.size > 0 ? [...this.#consumers] : []) {
       if (topicIds.some((id) => changes.removedTopics.has(id))) consumer.end(topicDeleted());
     }
@@ -172,6 +171,7 @@ export class ShareRunner implements Runner {
       ({ topic, previous }) => topic.partitions.length !== previous?.partitions.length,
     );
     this.#followTopics([...grown.map(({ topic }) => topic.id), ...changes.removedTopics.keys()]);
+    for (const topicId of changes.removedTopics.keys()) for (const group of this.shard.groups()) group.forget(topicId);
   }
 
   advance(): void {

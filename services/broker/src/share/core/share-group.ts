@@ -192,7 +192,10 @@ export class ShareGroup {
     return (topicPartitions[partition] ??= new SharePartition({ groupId: this.groupId, topicId, partition }));
   }
 
+  /** Releases the partitions of a deleted topic, unless they still have stored state or locks. */
   forget(topicId: string): void {
+    if (this.#partitions.get(topicId)?.every(({ startOffset, acquired }) => startOffset < 0 && acquired === 0) !== true)
+      return;
     this.#partitions.delete(topicId);
     this.#allPartitions = undefined;
   }

@@ -445,3 +445,12 @@ test('delivering one record visits one of a thousand idle consumers', () => {
   expect(Object.values(dispatch())).toEqual([['t/0']]);
   expect(visited.size).toBe(1);
 });
+
+test('a group releases the partitions of a topic once their state is deleted', () => {
+  const { progress, sharePartition } = partition('t', 1);
+  core.group('g')?.forget('t');
+  expect(core.group('g')?.partitions()).toHaveLength(1);
+  write({ records: progress.tombstones(sharePartition), response: undefined });
+  core.group('g')?.forget('t');
+  expect(core.group('g')?.partitions()).toEqual([]);
+});
