@@ -15,8 +15,10 @@ fi
 
 # Half of a container's memory is for the heap: by itself Node takes 2 to 4 GB at most. Several brokers of a pod share it
 # themselves.
-limit=$(cat "${CGROUP_DIR:-/sys/fs/cgroup}/memory.max" 2>/dev/null || echo max)
-if [ "$limit" != max ] && [ -z "${BARNABAS_BARNABAS_BROKERS_PER_MACHINE:-}" ]; then
+cgroup=${CGROUP_DIR:-/sys/fs/cgroup}
+limit=$(cat "$cgroup/memory.max" 2>/dev/null || cat "$cgroup/memory/memory.limit_in_bytes" 2>/dev/null || echo max)
+# Without a limit, cgroup v1 reports a number of 19 digits.
+if [ "$limit" != max ] && [ ${#limit} -lt 19 ] && [ -z "${BARNABAS_BARNABAS_BROKERS_PER_MACHINE:-}" ]; then
   case "${NODE_OPTIONS:-}" in
     *max-old-space-size* | *max_old_space_size*) ;;
     *) export NODE_OPTIONS="${NODE_OPTIONS:+$NODE_OPTIONS }--max-old-space-size=$((limit / 2097152))" ;;

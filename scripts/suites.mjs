@@ -48,6 +48,7 @@ export const suites = {
     connectors: ['the bundled connectors against real servers, under faults', program('faults/connectors/main')],
     mirrors: ['failover to a mirror cluster, and failback', program('faults/mirrors/main')],
     security: ['securing a running cluster and renewing its certificates', program('faults/security/main')],
+    overload: ["thousands of clients under the chart's memory limits, in cgroups", program('faults/overload/main')],
     alerts: ['each alert fires, and its runbook resolves it', program('faults/alerts/main')],
   },
   Compatibility: {

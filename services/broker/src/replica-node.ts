@@ -32,6 +32,7 @@ import type { ProducerIdBlock } from './handlers/init-producer-id.js';
 import { currentLeaderCheck } from './fetch/current-leader.js';
 import type { RequireCurrentLeader } from './fetch/current-leader.js';
 import { rackAwareSelector } from './fetch/read-replica.js';
+import { ReadAdmission } from './fetch/read-admission.js';
 import { ReplicaLog } from './fetch/replica-log.js';
 import type { Assignor } from './group/core/index.js';
 import { GroupCoordinator } from './group/group-coordinator.js';
@@ -425,6 +426,7 @@ export class ReplicaNode {
       lookup: this.#lookup,
       driver,
       selector,
+      admission: environment.memory && new ReadAdmission(environment.memory),
       requireCurrentLeader: this.#requireCurrentLeader,
       confirmLeadership,
       clock,

@@ -1,6 +1,6 @@
 /** The image's entry point, with a stub for Node that prints its arguments. */
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { repository } from '../../support/node-process.js';
@@ -32,6 +32,11 @@ function run(args: readonly string[], more: Readonly<Record<string, string>> = {
 
 test('the heap limit of a node is half of its container memory, unless overridden', () => {
   expect(run(['start'])).toBe('bin.js start||');
+  mkdirSync(path.join(directory, 'memory'));
+  write('memory/memory.limit_in_bytes', '9223372036854771712\n');
+  expect(run(['start'])).toBe('bin.js start||');
+  write('memory/memory.limit_in_bytes', `${2 ** 30}\n`);
+  expect(run(['start'])).toBe('bin.js start|--max-old-space-size=512|');
   write('memory.max', 'max\n');
   expect(run(['start'])).toBe('bin.js start||');
   write('memory.max', `${16 * 2 ** 30}\n`);

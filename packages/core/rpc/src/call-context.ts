@@ -6,7 +6,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL, CLIENT_ID_HEADER, ConnectionCallers } from './caller.js';
 import type { Caller } from './caller.js';
 import { peerHost } from './types.js';
-import type { CallContext } from './types.js';
+import type { CallContext, StreamMemory } from './types.js';
 
 /** Notifies a handler, at most once, that its caller is gone. */
 export class Cancellation {
@@ -34,6 +34,7 @@ export interface CallFacts {
   readonly peer: string;
   readonly timeoutMs: number | undefined;
   readonly givesMessages?: boolean;
+  readonly memory?: StreamMemory | undefined;
   /** The callers of the call's connection. Defaults to an anonymous connection on an unnamed listener. */
   callers?(): ConnectionCallers;
   /** Called at most once. */
@@ -47,8 +48,8 @@ export function callContext(facts: CallFacts, cancellation: Cancellation): CallC
 
 /** Returns a copy of the context with some properties replaced. */
 export function copyContext(context: CallContext, changes: Partial<CallContext>): CallContext {
-  const { method, peer, timeoutMs, givesMessages = false, caller, clientId, headers, signal } = context;
-  return { method, peer, timeoutMs, givesMessages, caller, clientId, headers, signal, ...changes };
+  const { method, peer, timeoutMs, givesMessages = false, caller, clientId, headers, signal, memory } = context;
+  return { method, peer, timeoutMs, givesMessages, caller, clientId, headers, signal, memory, ...changes };
 }
 
 /** A class, because an object literal with getters takes several microseconds to create. */
@@ -69,6 +70,10 @@ class LazyContext implements CallContext {
     this.givesMessages = facts.givesMessages === true;
     this.#facts = facts;
     this.#cancellation = cancellation;
+  }
+
+  get memory(): StreamMemory | undefined {
+    return this.#facts.memory;
   }
 
   get caller(): Caller {

@@ -67,3 +67,11 @@ export function memoryExhausted(): BarnabasError {
     'The request was rejected because the node is short of memory. Wait and retry. If this persists, give the node more memory or add nodes.',
   );
 }
+
+/** Clients take THROTTLING_QUOTA_EXCEEDED as proof that nothing was written, so a stream of writes ends with this. */
+export function writesInterrupted(): BarnabasError {
+  return new BarnabasError(
+    'NETWORK_EXCEPTION',
+    'The stream was ended because the node is short of memory. Requests without a response may have taken effect. Wait and retry.',
+  );
+}

@@ -11,6 +11,7 @@ import { assert, InvariantError } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { CallAdmission } from './admission.js';
+import { isInternalMethod, isReservedMethod } from './memory/method-classes.js';
 import type { ServiceRegistration } from './role.js';
 import type { StreamEnd } from './stream-base.js';
 import type {
@@ -36,6 +37,9 @@ export class Route {
   readonly name: string;
   /** Whether the method is served without authentication. */
   readonly isOpen: boolean;
+  readonly isInternal: boolean;
+  /** Whether the method may use the reserve of the memory budget. */
+  readonly isReserved: boolean;
   readonly maxElements: number | undefined;
 
   constructor(
@@ -46,6 +50,8 @@ export class Route {
   ) {
     this.name = `${registration.definition.fullName}/${method.name}`;
     this.isOpen = registration.openMethods?.includes(method.name) === true;
+    this.isInternal = isInternalMethod(this.name);
+    this.isReserved = isReservedMethod(this.name);
     this.maxElements = registration.maxElements;
     this.#onFault = registration.onFault ?? options.onFault;
   }
@@ -69,7 +75,7 @@ export class Route {
     }
   }
 
-  /** `request` returns the request of a server stream, and nothing for a bidirectional one. */
+  /** `request` is called after admission. It returns nothing for a bidirectional stream. */
   stream(
     stream: StreamEnd<unknown, unknown>,
     request: () => unknown,
@@ -78,8 +84,9 @@ export class Route {
   ): void {
     const run = (admitted: CallContext) => {
       admission?.opened(stream);
+      const message = request();
       if (this.method.requestStream) (this.handler as BidiHandler<unknown, unknown>)(stream, admitted);
-      else (this.handler as ServerStreamHandler<unknown, unknown>)(request(), stream as never, admitted);
+      else (this.handler as ServerStreamHandler<unknown, unknown>)(message, stream as never, admitted);
       assert(stream.handled, 'a stream handler must call handle() synchronously', {
         method: this.name,
       });

@@ -69,6 +69,26 @@ export interface CallContext {
   readonly signal: AbortSignal;
   /** Milliseconds until the caller's deadline when the call arrived; undefined if it set none. */
   readonly timeoutMs: number | undefined;
+  /** Present on a stream whose server has a memory budget. */
+  readonly memory?: StreamMemory | undefined;
+}
+
+/**
+ * A stream's access to the memory budget. The transport charges the messages that it buffers, and a handler charges the
+ * data that it holds for later messages. All of that is released when the stream closes.
+ */
+export interface StreamMemory {
+  /** The budget has ended the stream, through no fault of the records that it carried. */
+  readonly isAborted: boolean;
+  /** For data that can be read again. If this returns false, discard the data and call `whenAvailable`. */
+  tryHold(bytes: number): boolean;
+  /** Reserves for the next `tryHold` and calls back, perhaps at once. Fails the stream if that takes too long. */
+  whenAvailable(bytes: number, resume: () => void): void;
+  /** For data that cannot be discarded. Fails the stream if the budget is overdrawn. */
+  hold(bytes: number): void;
+  release(bytes: number): void;
+  /** Keeps the message that is being delivered charged, even after the stream closes, until the result is called. */
+  keepRequest(): (() => void) | undefined;
 }
 
 /** Receives the events of one stream end. Set it with `handle` before the first message. */

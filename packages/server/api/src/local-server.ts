@@ -108,9 +108,9 @@ export class LocalServer {
     /** Set `givesMessages` if callers keep no reference to the messages that they send. */
     { givesMessages = false }: { readonly givesMessages?: boolean } = {},
   ) {
-    const { logger, timers } = environment;
+    const { logger, timers, memory } = environment;
     this.#local = new LocalNetwork(timers);
-    this.#local.register(LOCAL_ADDRESS, access.secure(services), { logger, isForClients: true, givesMessages });
+    this.#local.register(LOCAL_ADDRESS, access.secure(services), { logger, isForClients: true, givesMessages, memory });
   }
 
   /** Whether callers are accepted without credentials. */

@@ -58,6 +58,7 @@ export interface RoleSetup {
 export interface RoleRunnerOptions {
   readonly setups: readonly RoleSetup[];
   readonly local: LocalNetwork;
+  readonly memory?: ServeOptions['memory'];
   readonly logger: Logger;
   readonly clock: Clock;
 }
@@ -171,6 +172,7 @@ export class RoleRunner {
           services,
           logger,
           onFault,
+          memory: this.#options.memory,
         });
         servers.push({ server, services });
         listeners.push({ name: listen.name ?? '', host: listen.host, port: server.port });
@@ -182,7 +184,8 @@ export class RoleRunner {
     const { host, port } =
       setup.elsewhere === undefined ? present(listeners[0], 'an address to listen on') : UNBOUND_ADDRESS;
     const localAddresses = [...new Set([...listeners.map(formatAddress), ...setup.aliases])];
-    for (const address of localAddresses) this.#options.local.register(address, role.services, { logger, onFault });
+    for (const address of localAddresses)
+      this.#options.local.register(address, role.services, { logger, onFault, memory: this.#options.memory });
     return { role, servers, address: () => setup.elsewhere?.() ?? { host, port }, listeners, localAddresses };
   }
 

@@ -47,6 +47,7 @@ import type { DiskDirectory } from './disk-metrics.js';
 import type { NodeLogLevel } from './log-level.js';
 import { KafkaPort } from './kafka-listener.js';
 import { defaultBudgetBytes } from './memory-limit.js';
+import { collectAfterPeaks } from './memory-return.js';
 import { sampleMemory } from './memory-metrics.js';
 import { keepingUnreadable, openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
@@ -200,7 +201,9 @@ async function startRoles(
   };
   let http: HttpServer | undefined;
   let kafka: KafkaPort | undefined;
+  const collector = collectAfterPeaks(memory, systemTimers);
   const close = async () => {
+    collector.cancel();
     await audit.close(0);
     await http?.close();
     await tracer?.close();
@@ -265,7 +268,7 @@ async function startRoles(
       edges,
     };
     const setups = roles.map((role) => setupOf(role, parts));
-    runner = new RoleRunner({ setups, local, logger, clock: environment.clock });
+    runner = new RoleRunner({ setups, local, logger, memory, clock: environment.clock });
     const served = { notReady: () => runner?.notReady ?? brokers?.notReady, metricsPage, tls: httpTls };
     if (!roles.includes('gateway') && !options.isOneOfSeveral)
       http = await serveHttp(config, roles, logger, { ...served, memory });

@@ -15,6 +15,7 @@ import type { PartitionLog, TimestampAndOffset } from '@barnabas/log';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
 import { NO_LEADER } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import type { Caller, StreamMemory } from '@barnabas/rpc';
 import { replicaErrors } from '../core/index.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 import type { RequireCurrentLeader } from './current-leader.js';
@@ -54,8 +55,8 @@ export class ReplicaLog implements LogReads {
     this.onFault = parts.onFault;
   }
 
-  open(sink: ReadSink): PartitionReads {
-    return new ReplicaReads(this.parts, sink);
+  open(sink: ReadSink, _caller?: Caller, memory?: StreamMemory): PartitionReads {
+    return new ReplicaReads(this.parts, sink, memory);
   }
 
   async findOffsets(

@@ -22,6 +22,7 @@ import { endedMessage } from '@barnabas/api/log';
 import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/api/log';
 import { BarnabasError, countRecords, errorToProto, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
+import type { StreamMemory } from '@barnabas/rpc';
 import { Fifo } from '../core/fifo.js';
 import { replicaErrors } from '../core/index.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
@@ -29,6 +30,7 @@ import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import { checkInLog, isInLog, requireLeadership } from './offset-range.js';
+import type { ReadAdmission } from './read-admission.js';
 import type { ReadReplicaSelector } from './read-replica.js';
 import { Subscription } from './subscription.js';
 
@@ -45,6 +47,8 @@ export interface ReplicaReadParts {
   readonly driver: ReplicaDriver;
   /** replica.selector.class. If undefined, consumers read from leaders. */
   readonly selector: ReadReplicaSelector | undefined;
+  /** Absent without a memory budget. */
+  readonly admission?: ReadAdmission | undefined;
   readonly confirmLeadership: ConfirmLeadership;
   readonly timers: Timers;
   readonly metrics: BrokerMetrics;
@@ -77,10 +81,12 @@ export class ReplicaReads implements PartitionReads {
   #remoteReads = 0;
   #blocked = false;
   #closed = false;
+  #isWaitingForMemory = false;
 
   constructor(
     private readonly parts: ReplicaReadParts,
     private readonly sink: ReadSink,
+    private readonly memory?: StreamMemory,
   ) {}
 
   get credit(): number {
@@ -235,6 +241,7 @@ export class ReplicaReads implements PartitionReads {
   }
 
   #mayRead(inFlight: number): boolean {
+    if (this.#isWaitingForMemory) return false;
     return !this.#blocked && inFlight + this.#unsent.length < MAX_READS && this.#credit > this.#reserved;
   }
 
@@ -248,7 +255,7 @@ export class ReplicaReads implements PartitionReads {
     else this.#reads += 1;
     this.#reserved += reserved ?? 0;
     const request = { offset, maxBytes, maxOffset, minOneBatch: true, committedOnly: subscription.isCommittedOnly };
-    log.read(request).then(
+    (this.parts.admission?.read(log, request, isRemote) ?? log.read(request)).then(
       (result) => {
         this.#releaseRead(reserved);
         try {
@@ -291,9 +298,22 @@ export class ReplicaReads implements PartitionReads {
     } else if (subscription.isBelowMinBytes(bytes, result.nextOffset >= maxOffset)) {
       subscription.state = 'waiting';
       this.#consider(subscription);
-    } else {
+    } else if (bytes === 0 || this.memory?.tryHold(bytes) !== false) {
       this.#queue(subscription, result);
+    } else {
+      this.#readAgainLater(subscription, bytes);
     }
+  }
+
+  /** Discards a read that the memory budget has denied. */
+  #readAgainLater(subscription: Subscription, bytes: number): void {
+    this.#enqueue(subscription);
+    if (this.#isWaitingForMemory) return;
+    this.#isWaitingForMemory = true;
+    this.memory?.whenAvailable(bytes, () => {
+      this.#isWaitingForMemory = false;
+      this.#pump();
+    });
   }
 
   /**
@@ -330,6 +350,7 @@ export class ReplicaReads implements PartitionReads {
       // Dequeue first: the sink may grant credit during delivery, which re-enters this method.
       this.#unsent.shift();
       if (isWanted) this.#deliver(next);
+      else this.memory?.release(next.bytes);
     }
   }
 
@@ -345,7 +366,8 @@ export class ReplicaReads implements PartitionReads {
       if (subscription.isDue(this.#onDue)) this.#enqueue(subscription);
       this.#continueReading();
     }
-    this.#send(this.#message(subscription, joined(batches), nextOffset));
+    const { memory } = this;
+    this.#send(this.#message(subscription, joined(batches), nextOffset), memory && (() => memory.release(bytes)));
   }
 
   #message({ id, partition }: Subscription, batches: Buffer, nextOffset: number): v1.FetchResponse {
@@ -364,9 +386,9 @@ export class ReplicaReads implements PartitionReads {
     };
   }
 
-  #send(message: v1.FetchResponse): void {
+  #send(message: v1.FetchResponse, release?: () => void): void {
     if (this.#closed) return;
-    if (!this.sink(message)) this.#blocked = true;
+    if (!this.sink(message, release)) this.#blocked = true;
   }
 
   #toBarnabasError(caught: unknown): BarnabasError {

@@ -7,7 +7,7 @@
 import type { Clock, InvariantError, Timers } from '@barnabas/common';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
-import type { Caller } from '@barnabas/rpc';
+import type { Caller, StreamMemory } from '@barnabas/rpc';
 import { outageOf } from '@barnabas/api/routing';
 import { checkNotBehind, checkTopicId } from '../cluster/partition-checks.js';
 import { callPartitionLeaders } from '../handlers/leader-requests.js';
@@ -48,8 +48,8 @@ export class RoutedLog implements LogReads {
     return bytes;
   }
 
-  open(sink: ReadSink, caller?: Caller): PartitionReads {
-    const reads: RoutedReads = new RoutedReads(this.#parts, sink, caller, () => this.#open.delete(reads));
+  open(sink: ReadSink, caller?: Caller, memory?: StreamMemory): PartitionReads {
+    const reads: RoutedReads = new RoutedReads(this.#parts, sink, caller, () => this.#open.delete(reads), memory);
     this.#open.add(reads);
     return reads;
   }

@@ -21,7 +21,7 @@ import type { ClusterRouter, FetchedData, FetchLimits, FetchSubscription } from 
 import { endedMessage } from '@barnabas/api/log';
 import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
-import type { Caller } from '@barnabas/rpc';
+import type { Caller, StreamMemory } from '@barnabas/rpc';
 import type { FollowedView, ReadBuffers } from '@barnabas/api/routing';
 import { checkNotBehind, checkPartition, checkTopicId } from '../cluster/partition-checks.js';
 import type { GatewayMetrics } from '../metrics.js';
@@ -65,7 +65,13 @@ export class RoutedReads implements PartitionReads {
   #isPumping = false;
   #isOver = false;
 
-  constructor(parts: RoutedReadParts, sink: ReadSink, caller: Caller | undefined, onClose: () => void) {
+  constructor(
+    parts: RoutedReadParts,
+    sink: ReadSink,
+    caller: Caller | undefined,
+    onClose: () => void,
+    memory?: StreamMemory,
+  ) {
     this.#parts = parts;
     this.#sink = sink;
     this.#onClose = onClose;
@@ -77,6 +83,7 @@ export class RoutedReads implements PartitionReads {
       maxWaitMs: 0,
       isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED,
       onBehalfOf: caller,
+      memory,
     });
     this.#stopWatching = parts.view.onChange(() => this.#endDeleted());
   }

@@ -58,9 +58,13 @@ export class MemoryAccount {
     if (this.#isClosed && this.bytes === 0) this.ledger.remove(this);
   }
 
+  canReserve(use: ClientUse, bytes: number): boolean {
+    return this.ledger.admits(this, use, bytes);
+  }
+
   /** Charges the bytes if the client may have them now. */
   tryReserve(use: ClientUse, bytes: number): boolean {
-    if (!this.ledger.admits(this, use, bytes)) return false;
+    if (!this.canReserve(use, bytes)) return false;
     this.charge(use, bytes);
     return true;
   }

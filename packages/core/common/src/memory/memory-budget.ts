@@ -14,14 +14,19 @@ import { atEndOfTurn } from '../time.js';
 import type { Timers } from '../time.js';
 import { MemoryAccount } from './memory-account.js';
 import type { AccountLedger, WaitRequest } from './memory-account.js';
-import { StalledTransfers } from './stalled-transfers.js';
+import { CHECK_INTERVAL_MS, StalledTransfers } from './stalled-transfers.js';
 import type { ClientUse, MemoryClient, MemoryHolder, MemoryUse, MemoryWait, Shrinker, Transfer } from './types.js';
 
-/** A client is light while it has at most this much in flight. */
-const LIGHT_CLIENT_BYTES = 128 * 1024;
+/** A client is light while it holds at most this much for one use, and at most this fraction of the free memory. */
+const LIGHT_CLIENT_BYTES = 256 * 1024;
+const LIGHT_SHARE_OF_FREE = 1 / 32;
+/** Such a request is light even from a heavy client, whose acknowledgements and credits free memory. */
+const SMALL_REQUEST_BYTES = 8 * 1024;
 /** The fractions of the budget up to which heavy and light clients are admitted. The rest is the reserve. */
 const HEAVY_LEVEL = 0.75;
 const LIGHT_LEVEL = 0.9;
+/** Memory whose size was unknown before it was allocated may be kept up to this fraction. */
+const OVERDRAFT_LEVEL = 0.85;
 /** Connections may take this fraction. Together with the node's own state, they never displace more (MB3). */
 const FIXED_LEVEL = 0.5;
 /** The fraction that the buffers of waiting clients may take. Less than half of HEAVY_LEVEL - FIXED_LEVEL (MB3). */
@@ -30,7 +35,6 @@ const WAITING_LEVEL = 0.1;
 const SHARE_OF_FREE = 2;
 /** Shrinking and aborting free at least this fraction, so that they are not needed again at once. */
 const RECLAIM_STEP = 1 / 32;
-const CHECK_INTERVAL_MS = 1_000;
 const DEFAULT_WAIT_MS = 10_000;
 
 interface Waiter extends WaitRequest {
@@ -56,6 +60,7 @@ export class MemoryBudget {
   #inFlightBytes = 0;
   #responseBytes = 0;
   #waitingBufferBytes = 0;
+  /** The virtual time of fair queueing: the bytes that each waiter would have got from an equal division. */
   #grantedRank = 0;
   /** A waiter lacks only free memory, so heavy clients must queue with it. */
   #isQueueBlocked = false;
@@ -73,8 +78,7 @@ export class MemoryBudget {
     },
     admits: (account, use, bytes) => {
       if (this.#verdict(account, use, bytes) === 'granted') return true;
-      this.#hasDenied = true;
-      this.#scheduleCheck();
+      this.#onDenied();
       return false;
     },
     wait: (request) => this.#wait(request),
@@ -100,6 +104,24 @@ export class MemoryBudget {
   /** The bytes that optional work, such as reading ahead, may take without causing any shrinking or waiting. */
   get spareBytes(): number {
     return Math.max(0, this.limitBytes * HEAVY_LEVEL - this.usedBytes);
+  }
+
+  /** Whether clients have left any of the reserve. */
+  get hasReserve(): boolean {
+    return this.#connectionBytes + this.#inFlightBytes < this.limitBytes;
+  }
+
+  /** Whether charges without a reservation have gone too far, not counting the caller's own bytes (MB3). */
+  isOverdrawn(ownBytes: number): boolean {
+    return this.#fixedBytes + this.#inFlightBytes - ownBytes > this.limitBytes * OVERDRAFT_LEVEL;
+  }
+
+  /** Whether a call may keep the bytes that it has charged without a reservation. If not, it must be aborted. */
+  mayKeep(ownBytes: number): boolean {
+    if (!this.isOverdrawn(ownBytes)) return true;
+    this.#onDenied();
+    const freeBytes = this.limitBytes * LIGHT_LEVEL - this.#fixedBytes - this.#inFlightBytes;
+    return ownBytes <= Math.max(SMALL_REQUEST_BYTES, Math.min(LIGHT_CLIENT_BYTES, freeBytes * LIGHT_SHARE_OF_FREE));
   }
 
   get waitingCount(): number {
@@ -159,15 +181,22 @@ export class MemoryBudget {
     this.#transfers.delete(transfer);
   }
 
+  get #fixedBytes(): number {
+    return Math.min(this.#stateBytes + this.#connectionBytes, this.limitBytes * FIXED_LEVEL);
+  }
+
   #verdict(account: MemoryAccount, use: ClientUse, bytes: number): Verdict {
     const { limitBytes } = this;
     if (use === 'connections') {
       const freeBytes = limitBytes * FIXED_LEVEL - this.#connectionBytes - bytes;
       return account.bytesOf(use) <= freeBytes * SHARE_OF_FREE ? 'granted' : 'over-share';
     }
-    const fixedBytes = Math.min(this.#stateBytes + this.#connectionBytes, limitBytes * FIXED_LEVEL);
+    const fixedBytes = this.#fixedBytes;
     const heldBytes = account.inFlightBytes;
-    if (heldBytes + bytes <= LIGHT_CLIENT_BYTES && fixedBytes + this.#inFlightBytes + bytes <= limitBytes * LIGHT_LEVEL)
+    const lightBytes = limitBytes * LIGHT_LEVEL - fixedBytes - this.#inFlightBytes;
+    const wantedBytes = account.bytesOf(use) + bytes;
+    if (wantedBytes <= Math.min(LIGHT_CLIENT_BYTES, lightBytes * LIGHT_SHARE_OF_FREE)) return 'granted';
+    if (use === 'requests' && bytes <= SMALL_REQUEST_BYTES && wantedBytes <= lightBytes * SHARE_OF_FREE)
       return 'granted';
     const capacity = limitBytes * HEAVY_LEVEL - fixedBytes;
     const freeBytes = capacity - this.#inFlightBytes;
@@ -177,8 +206,9 @@ export class MemoryBudget {
 
   #wait(request: WaitRequest): MemoryWait | undefined {
     const { account, use, bytes, bufferedBytes = 0 } = request;
-    // One client's waiting calls must leave space for those of others.
-    const level = account.waitingBytes > 0 ? WAITING_LEVEL / 2 : WAITING_LEVEL;
+    // Large buffers, and the further calls of one client, must leave space for other clients.
+    const isGreedy = account.waitingBytes > 0 || bufferedBytes > LIGHT_CLIENT_BYTES;
+    const level = isGreedy && this.#waitingBufferBytes > 0 ? WAITING_LEVEL / 2 : WAITING_LEVEL;
     if (bufferedBytes > 0 && this.#waitingBufferBytes + bufferedBytes > this.limitBytes * level) {
       this.counts.rejections += 1;
       return undefined;
@@ -237,11 +267,16 @@ export class MemoryBudget {
       const verdict = this.#verdict(account, use, bytes);
       if (verdict === 'full') this.#isQueueBlocked = true;
       if (verdict !== 'granted' || !this.#waiters.has(waiter)) continue;
-      this.#grantedRank = Math.max(this.#grantedRank, waiter.rank);
+      this.#grantedRank += bytes / this.#waiters.size;
       account.charge(use, bytes);
       this.#leave(waiter);
       waiter.onDone(true);
     }
+  }
+
+  #onDenied(): void {
+    this.#hasDenied = true;
+    this.#scheduleCheck();
   }
 
   #scheduleCheck(): void {
@@ -266,6 +301,6 @@ export class MemoryBudget {
       waiter.onDone(false);
     }
     this.counts.aborts += this.#transfers.check(wantedBytes);
-    if (this.#waiters.size > 0) this.#scheduleCheck();
+    this.#scheduleCheck();
   }
 }

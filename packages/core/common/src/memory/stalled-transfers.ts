@@ -1,8 +1,9 @@
 /** Finds the transfers whose peers have stopped sending or reading, so that their memory can go to other clients. */
 import type { Transfer } from './types.js';
 
-/** A transfer is stalled if it makes no progress in this many consecutive checks. */
-const STALLED_CHECKS = 3;
+/** Time is counted in checks, so that a node that is itself too busy does not blame its clients. */
+export const CHECK_INTERVAL_MS = 1_000;
+const DEFAULT_STALL_MS = 3_000;
 /** Progress is moving this fraction of the held bytes, so that a trickle cannot keep a large reservation. */
 const PROGRESS_FRACTION = 1 / 32;
 
@@ -26,11 +27,11 @@ export class StalledTransfers {
   check(wantedBytes: number): number {
     const stalled: { readonly transfer: Transfer; readonly heldBytes: number }[] = [];
     for (const [transfer, progress] of this.#transfers) {
-      const { heldBytes, movedBytes } = transfer;
+      const { heldBytes, movedBytes, stallMs = DEFAULT_STALL_MS } = transfer;
       if (movedBytes - progress.movedBytes >= heldBytes * PROGRESS_FRACTION) {
         progress.movedBytes = movedBytes;
         progress.checks = 0;
-      } else if (++progress.checks >= STALLED_CHECKS) stalled.push({ transfer, heldBytes });
+      } else if (++progress.checks * CHECK_INTERVAL_MS >= stallMs) stalled.push({ transfer, heldBytes });
     }
     let freedBytes = 0;
     let aborted = 0;

@@ -29,7 +29,7 @@ export type Shrinker = (bytes: number) => void;
 
 /** Identifies a client to an operator. */
 export interface MemoryClient {
-  /** `grpc`, `kafka`, `http` or `postgres`. */
+  /** `grpc`, `kafka`, `http` or `postgres`, or `local` for a stream within the process on the client's behalf. */
   readonly protocol: string;
   readonly address: string;
   readonly principal: string;
@@ -54,5 +54,7 @@ export interface Transfer {
   readonly heldBytes: number;
   /** The total number of bytes that the peer has sent or read. */
   readonly movedBytes: number;
+  /** The time without progress after which it counts as stalled. Default: 3,000. */
+  readonly stallMs?: number;
   abort(): void;
 }

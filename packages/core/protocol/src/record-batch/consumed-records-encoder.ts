@@ -91,6 +91,12 @@ export class ConsumedRecordsEncoder {
     this.#settle();
   }
 
+  /** The size of the decompressed batch that is being read, or 0. */
+  get decompressedBytes(): number {
+    const content = this.#reader?.content;
+    return content === undefined || content === this.#source.batches ? 0 : content.length;
+  }
+
   /** Whether all records have been returned. */
   get isDone(): boolean {
     return !this.#isPending && this.#pendingError === undefined;

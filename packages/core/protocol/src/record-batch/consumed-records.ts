@@ -32,6 +32,8 @@ export interface ConsumedRecordsOptions {
   readonly checkCrcs: boolean;
   /** Larger records are replaced by placeholders. Default: no limit, and no placeholders. */
   readonly maxRecordBytes?: number | undefined;
+  /** Receives the decompressed size of each compressed batch, which stays in memory until the next batch. */
+  readonly onDecompressed?: ((bytes: number) => void) | undefined;
 }
 
 /** Records for one message. */
@@ -48,7 +50,7 @@ export interface ConsumedChunk {
 export function* consumedRecords(
   { topic, partition, from, until }: WantedRecords,
   batches: Buffer,
-  { checkCrcs, maxRecordBytes = Infinity }: ConsumedRecordsOptions,
+  { checkCrcs, maxRecordBytes = Infinity, onDecompressed }: ConsumedRecordsOptions,
 ): Generator<ConsumedChunk, void, undefined> {
   let records: v1.ConsumedRecord[] = [];
   let bytes = 0;
@@ -65,6 +67,7 @@ export function* consumedRecords(
       if (reader.offset >= from && reader.offset < until) records.push({ ...reader, topic, partition });
       continue;
     }
+    if (reader.content !== batches) onDecompressed?.(reader.content.length);
     while (reader.remaining > 0) {
       const record = reader.read();
       if (record.offset < from || record.offset >= until) continue;

@@ -8,6 +8,8 @@
  *                                            would wait behind the data), check whether a caller is still connected
  *                                            without ending the call, or distinguish a half-close from an abort
  *   call.stream.session                      identifies a call's connection, so that its caller is created only once
+ *   handleDataFrame, handleEndEvent,         requests are read by request-reader.ts, which reserves their memory first
+ *   incomingEncoding, cancelled
  *   metadata.internalRepr                    lists a call's headers without copying them into an object first
  *   http2Server.listen                       binds to `::`, which fails on a machine without IPv6
  *   tcpConnect                               has no timeout: a dead host would block a channel for the two minutes that
@@ -19,7 +21,13 @@
 import { InvariantError } from '@barnabas/common';
 import { hostToListenOn } from '@barnabas/common/hosts';
 import { callerDisconnected } from '../call-errors.js';
-import type { Metadata, MetadataValue, Server, ServerCredentials } from '@grpc/grpc-js';
+import type {
+  Metadata,
+  MetadataValue,
+  Server,
+  ServerCredentials,
+  ServerInterceptingCallInterface,
+} from '@grpc/grpc-js';
 import { Http2SubchannelConnector } from '@grpc/grpc-js/build/src/transport.js';
 import type { Http2Server, Http2Session, ServerHttp2Session, ServerHttp2Stream, ServerOptions } from 'node:http2';
 import { constants } from 'node:http2';
@@ -36,6 +44,20 @@ interface ServerInternals {
   /** The last two options are newer than the type definitions. */
   commonServerOptions: ServerOptions & { streamResetBurst?: number; streamResetRate?: number };
   createHttp2Server(credentials: ServerCredentials): Http2Server;
+}
+
+/** The call that grpc-js passes to the first server interceptor. */
+export interface BaseCall extends ServerInterceptingCallInterface {
+  readonly stream: ServerHttp2Stream;
+  readonly incomingEncoding: string;
+  readonly cancelled: boolean;
+  handleDataFrame(chunk: Buffer): void;
+  handleEndEvent(): void;
+}
+
+/** Returns the call that the last server interceptor has created for a handler's call. */
+export function interceptedCallOf(call: object): unknown {
+  return (call as { readonly call: unknown }).call;
 }
 
 /** A server's open connections. */

@@ -96,6 +96,12 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   /** Called when a message arrives, before it is delivered or discarded. */
   protected onArrival(_isHeartbeat: boolean): void {}
 
+  /** Called when the listener has finished with its messages: it has returned without pausing, or has resumed. */
+  protected onConsumed(): void {}
+
+  /** Called when a message has left `bufferedBytes`. */
+  protected onSent(): void {}
+
   /** The other end has stopped sending heartbeats. `finish` follows. */
   protected abstract onPeerSilent(error: BarnabasError): void;
   /** Sends the status or half-closes, after any pending writes. */
@@ -179,6 +185,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
 
   resume(): void {
     this.#paused = false;
+    this.onConsumed();
     if (this.handled && !this.#yielding) this.#flow();
   }
 
@@ -202,6 +209,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     this.heartbeats?.received();
     this.onArrival(isDiscarded);
     if (!isDiscarded) this.receive(message);
+    if (!this.#paused) this.onConsumed();
     if (timeSlice.isOver) this.#yield();
   }
 
@@ -217,6 +225,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
 
   #onWritten(size: number): void {
     this.#buffered -= size;
+    this.onSent();
     if (!this.#rejected || this.#buffered > this.limits.writeHighWaterBytes / 2) return;
     this.#rejected = false;
     this.receiveDrain();

@@ -11,7 +11,7 @@ import { Metadata } from '@grpc/grpc-js';
 import type { ServerDuplexStream, ServerWritableStream } from '@grpc/grpc-js';
 import { abortedByServer, callerDisconnected, deadlineExceeded } from '../call-errors.js';
 import type { Cancellation } from '../call-context.js';
-import { decodeRequest, encodeMessage } from '../codec.js';
+import { encodeMessage } from '../codec.js';
 import type { Route } from '../dispatch.js';
 import { maxResponseBytes } from '../limits.js';
 import type { Limits } from '../limits.js';
@@ -26,11 +26,18 @@ import {
 } from './heartbeats.js';
 import type { HeartbeatPlan } from './heartbeats.js';
 import { isHalfClosed, pingPeer, resetStream } from './grpc-internals.js';
+import type { MeteredCall } from './metered-call.js';
 
 type ServerCall = ServerDuplexStream<Buffer, Buffer> | ServerWritableStream<Buffer, Buffer>;
 
+/** The objects that a queued message keeps alive. */
+const MESSAGE_OVERHEAD_BYTES = 384;
+/** A client with this many unsent messages is not keeping up. */
+const BACKLOG_MESSAGES = 32;
+
 export class GrpcServerStream extends GrpcStream {
   #flushed = false;
+  #unsentMessages = 0;
   #failure: BarnabasError | undefined;
   #plan: HeartbeatPlan | undefined;
   #hasSentHeaders = false;
@@ -38,6 +45,7 @@ export class GrpcServerStream extends GrpcStream {
 
   constructor(
     private readonly call: ServerCall,
+    private readonly metered: MeteredCall,
     private readonly route: Route,
     limits: Limits,
     private readonly cancellation: Cancellation,
@@ -47,7 +55,7 @@ export class GrpcServerStream extends GrpcStream {
         readable: route.kind === 'bidi' ? (call as ServerDuplexStream<Buffer, Buffer>) : undefined,
         writable: call,
         encode: (message) => encodeMessage(route.method.responseType, message, maxResponseBytes(route.name, limits)),
-        decode: (bytes) => decodeRequest(route.method.requestType, bytes, route.name, route.maxElements),
+        decode: (bytes) => metered.decode(bytes),
         hasHeartbeats: hasHeartbeats(route.name),
       },
       limits,
@@ -77,7 +85,24 @@ export class GrpcServerStream extends GrpcStream {
 
   protected override send(bytes: Buffer): boolean {
     this.#sendHeaders();
-    return super.send(bytes);
+    // A small message is a view of a pooled buffer, all of which it would keep alive.
+    const isPinning = ++this.#unsentMessages > BACKLOG_MESSAGES && bytes.buffer.byteLength > 2 * bytes.length;
+    const hasCapacity = super.send(isPinning ? Buffer.from(new Uint8Array(bytes).buffer) : bytes);
+    this.#chargeUnsent();
+    return hasCapacity;
+  }
+
+  protected override onSent(): void {
+    this.#unsentMessages -= 1;
+    this.#chargeUnsent();
+  }
+
+  #chargeUnsent(): void {
+    this.metered.responses.setUnsent(this.bufferedBytes + this.#unsentMessages * MESSAGE_OVERHEAD_BYTES);
+  }
+
+  protected override onConsumed(): void {
+    if (this.route.kind === 'bidi') this.metered.releaseRequest();
   }
 
   #sendHeaders(): void {

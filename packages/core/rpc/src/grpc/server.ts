@@ -1,14 +1,16 @@
 /** The gRPC server: binding, limits, routing and shutdown. Calls are handled by dispatch.ts. */
-import { silentLogger } from '@barnabas/common';
+import { MemoryBudget, present, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
+import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type {
   ConnectionInjector,
   Metadata,
   sendUnaryData,
   ServerDuplexStream,
+  ServerInterceptingCall,
   ServerUnaryCall,
   ServerWritableStream,
 } from '@grpc/grpc-js';
@@ -17,7 +19,7 @@ import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import { ListenerAdmission } from '../admission.js';
 import type { CallAdmission, ListenerIdentity } from '../admission.js';
 import { callContext, Cancellation } from '../call-context.js';
-import { asBytes, decodeRequest, encodeMessage } from '../codec.js';
+import { asBytes, encodeMessage } from '../codec.js';
 import { routesOf } from '../dispatch.js';
 import type { DispatchOptions, Route } from '../dispatch.js';
 import { Health } from '../health.js';
@@ -25,16 +27,18 @@ import { serverLimits } from '../limits.js';
 import type { ConnectionAge, ServerLimits } from '../limits.js';
 import { reflectionServices } from '../reflection.js';
 import type { ServiceRegistration } from '../role.js';
-import type { CallContext, FaultListener, RunningServer, ServerInterceptor } from '../types.js';
+import type { CallContext, FaultListener, RunningServer, ServerInterceptor, StreamMemory } from '../types.js';
 import { RenewableServerCredentials } from '../tls/credentials.js';
 import type { ListenerTls } from '../tls/credentials.js';
 import { toWireStatus } from '../wire-status.js';
 import { gateConnections } from './connection-gate.js';
 import type { ConnectionGate } from './connection-gate.js';
-import { connectionOf, metadataEntries, peerFacts, tuneServer } from './grpc-internals.js';
+import { connectionOf, interceptedCallOf, metadataEntries, peerFacts, tuneServer } from './grpc-internals.js';
+import { MeteredCall } from './metered-call.js';
+import { MeteredConnection } from './metered-connection.js';
 import { rejectKafkaClients } from './reject-kafka-clients.js';
 import './disable-grpc-logging.js';
-import type { Sessions } from './grpc-internals.js';
+import type { BaseCall, Sessions } from './grpc-internals.js';
 import { GrpcServerStream, terminationError } from './server-stream.js';
 
 /** TLS settings of a server, as PEM contents. */
@@ -62,6 +66,8 @@ export interface ServeOptions {
   /** Run in order for every call except health checks. */
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
   readonly limits?: Partial<ServerLimits> | undefined;
+  /** The budget on which connections, requests and responses draw. Default: no limit. */
+  readonly memory?: MemoryBudget | undefined;
   readonly logger?: Logger | undefined;
   /** Receives the faults of services that have no fault listener of their own. */
   readonly onFault?: FaultListener | undefined;
@@ -71,8 +77,18 @@ export interface ServeOptions {
 export async function serve(options: ServeOptions): Promise<RunningServer> {
   const limits = serverLimits(options.limits);
   const logger = options.logger ?? silentLogger;
+  const budget = options.memory ?? new MemoryBudget(Number.MAX_SAFE_INTEGER, systemTimers);
+  const connections = new WeakMap<Http2Session, MeteredConnection>();
+  const routesByPath = new Map<string, Route>();
+  const meter = (path: string, call: BaseCall): unknown => {
+    const { session } = call.stream;
+    const connection = session && connections.get(session);
+    // grpc-js starts no handler for a stream that has already been destroyed.
+    if (connection === undefined) return call;
+    return new MeteredCall(call, present(routesByPath.get(path), 'the route of a served path'), connection, limits);
+  };
   const server = new Server({
-    'grpc.max_receive_message_length': limits.maxMessageBytes,
+    interceptors: [({ path }, call) => meter(path, call as BaseCall) as ServerInterceptingCall],
     'grpc.max_send_message_length': -1,
     // A client that vanishes silently is detected within 40 s, and its streams end.
     'grpc.keepalive_time_ms': 20_000,
@@ -87,6 +103,9 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   const guard = new ConnectionGuard(logger);
   const sessions = tuneServer(server, limits, connectionAge, (http2Server) => {
     guard.protect(http2Server);
+    http2Server.on('session', (session) =>
+      connections.set(session, new MeteredConnection(session, budget, limits.streamWindowBytes)),
+    );
     rejectKafkaClients(http2Server, logger, serveTls);
     const isGated = acceptsPlaintext && 'setSecureContext' in http2Server;
     if (connectionGate !== undefined && !isGated) gateConnections(http2Server, connectionGate, guard);
@@ -102,7 +121,10 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
     ...routesOf([...options.services, ...reflectionServices([...names, health.service.definition.fullName])], guarded),
   ];
   const admission = new ListenerAdmission(options.identity ?? { name: '' }, systemTimers);
-  for (const route of routes) register(server, route, { limits, admission });
+  for (const route of routes) {
+    routesByPath.set(`/${route.name}`, route);
+    register(server, route, { limits, admission });
+  }
 
   const port = await bind(server, options.listen, serverCredentials(acceptsPlaintext ? undefined : tls));
   return {
@@ -187,18 +209,26 @@ function unaryHandler(route: Route, { limits, admission }: RouteParts) {
     call.once('cancelled', () => {
       if (!responded) cancellation.abort(terminationError(call));
     });
-    const request = () => decodeRequest(route.method.requestType, call.request, route.name, route.maxElements);
+    const metered = interceptedCallOf(call) as MeteredCall;
     const admitted = admissionOf(call, admission);
+    const context = contextOf(call, route, cancellation, admitted, undefined);
+    const request = () => {
+      metered.identify(context);
+      return metered.decode(call.request);
+    };
+    metered.isHandling = true;
     route
-      .unary(request, contextOf(call, route, cancellation, admitted), route.isOpen ? undefined : admitted)
+      .unary(request, context, route.isOpen ? undefined : admitted)
       .then((response) => encodeMessage(route.method.responseType, response, limits.maxMessageBytes))
       .then(
         (bytes) => {
           responded = true;
+          metered.onHandled();
           respond(null, bytes);
         },
         (error: unknown) => {
           responded = true;
+          metered.onHandled();
           respond(toWireStatus(route.classify(error)));
         },
       );
@@ -208,11 +238,8 @@ function unaryHandler(route: Route, { limits, admission }: RouteParts) {
 function streamHandler(route: Route, { limits, admission }: RouteParts) {
   return (call: ServerDuplexStream<Buffer, Buffer> | ServerWritableStream<Buffer, Buffer>): void => {
     const cancellation = new Cancellation();
-    const stream = new GrpcServerStream(call, route, limits, cancellation);
-    const request = () => {
-      if (!('request' in call)) return undefined;
-      return decodeRequest(route.method.requestType, call.request, route.name, route.maxElements);
-    };
+    const metered = interceptedCallOf(call) as MeteredCall;
+    const stream = new GrpcServerStream(call, metered, route, limits, cancellation);
     try {
       stream.open();
     } catch (error) {
@@ -220,7 +247,12 @@ function streamHandler(route: Route, { limits, admission }: RouteParts) {
       return;
     }
     const admitted = admissionOf(call, admission);
-    route.stream(stream, request, contextOf(call, route, cancellation, admitted), route.isOpen ? undefined : admitted);
+    const context = contextOf(call, route, cancellation, admitted, metered.responses);
+    const request = () => {
+      metered.identify(context);
+      return 'request' in call ? metered.decode(call.request) : undefined;
+    };
+    route.stream(stream, request, context, route.isOpen ? undefined : admitted);
   };
 }
 
@@ -234,7 +266,13 @@ function admissionOf(call: ServerCall, admission: ListenerAdmission): CallAdmiss
   return admission.call(connectionOf(call), () => peerFacts(call, call.getPeer()));
 }
 
-function contextOf(call: ServerCall, route: Route, cancellation: Cancellation, admission: CallAdmission): CallContext {
+function contextOf(
+  call: ServerCall,
+  route: Route,
+  cancellation: Cancellation,
+  admission: CallAdmission,
+  memory: StreamMemory | undefined,
+): CallContext {
   const deadline = Number(call.getDeadline());
   return callContext(
     {
@@ -242,6 +280,7 @@ function contextOf(call: ServerCall, route: Route, cancellation: Cancellation, a
       peer: peerOf(call),
       timeoutMs: Number.isFinite(deadline) ? Math.max(0, deadline - Date.now()) : undefined,
       callers: admission.callers,
+      memory,
       headers: () => firstValues(call.metadata),
     },
     cancellation,

@@ -6,10 +6,10 @@
  * Messages are passed by reference, so neither side may modify one after sending it (types.ts, RPC4).
  */
 import { assert, silentLogger } from '@barnabas/common';
-import type { Logger, Timers } from '@barnabas/common';
+import type { Logger, MemoryBudget, Timers } from '@barnabas/common';
 import { systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
-import { cancelledByCaller, deadlineExceeded, unimplementedMethod, tooLarge } from '../call-errors.js';
+import { cancelledByCaller, deadlineExceeded, memoryExhausted, unimplementedMethod, tooLarge } from '../call-errors.js';
 import { ANONYMOUS_PRINCIPAL, ConnectionCallers } from '../caller.js';
 import { callContext, Cancellation } from '../call-context.js';
 import type { CallFacts } from '../call-context.js';
@@ -17,17 +17,21 @@ import { routesOf } from '../dispatch.js';
 import type { Route } from '../dispatch.js';
 import { callLimits, maxResponseBytes } from '../limits.js';
 import type { Limits } from '../limits.js';
+import { isWriteStream } from '../memory/method-classes.js';
+import { ResponseMemory } from '../memory/response-memory.js';
 import type { OutgoingCall } from '../outgoing-call.js';
 import type { ServiceRegistration } from '../role.js';
 import type { StreamEnd } from '../stream-base.js';
 import { LOCAL_PEER } from '../types.js';
-import type { FaultListener, ServerInterceptor } from '../types.js';
+import type { FaultListener, ServerInterceptor, StreamMemory } from '../types.js';
 import { DeliveryQueue, estimateBytes } from './delivery-queue.js';
 import { localPair } from './local-stream.js';
 
 export interface LocalServeOptions {
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
   readonly limits?: Partial<Limits> | undefined;
+  /** Charged for the responses of streams. Requests have been charged at the port on which they arrived. */
+  readonly memory?: MemoryBudget | undefined;
   readonly logger?: Logger | undefined;
   /** Receives the faults of services that have no fault listener of their own. */
   readonly onFault?: FaultListener | undefined;
@@ -68,6 +72,7 @@ export class LocalEndpoint {
   readonly #limits: Limits;
   readonly #callers: ConnectionCallers;
   readonly #givesMessages: boolean;
+  readonly #budget: MemoryBudget | undefined;
   readonly #running = new Set<(error: BarnabasError) => void>();
 
   constructor(
@@ -79,6 +84,7 @@ export class LocalEndpoint {
     this.#limits = callLimits(options.limits);
     this.#callers = options.isForClients === true ? clientCallers : localCallers;
     this.#givesMessages = options.givesMessages === true;
+    this.#budget = options.memory;
     const routes = routesOf(services, {
       interceptors: options.interceptors ?? [],
       logger: options.logger ?? silentLogger,
@@ -123,10 +129,27 @@ export class LocalEndpoint {
     });
     const classify = { client: call.classify, server: route.classify };
     const limits = { ...this.#limits, maxMessageBytes: maxResponseBytes(call.name, this.#limits) };
-    const pair = localPair(this.deliveryQueue, limits, classify, cancellation, () => release());
-    this.deliveryQueue.post(() =>
-      route.stream(pair.server, () => request, contextOf(call, cancellation, this.#callers, this.#givesMessages)),
-    );
+    const pair = localPair(this.deliveryQueue, limits, classify, cancellation, () => {
+      release();
+      memory?.close();
+      account?.close();
+    });
+    const budget = route.isInternal || isWriteStream(route.name) ? undefined : this.#budget;
+    const account = budget?.account({ protocol: LOCAL_PEER, address: LOCAL_PEER, principal: '', clientId: '' });
+    const priority = this.#callers === clientCallers ? 'client' : 'inner';
+    const memory =
+      budget &&
+      account &&
+      new ResponseMemory(budget, account, priority, { abort: () => pair.abort(memoryExhausted()) });
+    pair.client.memory = memory;
+    const context = contextOf(call, cancellation, this.#callers, this.#givesMessages, memory);
+    const admitted = (): unknown => {
+      if (account === undefined) return request;
+      const { address, principal, clientId } = context.caller;
+      account.client = { protocol: LOCAL_PEER, address, principal, clientId };
+      return request;
+    };
+    this.deliveryQueue.post(() => route.stream(pair.server, admitted, context));
     return pair.client;
   }
 
@@ -168,12 +191,19 @@ function roleStopped(): BarnabasError {
 const localCallers = new ConnectionCallers(ANONYMOUS_PRINCIPAL, '', LOCAL_PEER, 'everything');
 const clientCallers = new ConnectionCallers(ANONYMOUS_PRINCIPAL, '', LOCAL_PEER, 'clients');
 
-function contextOf(call: OutgoingCall, cancellation: Cancellation, callers: ConnectionCallers, givesMessages: boolean) {
+function contextOf(
+  call: OutgoingCall,
+  cancellation: Cancellation,
+  callers: ConnectionCallers,
+  givesMessages: boolean,
+  memory?: StreamMemory,
+) {
   const facts: CallFacts = {
     method: call.name,
     peer: LOCAL_PEER,
     timeoutMs: call.timeoutMs,
     givesMessages,
+    memory,
     callers: () => callers,
     headers: () => new Map(Object.entries(call.headers).map(([name, value]) => [name.toLowerCase(), value])),
   };

@@ -16,6 +16,7 @@ import {
   tooLarge,
 } from '../call-errors.js';
 import type { Limits } from '../limits.js';
+import type { ResponseMemory } from '../memory/response-memory.js';
 import { StreamEnd } from '../stream-base.js';
 import type { Classify } from '../stream-base.js';
 import { estimateBytes } from './delivery-queue.js';
@@ -30,6 +31,8 @@ interface Envelope {
 type Closing = { readonly kind: 'half' } | { readonly kind: 'whole'; readonly error: BarnabasError | undefined };
 
 abstract class LocalEnd extends StreamEnd<unknown, unknown> {
+  /** Charged for this end's inbox. */
+  memory: ResponseMemory | undefined;
   #inbox: Envelope[] = [];
   #inboxBytes = 0;
   #closing: Closing | undefined;
@@ -117,6 +120,7 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
       this.abortBoth(sendBufferOverflow(this.#inboxBytes, this.limits.maxBufferedBytes));
       return true;
     }
+    if (this.#paused) this.memory?.setUnsent(this.#inboxBytes);
     this.#isDrainPending ||= this.#inboxBytes >= this.limits.writeHighWaterBytes;
     return !this.#isDrainPending;
   }
@@ -147,6 +151,7 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
     }
     if (this.#isInboxClosed) return;
     if (delivered < envelopes.length) this.#inbox = [...envelopes.slice(delivered), ...this.#inbox];
+    this.memory?.setUnsent(this.#inboxBytes);
     this.#emitDrain();
     if (this.#paused) return;
     if (this.#inbox.length > 0) this.#scheduleDrain();
@@ -273,7 +278,7 @@ class LocalServerEnd extends LocalEnd {
 }
 
 export interface LocalPair {
-  readonly client: StreamEnd<unknown, unknown>;
+  readonly client: StreamEnd<unknown, unknown> & { memory: ResponseMemory | undefined };
   readonly server: StreamEnd<unknown, unknown>;
   /** Closes both ends immediately, because the deadline has passed or the serving role has stopped. */
   abort(error: BarnabasError): void;

@@ -141,7 +141,8 @@ export class PartitionReader implements Subscriber {
 
   onClosed(error: BarnabasError | undefined): void {
     if (this.#stream?.isShared === true) this.#moveToDedicated();
-    else this.#end(error ?? gone());
+    // The memory budget ends streams with this error, which Kafka's consumers treat as fatal in a fetch response.
+    else this.#end(error === undefined || error.errorName === 'THROTTLING_QUOTA_EXCEEDED' ? gone() : error);
     this.#ports.onChange();
   }
 

@@ -7,9 +7,10 @@
  * The session neither decodes batches nor chooses offsets. An error that it cannot recover from (an offset out of
  * range, a truncated log, a recreated topic, a missing permission) ends the subscription.
  */
-import type { Caller } from '@barnabas/rpc';
+import type { Caller, StreamMemory } from '@barnabas/rpc';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
 import { backoffMs } from '../cluster/backoff.js';
 import type { ClusterRouter, LeaderEndpoint } from '../cluster/cluster-router.js';
 import { isUnreachable } from '../cluster/node-pool.js';
@@ -23,6 +24,8 @@ export interface FetchSessionOptions extends FetchLimits {
   readonly windowBytes: number;
   /** The caller on whose behalf a node reads. */
   readonly onBehalfOf?: Caller | undefined;
+  /** On a node: charged for unreleased data. Data that does not fit is discarded, and fetched again when it does. */
+  readonly memory?: StreamMemory | undefined;
 }
 
 /** A partition being read. */
@@ -36,6 +39,9 @@ export interface FetchSubscription {
   /** Stops delivery. Data already delivered must still be released. */
   close(): void;
 }
+
+/** The objects that accompany delivered data. */
+const DATA_OVERHEAD_BYTES = 768;
 
 interface Attached {
   readonly stream: LeaderFetchStream;
@@ -51,6 +57,8 @@ export class FetchSession {
   readonly #stopListening: () => void;
   #isPassDue = false;
   #isClosed = false;
+  #credit: 'withheld' | 'waiting' | 'granted';
+  #isWaitingForMemory = false;
   #hasWarnedUnfiltered = false;
   #wakeTimer: Timer | undefined;
   #wakeAtMs = Number.POSITIVE_INFINITY;
@@ -58,6 +66,7 @@ export class FetchSession {
   constructor(router: ClusterRouter, options: FetchSessionOptions) {
     this.#router = router;
     this.#options = options;
+    this.#credit = options.memory === undefined ? 'granted' : 'withheld';
     this.#window = new CreditWindow(options.windowBytes);
     this.#stopListening = router.onChange(() => this.#requestPass());
   }
@@ -105,7 +114,7 @@ export class FetchSession {
     this.#isPassDue = true;
     queueMicrotask(() => {
       this.#isPassDue = false;
-      if (!this.#isClosed) this.#pass();
+      if (!this.#isClosed && !this.#isWaitingForMemory) this.#pass();
     });
   }
 
@@ -162,8 +171,12 @@ export class FetchSession {
     const rack = replica === undefined ? preferredReplica.recheckWithLeader(nowMs) : preferredReplica.rack;
     this.#wakeAt(preferredReplica.recheckAtMs);
     fetcher.attach(stream, endpoint, rack, {
+      admit: (response) => this.#admit(fetcher, response),
       received: (bytes) => this.#window.received(stream, bytes),
-      release: (bytes) => this.#window.release(stream, bytes),
+      release: (bytes) => {
+        if (bytes > 0) this.#options.memory?.release(bytes + DATA_OVERHEAD_BYTES);
+        this.#window.release(stream, bytes);
+      },
       topUp: () => this.#window.distribute(),
       onEnd: (error) => {
         if (replica === undefined) this.#onEnd(fetcher, endpoint, error);
@@ -175,6 +188,43 @@ export class FetchSession {
         this.#requestPass();
       },
     });
+  }
+
+  /**
+   * A subscription's first response needs no credit, and shows whether there is a backlog. Memory for a backlog is
+   * reserved first, so that a crowd of new readers does not fetch data only to discard it.
+   */
+  #startCredit(memory: StreamMemory, { nextOffset, lastStableOffset }: v1.FetchResponse): void {
+    const grant = (): void => {
+      this.#credit = 'granted';
+      for (const { stream } of this.#streams.values()) this.#window.add(stream);
+    };
+    this.#credit = 'waiting';
+    if (nextOffset < lastStableOffset) memory.whenAvailable(this.#options.maxBytes, grant);
+    else grant();
+  }
+
+  /** Credit cannot be revoked, so a session that is denied memory closes its streams until it gets some. */
+  #admit(fetcher: PartitionFetcher, response: v1.FetchResponse): boolean {
+    const { memory } = this.#options;
+    if (memory === undefined) return true;
+    if (this.#credit === 'withheld') this.#startCredit(memory, response);
+    const bytes = response.batches.length;
+    if (bytes === 0 || memory.tryHold(bytes + DATA_OVERHEAD_BYTES)) return true;
+    this.#isWaitingForMemory = true;
+    for (const address of [...this.#streams.keys()]) this.#dropStream(address);
+    const fetchers = [...this.#fetchers];
+    for (const each of fetchers) each.detach();
+    // Resume with the denied partition, so that the first one does not always take the memory.
+    for (const earlier of fetchers.slice(0, fetchers.indexOf(fetcher))) {
+      this.#fetchers.delete(earlier);
+      this.#fetchers.add(earlier);
+    }
+    memory.whenAvailable(bytes + DATA_OVERHEAD_BYTES, () => {
+      this.#isWaitingForMemory = false;
+      this.#requestPass();
+    });
+    return false;
   }
 
   #warnUnfiltered({ address }: LeaderEndpoint): void {
@@ -205,7 +255,9 @@ export class FetchSession {
     });
     const attached = { stream, endpoint };
     this.#streams.set(address, attached);
-    this.#window.add(stream);
+    if (this.#credit === 'granted') this.#window.add(stream);
+    // This still announces that responses may be bundled.
+    else stream.grant(0);
     return attached;
   }
 

@@ -84,6 +84,8 @@ export interface FetchPosition {
 
 /** The session's callbacks for an attachment. */
 export interface AttachmentPorts {
+  /** If it returns false, the data is discarded and the fetcher has been detached. */
+  admit?(response: v1.FetchResponse): boolean;
   received(bytes: number): void;
   release(bytes: number): void;
   topUp(): void;
@@ -228,6 +230,7 @@ export class PartitionFetcher {
 
   #deliver(response: v1.FetchResponse, ports: AttachmentPorts): void {
     const { batches } = response;
+    if (ports.admit?.(response) === false) return;
     this.#failures = 0;
     if (batches.length > 0) {
       this.#reports.reset();

@@ -7,6 +7,8 @@
  */
 import { ConsumedRecordsEncoder, sizeOfUnsigned, v1, writeUnsigned } from '@barnabas/protocol';
 import type { FetchedData } from '@barnabas/client/internals';
+import type { StreamMemory } from '@barnabas/rpc';
+import { DecompressedBytes } from '../log/fetch/decompressed-bytes.js';
 import type { FetchedRecords, IdentifiedPartition, RecordChunk, TakeLimits } from './core/index.js';
 import { EncodedResponse } from './wire.js';
 
@@ -48,6 +50,7 @@ export class FetchedBatches implements FetchedRecords {
   readonly #data: FetchedData;
   readonly #encoder: ConsumedRecordsEncoder;
   readonly #endOffset: number;
+  readonly #decompressed: DecompressedBytes;
 
   /** `endOffset` is the end of the readable range. */
   constructor(
@@ -56,6 +59,7 @@ export class FetchedBatches implements FetchedRecords {
     from: number,
     endOffset: number,
     maxRecordBytes?: number,
+    memory?: StreamMemory,
   ) {
     this.#encodedHeader = encodedHeader;
     this.#data = data;
@@ -66,6 +70,8 @@ export class FetchedBatches implements FetchedRecords {
       nextOffset: data.nextOffset,
       maxRecordBytes,
     });
+    this.#decompressed = new DecompressedBytes(memory);
+    this.#decompressed.set(this.#encoder.decompressedBytes);
   }
 
   get isDone(): boolean {
@@ -77,6 +83,7 @@ export class FetchedBatches implements FetchedRecords {
     const headBytes = PREFIX_BYTES + head.length;
     const frame = { tag: RECORDS_TAG, headBytes, tailBytes: partitionFields.length + TAIL_BYTES };
     const { buffer, end, records, bytes, nextOffset, leaderEpoch } = this.#encoder.next(frame, limits);
+    this.#decompressed.set(this.#encoder.decompressedBytes);
     const positionBytes = partitionFields.length + 1 + sizeOfUnsigned(nextOffset) + 1 + sizeOfUnsigned(leaderEpoch);
     let at = writeField(buffer, end, POSITION_TAG, positionBytes);
     at += partitionFields.copy(buffer, at);
@@ -94,6 +101,7 @@ export class FetchedBatches implements FetchedRecords {
 
   /** Returns the credit for these bytes, so that more can be fetched. */
   release(): void {
+    this.#decompressed.set(0);
     this.#data.release();
   }
 }

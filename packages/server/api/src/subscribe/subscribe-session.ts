@@ -81,7 +81,7 @@ interface Running {
 
 export class SubscribeSession {
   readonly #stream: Stream;
-  readonly #context: Pick<CallContext, 'peer' | 'method'> & Partial<Pick<CallContext, 'caller'>>;
+  readonly #context: Pick<CallContext, 'peer' | 'method'> & Partial<Pick<CallContext, 'caller' | 'memory'>>;
   readonly #parts: SubscribeParts;
   readonly #onOver: () => void;
   readonly #fetching = new Map<number, FetchSubscription>();
@@ -105,7 +105,7 @@ export class SubscribeSession {
 
   constructor(
     stream: Stream,
-    context: Pick<CallContext, 'peer' | 'method'> & Partial<Pick<CallContext, 'caller'>>,
+    context: Pick<CallContext, 'peer' | 'method'> & Partial<Pick<CallContext, 'caller' | 'memory'>>,
     parts: SubscribeParts,
     onOver: () => void,
   ) {
@@ -169,6 +169,7 @@ export class SubscribeSession {
       rack: rackId,
       filter: start.filter,
       onBehalfOf: this.#context.caller,
+      memory: this.#context.memory,
     });
     const clientHost = peerHost(this.#context.peer);
     const canPing = this.#stream.ping !== undefined;
@@ -316,7 +317,14 @@ export class SubscribeSession {
             return;
           }
           const endOffset = isCommitted ? data.lastStableOffset : data.highWatermark;
-          const records = new FetchedBatches(encodedHeader, data, from, endOffset, start.maxRecordBytes);
+          const records = new FetchedBatches(
+            encodedHeader,
+            data,
+            from,
+            endOffset,
+            start.maxRecordBytes,
+            this.#context.memory,
+          );
           from = data.nextOffset;
           this.#input(() => subscription.fetched(generation, records));
         },

@@ -33,6 +33,7 @@ import { timeToTry } from '../deadline.js';
 import { UnreportedPositions } from './consume-positions.js';
 import { checkConsume, findExtents } from './consume-start.js';
 import type { Extent } from './consume-start.js';
+import { DecompressedBytes } from './decompressed-bytes.js';
 import { FilteredReads } from './filtered-reads.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
 
@@ -97,6 +98,7 @@ export class ConsumeStream {
   readonly #outgoing: TurnBuffer<v1.ConsumedRecord[]>;
   /** Positions that may be reported only after those records (CST3). */
   readonly #laterPositions = new Map<Reading, number>();
+  readonly #decompressed: DecompressedBytes;
   #topicId = '';
   #left: number;
   #isBlocked = false;
@@ -121,7 +123,7 @@ export class ConsumeStream {
     request: v1.ConsumeRequest,
     stream: ResponseStream<v1.ConsumeResponse>,
     log: LogReads,
-    context: Pick<CallContext, 'timeoutMs'> & Partial<Pick<CallContext, 'caller'>>,
+    context: Pick<CallContext, 'timeoutMs'> & Partial<Pick<CallContext, 'caller' | 'memory'>>,
     onClose: () => void,
   ) {
     this.#request = request;
@@ -133,7 +135,13 @@ export class ConsumeStream {
     this.#from = (request.positions?.defaultStart ?? request.start)?.position;
     this.#resumed = new Map(request.positions?.partitions.map(({ partition, offset }) => [partition, offset]));
     this.#outgoing = new TurnBuffer(log.timers, (chunks) => this.#guarded(() => this.#sendRecords(chunks)));
-    this.#reads = new FilteredReads(log, (message, release) => this.#receive(message, release), context.caller);
+    this.#reads = new FilteredReads(
+      log,
+      (message, release) => this.#receive(message, release),
+      context.caller,
+      context.memory,
+    );
+    this.#decompressed = new DecompressedBytes(context.memory);
     stream.handle({
       onMessage() {},
       onDrain: () =>
@@ -459,6 +467,7 @@ export class ConsumeStream {
     return consumedRecords(wanted, batches, {
       checkCrcs: this.#log.isRouted,
       maxRecordBytes: this.#request.maxRecordBytes || undefined,
+      onDecompressed: this.#decompressed.set,
     });
   }
 
@@ -500,6 +509,7 @@ export class ConsumeStream {
   #endMessage({ reading, batches, nextOffset, release }: Fetched): void {
     this.#fetched.shift();
     this.#chunks = undefined;
+    this.#decompressed.set(0);
     this.#reach(reading, Math.min(nextOffset, reading.extent?.until ?? Infinity));
     if (!reading.isDone && nextOffset >= (reading.extent?.until ?? Infinity)) this.#endReading(reading);
     release?.();

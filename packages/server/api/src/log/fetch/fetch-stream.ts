@@ -11,7 +11,7 @@
 import { TurnBuffer } from '@barnabas/common';
 import { BarnabasError, errorFromProto, errorToProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import type { Caller, MessageStream } from '@barnabas/rpc';
+import type { Caller, MessageStream, StreamMemory } from '@barnabas/rpc';
 import { FilteredReads } from './filtered-reads.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
 
@@ -35,10 +35,10 @@ export class FetchStream {
   #isHalfClosed = false;
   #isOver = false;
 
-  constructor(stream: Stream, log: LogReads, onClose: () => void, caller?: Caller) {
+  constructor(stream: Stream, log: LogReads, onClose: () => void, caller?: Caller, memory?: StreamMemory) {
     this.#stream = stream;
     this.#log = log;
-    this.#reads = new FilteredReads(log, (message, release) => this.#send(message, release), caller);
+    this.#reads = new FilteredReads(log, (message, release) => this.#send(message, release), caller, memory);
     stream.handle({
       onMessage: (message) => this.#guarded(() => this.#receive(message)),
       onDrain: () => {

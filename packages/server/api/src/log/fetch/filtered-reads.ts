@@ -12,7 +12,7 @@ import { runSliced } from '@barnabas/common';
 import type { Steps, Timer, Timers } from '@barnabas/common';
 import { checkFilter, filterBatchesInSteps } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import type { Caller } from '@barnabas/rpc';
+import type { Caller, StreamMemory } from '@barnabas/rpc';
 import type { LogReads, PartitionRead, PartitionReads, ReadSink } from './port.js';
 
 const TURN_BYTES = 256 * 1024;
@@ -44,11 +44,11 @@ export class FilteredReads implements PartitionReads {
   #nextTurn: Timer | undefined;
   #holdTimer: Timer | undefined;
 
-  constructor(log: LogReads, sink: ReadSink, caller: Caller | undefined) {
+  constructor(log: LogReads, sink: ReadSink, caller: Caller | undefined, memory?: StreamMemory) {
     this.#sink = sink;
     this.#timers = log.timers;
     this.#checkCrcs = log.isRouted;
-    this.#reads = log.open((message, release) => this.#receive(message, release), caller);
+    this.#reads = log.open((message, release) => this.#receive(message, release), caller, memory);
   }
 
   get credit(): number {

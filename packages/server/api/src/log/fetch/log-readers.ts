@@ -21,7 +21,8 @@ export class LogReaders {
   /** `log` throws while the node is not serving. */
   constructor(log: () => LogReads) {
     this.handlers = {
-      fetch: (stream, { caller }) => this.#add((onClose) => new FetchStream(stream, log(), onClose, caller)),
+      fetch: (stream, { caller, memory }) =>
+        this.#add((onClose) => new FetchStream(stream, log(), onClose, caller, memory)),
       consume: (request, stream, context) =>
         this.#add((onClose) => new ConsumeStream(request, stream, log(), context, onClose)),
       listOffsets: async (request, context) => listOffsets(request, log(), context),

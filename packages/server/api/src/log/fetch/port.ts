@@ -4,11 +4,11 @@
  */
 import type { Clock, InvariantError, Timers } from '@barnabas/common';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
-import type { Caller } from '@barnabas/rpc';
+import type { Caller, StreamMemory } from '@barnabas/rpc';
 
 export interface LogReads {
   /** Opens one client's reads, which share one credit. `caller` identifies the client if the node forwards reads. */
-  open(sink: ReadSink, caller?: Caller): PartitionReads;
+  open(sink: ReadSink, caller?: Caller, memory?: StreamMemory): PartitionReads;
   /** Reports each entry's result by index as soon as it is available. Resolves after the last one. */
   findOffsets(lookup: OffsetLookup, onResult: (index: number, result: v1.ListOffsetsResult) => void): Promise<void>;
   /** Throws INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, BROKER_NOT_AVAILABLE. */
@@ -53,8 +53,8 @@ export interface OffsetLookup {
 
 /**
  * Receives a subscription's messages, the last of which has `ended`. Returns false if the client's transport is full,
- * in which case `drained` is called later. Call `release` once the batches are no longer needed. It is absent if credit
- * alone limits the flow.
+ * in which case `drained` is called later. Call `release` once the batches are no longer needed. It is absent if they
+ * are not charged to anything but the credit.
  */
 export type ReadSink = (message: v1.FetchResponse, release?: () => void) => boolean;
 

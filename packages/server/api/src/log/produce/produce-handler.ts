@@ -47,7 +47,7 @@ export interface ProduceHandlerParts {
 
 /** The parts of a call's context that the handler needs, such as the caller. */
 export type WriteContext = Pick<CallContext, 'caller' | 'peer'> &
-  Partial<Pick<CallContext, 'headers' | 'timeoutMs' | 'givesMessages'>> & {
+  Partial<Pick<CallContext, 'headers' | 'timeoutMs' | 'givesMessages' | 'memory'>> & {
     /** An internal topic that this call may write to. Only the node itself sets it. */
     readonly internalTopic?: string;
   };
@@ -115,6 +115,7 @@ export class ProduceHandler {
       share: (pausable) => this.#parts.budget.of(caller).stream(pausable),
       ownsBuffers: ownsBuffers(context),
       traceparent: this.#traceparentOf(context),
+      memory: context.memory,
       onClose: () => {
         this.#streams.delete(session);
         if (this.#streams.size === 0) this.#streamsClosed?.resolve();

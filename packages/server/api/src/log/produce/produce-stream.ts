@@ -11,7 +11,7 @@
  */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
-import type { MessageStream } from '@barnabas/rpc';
+import type { MessageStream, StreamMemory } from '@barnabas/rpc';
 import type { DroppedWrites } from './dropped-writes.js';
 import type { Submission } from './produce-call.js';
 import type { Pausable, StreamShare } from './write-budget.js';
@@ -38,6 +38,7 @@ export interface ProduceStreamParts {
   readonly ownsBuffers: boolean;
   /** The trace context of the call. */
   readonly traceparent?: string | undefined;
+  readonly memory?: StreamMemory | undefined;
   readonly onClose: () => void;
 }
 
@@ -100,7 +101,9 @@ export class ProduceStreamSession {
     const { intake, writer, ownsBuffers, traceparent } = this.#parts;
     const isSilent = request.acks === v1.Acks.NONE;
     this.#unanswered += 1;
+    const release = this.#parts.memory?.keepRequest();
     const done = (response: v1.ProduceResponse): void => {
+      release?.();
       this.#unanswered -= 1;
       if (isSilent) this.#parts.dropped.reportErrors(response);
       else this.#write({ correlationId, response, error: undefined, more: false });

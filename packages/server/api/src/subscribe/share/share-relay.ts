@@ -14,6 +14,10 @@ type Coordinator = MessageStream<v1.ShareConsumeResponse, v1.ShareConsumeRequest
 /** The timeout for finding the coordinator and for it to accept the consumer. */
 const START_MS = 15_000;
 const RETRY_MS = 100;
+/** A paused stream from the coordinator may still receive its flow control window, and the rest of a message. */
+const UPSTREAM_BYTES = 5 * 1024 * 1024;
+/** The default of ShareStart.max_records. */
+const DEFAULT_MAX_RECORDS = 100;
 
 export class ShareRelay {
   #start: v1.ShareConsumeRequest | undefined;
@@ -22,6 +26,9 @@ export class ShareRelay {
   #isEnded = false;
   #hasClientEnded = false;
   #deadlineMs = 0;
+  #maxRecords = 0;
+  /** Charged while the coordinator's stream is paused. */
+  #upstreamBytes = 0;
 
   constructor(
     private readonly client: Client,
@@ -32,16 +39,38 @@ export class ShareRelay {
     client.handle({
       onMessage: (message) => this.#fromClient(message),
       onEnd: () => this.#clientEnded(),
-      onDrain: () => this.#coordinator?.resume(),
-      onClose: () => this.#close(),
+      onDrain: () => {
+        context.memory?.release(this.#upstreamBytes);
+        this.#upstreamBytes = 0;
+        this.#coordinator?.resume();
+      },
+      onClose: () => {
+        if (context.memory?.isAborted === true) this.#leaveCleanly();
+        this.#close();
+      },
     });
   }
 
   /** Called on node shutdown, which must not count against the records that the consumer holds. */
   stop(error: BarnabasError): void {
-    this.#coordinator?.end();
-    this.#coordinator = undefined;
+    this.#leaveCleanly();
     this.#end(error);
+  }
+
+  #leaveCleanly(): void {
+    this.#coordinator?.end();
+    this.#coordinator?.resume();
+    this.#coordinator = undefined;
+  }
+
+  /** Pauses the coordinator's stream, and charges the records that may still arrive on it. */
+  #pauseUpstream(stream: Coordinator, { response }: v1.ShareConsumeResponse): void {
+    stream.pause();
+    if (this.#upstreamBytes > 0) return;
+    const records = response?.$case === 'records' ? Math.max(1, response.records.records.length) : 1;
+    const expectedBytes = (this.client.bufferedBytes / records) * Math.max(0, this.#maxRecords - records);
+    this.#upstreamBytes = Math.min(UPSTREAM_BYTES, Math.ceil(expectedBytes));
+    this.context.memory?.hold(this.#upstreamBytes);
   }
 
   #fromClient(message: v1.ShareConsumeRequest): void {
@@ -57,6 +86,7 @@ export class ShareRelay {
     if (message.request.start.groupId === '')
       throw new BarnabasError('INVALID_GROUP_ID', 'The share group id must not be empty');
     this.#start = message;
+    this.#maxRecords = message.request.start.maxRecords || DEFAULT_MAX_RECORDS;
     this.#deadlineMs = this.#now() + START_MS;
     this.#connect(message, message.request.start.groupId).catch((error: BarnabasError) => this.#end(error));
   }
@@ -76,7 +106,7 @@ export class ShareRelay {
     stream.handle({
       onMessage: (message) => {
         this.#isStarted = true;
-        if (!this.client.write(message)) stream.pause();
+        if (!this.client.write(message)) this.#pauseUpstream(stream, message);
       },
       onDrain: () => this.client.resume(),
       onClose: (error) => this.#coordinatorClosed(stream, endpoint, groupId, error),
