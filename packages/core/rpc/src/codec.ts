@@ -2,10 +2,14 @@
  * Encodes and decodes messages at the process boundary. grpc-js only sees Buffers, so that a malformed message causes a
  * typed error instead of an internal one.
  */
+import { present, runSliced } from '@barnabas/common';
+import type { Steps, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { tooLarge } from './call-errors.js';
 import { MessageWriter } from './message-writer.js';
 import { checkRequestCounts } from './request-counts.js';
+import { requestLayoutOf } from './request-layouts.js';
+import { decodeInSteps } from './sliced-decoder.js';
 import type { MessageType } from './types.js';
 
 /** The identity function that grpc-js gets as its encoder and decoder. */
@@ -43,12 +47,45 @@ export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array, method
     checkRequestCounts(method, bytes, maxElements);
     return type.decode(bytes);
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    throw new BarnabasError('INVALID_REQUEST', `Cannot decode the request of ${method}: ${text}`, {
-      method,
-      bytes: bytes.byteLength,
-    });
+    throw undecodableRequest(error, bytes, method);
   }
+}
+
+/** This many items take about 20 ms to decode. */
+const MAX_ITEMS_AT_ONCE = 50_000;
+
+/** Like `decodeRequest`, but may return a promise for a request with very many items. */
+export function decodeRequestSliced<T>(
+  timers: Pick<Timers, 'slicer'>,
+  type: MessageType<T>,
+  bytes: Uint8Array,
+  method: string,
+  maxElements?: number,
+): T | Promise<T> {
+  try {
+    if (checkRequestCounts(method, bytes, maxElements) <= MAX_ITEMS_AT_ONCE) return type.decode(bytes);
+  } catch (error) {
+    throw undecodableRequest(error, bytes, method);
+  }
+  return runSliced(timers, decodeLargeRequest(type, bytes, method));
+}
+
+function* decodeLargeRequest<T>(type: MessageType<T>, bytes: Uint8Array, method: string): Steps<T> {
+  try {
+    yield;
+    return (yield* decodeInSteps(
+      type,
+      present(requestLayoutOf(method), 'the layout of a counted request'),
+      bytes,
+    )) as T;
+  } catch (error) {
+    throw undecodableRequest(error, bytes, method);
+  }
+}
+
+function undecodableRequest(error: unknown, { byteLength: bytes }: Uint8Array, method: string): BarnabasError {
+  const text = error instanceof Error ? error.message : String(error);
+  return new BarnabasError('INVALID_REQUEST', `Cannot decode the request of ${method}: ${text}`, { method, bytes });
 }
 
 /** Decodes a server's message. A malformed one is reported as a server error. */

@@ -69,7 +69,9 @@ export class Route {
       const isKnown = admission?.admit(() => context.headers.get('authorization'));
       if (isKnown !== undefined) await isKnown;
       const admitted = await this.#admit(context);
-      return await (this.handler as UnaryHandler<unknown, unknown>)(request(), admitted);
+      const decoded = request();
+      const message: unknown = decoded instanceof Promise ? await decoded : decoded;
+      return await (this.handler as UnaryHandler<unknown, unknown>)(message, admitted);
     } catch (error) {
       throw this.classify(error);
     }

@@ -14,11 +14,16 @@ const MAX_ELEMENTS = REQUEST_LIMITS.elements;
 /** An entry takes at least two bytes and an element one, so a smaller request cannot exceed a limit. */
 const SCAN_ABOVE_BYTES = Math.min(2 * REQUEST_LIMITS.entries, MAX_ELEMENTS);
 
-/** `method` is `package.Service/Method`. Throws INVALID_REQUEST at a limit, and another error for malformed bytes. */
-export function checkRequestCounts(method: string, bytes: Uint8Array, maxElements = 0): void {
+/**
+ * `method` is `package.Service/Method`. Throws INVALID_REQUEST at a limit, and another error for malformed bytes. Returns
+ * the number of items that it has counted, which is too low for a small request.
+ */
+export function checkRequestCounts(method: string, bytes: Uint8Array, maxElements = 0): number {
   const layout = bytes.length > SCAN_ABOVE_BYTES ? requestLayoutOf(method) : undefined;
-  if (layout === undefined) return;
-  scan(Reader.create(bytes), bytes.length, layout, new RequestBudget(Math.max(MAX_ELEMENTS, maxElements)));
+  if (layout === undefined) return 0;
+  const budget = new RequestBudget(Math.max(MAX_ELEMENTS, maxElements));
+  scan(Reader.create(bytes), bytes.length, layout, budget);
+  return budget.items;
 }
 
 function scan(reader: Reader, end: number, layout: MessageLayout, budget: RequestBudget): void {
@@ -29,8 +34,10 @@ function scan(reader: Reader, end: number, layout: MessageLayout, budget: Reques
     const wireType = tag & 7;
     // Requests of the libraries' default size cannot have too many records or headers, which contain no entries.
     const isSkipped = wireType === LENGTH_DELIMITED && field?.countsAs === 'elements' && reader.len <= MAX_ELEMENTS;
-    if (isSkipped) reader.skip(reader.uint32());
-    else if (wireType === field?.wireType) scanValue(reader, field, budget);
+    if (isSkipped) {
+      budget.charge('elements', 1);
+      reader.skip(reader.uint32());
+    } else if (wireType === field?.wireType) scanValue(reader, field, budget);
     else if (wireType === LENGTH_DELIMITED && field?.countsAs !== undefined) {
       const packedEnd = reader.uint32() + reader.pos;
       while (reader.pos < packedEnd) scanValue(reader, field, budget);

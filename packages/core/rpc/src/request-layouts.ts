@@ -1,5 +1,5 @@
 /**
- * The wire layout of each method's request, for request-counts.ts. It is read from the descriptors at the first large
+ * The wire layout of each method's request, for counting and slicing. It is read from the descriptors at the first large
  * request, without protobufjs' schema loader, which would cost 50 ms and 10 MB. The field numbers are those of
  * google/protobuf/descriptor.proto.
  */
@@ -7,6 +7,9 @@ import { Reader } from 'protobufjs/minimal.js';
 import type * as Descriptors from './gen/descriptors.js';
 
 export interface FieldLayout {
+  /** The name in generated code. */
+  readonly name: string;
+  readonly typeName: string;
   readonly wireType: number;
   readonly isVarint32: boolean;
   /** The limit that the items of a repeated field count toward. */
@@ -22,7 +25,7 @@ export const LENGTH_DELIMITED = 2;
 const SET = { file: 1 };
 const FILE = { package: 2, message: 4, service: 6 };
 const MESSAGE = { name: 1, field: 2, nested: 3 };
-const FIELD = { number: 3, label: 4, type: 5, typeName: 6 };
+const FIELD = { number: 3, label: 4, type: 5, typeName: 6, jsonName: 10 };
 const SERVICE = { name: 1, method: 2 };
 const METHOD = { name: 1, inputType: 2 };
 const LABEL_REPEATED = 3;
@@ -66,6 +69,8 @@ function addMessage(scope: string, message: Descriptor): void {
     const wireType = WIRE_TYPES[type] ?? 0;
     const kind = wireType !== LENGTH_DELIMITED || ELEMENT_TYPES.has(typeName) ? 'elements' : 'entries';
     layoutOf(name)[field.number(FIELD.number)] = {
+      name: field.text(FIELD.jsonName),
+      typeName,
       wireType,
       isVarint32: VARINT32_TYPES.has(type),
       countsAs: field.number(FIELD.label) === LABEL_REPEATED ? kind : undefined,

@@ -25,6 +25,7 @@ export interface GrpcStreamParts {
   readonly readable: Readable | Duplex | undefined;
   readonly writable: Writable | Duplex | undefined;
   encode(message: unknown): Buffer;
+  /** May return a promise. Later messages and the half-close wait for it. */
   decode(bytes: Buffer): unknown;
   /** Incoming messages may be heartbeats, which are discarded. */
   readonly hasHeartbeats: boolean;
@@ -64,8 +65,9 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   #rejected = false;
   #hasEnded = false;
   #paused = false;
-  /** Paused until the next event loop turn. */
+  /** Paused until the next event loop turn, or until a message has been decoded. */
   #yielding = false;
+  #decoding: Promise<void> | undefined;
   #readWhenResumed: (() => void) | undefined;
   #writtenBytes = 0;
   protected heartbeats: HeartbeatTimer | undefined;
@@ -120,7 +122,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
         const bytes = this.#buffered === 0 && this.#isWritable ? source.next() : undefined;
         if (bytes !== undefined) this.send(bytes);
       },
-      isListening: () => this.handled && !this.#paused && this.parts.readable?.readableEnded === false,
+      isListening: () => this.handled && !this.#paused && this.#decoding === undefined && this.parts.readable?.readableEnded === false,
       onSilent: (silentMs) => this.onPeerSilent(heartbeatTimeout(silentMs)),
     });
   }
@@ -134,7 +136,10 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     const { readable } = this.parts;
     if (readable === undefined) return;
     readable.on('data', (bytes: Buffer) => this.#onData(bytes));
-    readable.on('end', () => this.onReadEnd());
+    readable.on('end', () => {
+      if (this.#decoding === undefined) this.onReadEnd();
+      else void this.#decoding.then(() => this.onReadEnd());
+    });
     if (this.#paused) readable.pause();
   }
 
@@ -205,6 +210,21 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
       this.abortStream(this.classify(error));
       return;
     }
+    if (message instanceof Promise) this.#decoding = this.#deliverWhenDecoded(message);
+    else this.#deliver(message);
+  }
+
+  async #deliverWhenDecoded(decoding: Promise<unknown>): Promise<void> {
+    this.#yielding = true;
+    this.parts.readable?.pause();
+    const message = await decoding.catch((error: unknown) => this.abortStream(this.classify(error)));
+    this.#decoding = undefined;
+    this.#yielding = false;
+    if (message !== undefined && !this.over) this.#deliver(message);
+    if (!this.#paused && !this.#yielding) this.#flow();
+  }
+
+  #deliver(message: unknown): void {
     const isDiscarded = this.parts.hasHeartbeats && isHeartbeat(message);
     this.heartbeats?.received();
     this.onArrival(isDiscarded);

@@ -1,5 +1,5 @@
 /** The memory budget on the wire. Its time is virtual, so waits expire and stalls are noticed only when a test says so. */
-import { deferred, MemoryBudget, VirtualTime } from '@barnabas/common';
+import { deferred, MemoryBudget, TimeSlicer, VirtualTime } from '@barnabas/common';
 import type { MemoryAccount } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import fc from 'fast-check';
@@ -10,7 +10,7 @@ import { until } from '../../../../../test/support/until.js';
 import { service } from '../role.js';
 import { record, TestDefinition } from '../test-kit/index.js';
 import type { TestHandlers } from '../test-kit/index.js';
-import type { RunningServer } from '../types.js';
+import type { MessageStream, RunningServer } from '../types.js';
 import { RequestReader } from './request-reader.js';
 import { serve } from './server.js';
 
@@ -209,4 +209,25 @@ test('messages are read whole and in order, however the data is split and whenev
     expect(events).toEqual([...bodies.map((body) => [...body]), 'end']);
   });
   fc.assert(property, { numRuns: 500, seed: 1 });
+});
+
+test('requests that are decoded in slices keep their order, and precede the half-close', async () => {
+  const received: number[] = [];
+  const handlers = {
+    produceStream: (stream: MessageStream<v1.ProduceRequest, never>) =>
+      stream.handle({ onMessage: ({ entries }) => void received.push(entries.length), onEnd: () => stream.end(), onClose() {} }),
+  };
+  const definition = { ...v1.LogServiceDefinition, methods: { produceStream: v1.LogServiceDefinition.methods.produceStream } };
+  server = await serve({ listen: { host: '127.0.0.1', port: 0 }, services: [{ definition, handlers }], memory: budget });
+  const entry = v1.ProduceRequest.encode(v1.ProduceRequest.create({ entries: [{ topic: 'a-topic' }] })).finish();
+  const counts = [60_000, 1, 60_001];
+  const requests = counts.map((count) => framed(Buffer.alloc(count * entry.length, entry)));
+  const isOver = jest.spyOn(TimeSlicer.prototype, 'isOver', 'get').mockReturnValue(true);
+  try {
+    expect(await call('v1.LogService/ProduceStream', Buffer.concat(requests))).toBe('0');
+    expect(isOver).toHaveBeenCalledTimes(2);
+  } finally {
+    isOver.mockRestore();
+  }
+  expect(received).toEqual(counts);
 });

@@ -7,12 +7,13 @@
  * Protocol: docs/protocols/memory.md.
  */
 import type { MemoryAccount, Transfer } from '@barnabas/common';
+import { systemTimers } from '@barnabas/common/system';
 import { Metadata } from '@grpc/grpc-js';
 import type { ServerInterceptingCallInterface, status as Status } from '@grpc/grpc-js';
 import type { ServerHttp2Stream } from 'node:http2';
 import { constants } from 'node:http2';
 import { memoryExhausted, writesInterrupted } from '../call-errors.js';
-import { decodeRequest } from '../codec.js';
+import { decodeRequest, decodeRequestSliced } from '../codec.js';
 import type { Route } from '../dispatch.js';
 import type { ServerLimits } from '../limits.js';
 import { isWriteStream } from '../memory/method-classes.js';
@@ -107,11 +108,23 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     }
   }
 
-  /** Decodes a message and charges its objects. Throws INVALID_REQUEST, or THROTTLING_QUOTA_EXCEEDED. */
+  /**
+   * Decodes a message and charges its objects. Throws INVALID_REQUEST, or THROTTLING_QUOTA_EXCEEDED. Returns a promise
+   * for a message with very many items, except in a server stream, whose request carries no records.
+   */
   decode(bytes: Buffer): unknown {
-    const { method, name, maxElements } = this.route;
-    const message = decodeRequest(method.requestType, bytes, name, maxElements);
-    if (!this.#isClosed) this.#chargeDecoded(message, bytes.length);
+    const { method, name, maxElements, kind } = this.route;
+    const message =
+      kind === 'server-stream'
+        ? decodeRequest(method.requestType, bytes, name, maxElements)
+        : decodeRequestSliced(systemTimers, method.requestType, bytes, name, maxElements);
+    return message instanceof Promise
+      ? message.then((decoded) => this.#onDecoded(decoded, bytes.length))
+      : this.#onDecoded(message, bytes.length);
+  }
+
+  #onDecoded(message: unknown, bytes: number): unknown {
+    if (!this.#isClosed) this.#chargeDecoded(message, bytes);
     this.#hasDecoded = true;
     return message;
   }
