@@ -56,7 +56,7 @@ afterEach(async () => {
   for (const socket of sockets.splice(0)) socket.destroy();
   await until(async () => (await used('requests')) + (await used('responses')) < MiB / 4);
 });
-afterAll(() => node?.stop());
+afterAll(() => node?.stop(0));
 
 test.each([
   ['kafka', [15 * MiB]],
@@ -103,13 +103,17 @@ test('prepared statements that exceed the budget are rejected with out_of_memory
 
 test('the console cuts a result of large rows', async () => {
   const body = JSON.stringify({ sql: "SELECT repeat('x', 500000) AS text FROM generate_series(1, 100)" });
-  const { text } = await post('/console/api/sql', body, { 'content-type': 'application/json', 'x-barnabas-console': '1' });
+  const { text } = await post('/console/api/sql', body, {
+    'content-type': 'application/json',
+    'x-barnabas-console': '1',
+  });
   const { results, isCut } = JSON.parse(text) as { results: { rows: unknown[] }[]; isCut: boolean };
   expect([results[0]?.rows.length, isCut]).toEqual([5, true]);
 });
 
 test('columns are inferred from a sample that is larger than the budget allows', async () => {
   await run('topics', 'create', 'large', '--partitions', '1');
-  for (let id = 0; id < 45; id++) await post('/v1/topics/large/records', JSON.stringify({ id, text: 'x'.repeat(900_000) }));
+  for (let id = 0; id < 45; id++)
+    await post('/v1/topics/large/records', JSON.stringify({ id, text: 'x'.repeat(900_000) }));
   expect(await post('/v1/sql', 'SELECT id FROM large LIMIT 1')).toEqual({ status: 200, text: '{"id":0}\n' });
 });

@@ -54,7 +54,7 @@ export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array, method
 /** This many items take about 20 ms to decode. */
 const MAX_ITEMS_AT_ONCE = 50_000;
 
-/** Like `decodeRequest`, but may return a promise for a request with very many items. */
+/** Like `decodeRequest`, but returns a promise for a request with very many items. */
 export function decodeRequestSliced<T>(
   timers: Pick<Timers, 'slicer'>,
   type: MessageType<T>,
@@ -67,7 +67,7 @@ export function decodeRequestSliced<T>(
   } catch (error) {
     throw undecodableRequest(error, bytes, method);
   }
-  return runSliced(timers, decodeLargeRequest(type, bytes, method));
+  return Promise.resolve(runSliced(timers, decodeLargeRequest(type, bytes, method)));
 }
 
 function* decodeLargeRequest<T>(type: MessageType<T>, bytes: Uint8Array, method: string): Steps<T> {

@@ -57,3 +57,4 @@ export { COORDINATOR_HEADER, forwardWrite, watchPauses } from './write-order/for
 export { orderWrites } from './write-order/ordered-writes.js';
 export type { WriteTarget, WriteTargets } from './write-order/ordered-writes.js';
 export { memoryExhausted } from './call-errors.js';
+export { DecompressedBytes } from './memory/decompressed-bytes.js';

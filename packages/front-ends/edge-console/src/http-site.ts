@@ -129,10 +129,10 @@ export class ConsoleSite implements HttpSite {
       const change = CHANGES.get(name);
       if (change === undefined) sendNotFound(API + name, response);
       else {
- const body = await readBody(request, MAX_BODY_BYTES);
- if (name === 'sql') await reserveForBody(request, body, SQL_RESULT_BYTES);
- sendJson(response, 200, (await change(view, jsonOf(body))) ?? {});
- }
+        const body = await readBody(request, MAX_BODY_BYTES);
+        if (name === 'sql') await reserveForBody(request, body, SQL_RESULT_BYTES);
+        sendJson(response, 200, (await change(view, jsonOf(body))) ?? {});
+      }
       return;
     }
     const parameters = new Parameters(query);

@@ -122,7 +122,8 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
         const bytes = this.#buffered === 0 && this.#isWritable ? source.next() : undefined;
         if (bytes !== undefined) this.send(bytes);
       },
-      isListening: () => this.handled && !this.#paused && this.#decoding === undefined && this.parts.readable?.readableEnded === false,
+      isListening: () =>
+        this.handled && !this.#paused && this.#decoding === undefined && this.parts.readable?.readableEnded === false,
       onSilent: (silentMs) => this.onPeerSilent(heartbeatTimeout(silentMs)),
     });
   }

@@ -215,10 +215,21 @@ test('requests that are decoded in slices keep their order, and precede the half
   const received: number[] = [];
   const handlers = {
     produceStream: (stream: MessageStream<v1.ProduceRequest, never>) =>
-      stream.handle({ onMessage: ({ entries }) => void received.push(entries.length), onEnd: () => stream.end(), onClose() {} }),
+      stream.handle({
+        onMessage: ({ entries }) => void received.push(entries.length),
+        onEnd: () => stream.end(),
+        onClose() {},
+      }),
   };
-  const definition = { ...v1.LogServiceDefinition, methods: { produceStream: v1.LogServiceDefinition.methods.produceStream } };
-  server = await serve({ listen: { host: '127.0.0.1', port: 0 }, services: [{ definition, handlers }], memory: budget });
+  const definition = {
+    ...v1.LogServiceDefinition,
+    methods: { produceStream: v1.LogServiceDefinition.methods.produceStream },
+  };
+  server = await serve({
+    listen: { host: '127.0.0.1', port: 0 },
+    services: [{ definition, handlers }],
+    memory: budget,
+  });
   const entry = v1.ProduceRequest.encode(v1.ProduceRequest.create({ entries: [{ topic: 'a-topic' }] })).finish();
   const counts = [60_000, 1, 60_001];
   const requests = counts.map((count) => framed(Buffer.alloc(count * entry.length, entry)));

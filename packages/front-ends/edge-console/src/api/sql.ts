@@ -42,8 +42,8 @@ export const changes: Readonly<Record<string, Change>> = {
         if (isCut || next === 'over') break;
         const result = results.at(-1);
         const cells = result?.columns.map(({ name }) => cellOf(next.value[name])) ?? [];
- result?.rows.push(cells);
- for (const cell of cells) characters += cell?.length ?? 0;
+        result?.rows.push(cells);
+        for (const cell of cells) characters += cell?.length ?? 0;
       }
     } finally {
       timer.cancel();

@@ -7,8 +7,8 @@
  */
 import { ConsumedRecordsEncoder, sizeOfUnsigned, v1, writeUnsigned } from '@barnabas/protocol';
 import type { FetchedData } from '@barnabas/client/internals';
+import { DecompressedBytes } from '@barnabas/rpc';
 import type { StreamMemory } from '@barnabas/rpc';
-import { DecompressedBytes } from '../log/fetch/decompressed-bytes.js';
 import type { FetchedRecords, IdentifiedPartition, RecordChunk, TakeLimits } from './core/index.js';
 import { EncodedResponse } from './wire.js';
 

@@ -28,12 +28,12 @@ import {
   v1,
 } from '@barnabas/protocol';
 import type { ConsumedChunk } from '@barnabas/protocol';
+import { DecompressedBytes } from '@barnabas/rpc';
 import type { CallContext, ResponseStream } from '@barnabas/rpc';
 import { timeToTry } from '../deadline.js';
 import { UnreportedPositions } from './consume-positions.js';
 import { checkConsume, findExtents } from './consume-start.js';
 import type { Extent } from './consume-start.js';
-import { DecompressedBytes } from './decompressed-bytes.js';
 import { FilteredReads } from './filtered-reads.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
 

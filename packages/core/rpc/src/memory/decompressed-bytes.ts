@@ -1,5 +1,5 @@
 /** Charges a stream for the decompressed batch that it is sending, which may be far larger than the fetched data. */
-import type { StreamMemory } from '@barnabas/rpc';
+import type { StreamMemory } from '../types.js';
 
 export class DecompressedBytes {
   #bytes = 0;
