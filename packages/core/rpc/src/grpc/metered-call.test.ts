@@ -214,9 +214,9 @@ test('messages are read whole and in order, however the data is split and whenev
 test('requests that are decoded in slices keep their order, and precede the half-close', async () => {
   const received: number[] = [];
   const handlers = {
-    produceStream: (stream: MessageStream<v1.ProduceRequest, never>) =>
+    produceStream: (stream: MessageStream<v1.ProduceStreamRequest, never>) =>
       stream.handle({
-        onMessage: ({ entries }) => void received.push(entries.length),
+        onMessage: ({ request }) => void received.push(request?.entries.length ?? 0),
         onEnd: () => stream.end(),
         onClose() {},
       }),
@@ -230,9 +230,12 @@ test('requests that are decoded in slices keep their order, and precede the half
     services: [{ definition, handlers }],
     memory: budget,
   });
-  const entry = v1.ProduceRequest.encode(v1.ProduceRequest.create({ entries: [{ topic: 'a-topic' }] })).finish();
+  const entry = v1.ProduceEntry.create({ topic: 'a-topic' });
   const counts = [60_000, 1, 60_001];
-  const requests = counts.map((count) => framed(Buffer.alloc(count * entry.length, entry)));
+  const requests = counts.map((count) => {
+    const request = { ...v1.ProduceRequest.create(), entries: Array.from({ length: count }, () => entry) };
+    return framed(v1.ProduceStreamRequest.encode({ ...v1.ProduceStreamRequest.create(), request }).finish());
+  });
   const isOver = jest.spyOn(TimeSlicer.prototype, 'isOver', 'get').mockReturnValue(true);
   try {
     expect(await call('v1.LogService/ProduceStream', Buffer.concat(requests))).toBe('0');
