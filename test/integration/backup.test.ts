@@ -2,7 +2,7 @@
  * Backs up a running cluster and restores it into an empty one with the command line: records at their offsets,
  * committed group offsets, configuration, users and ACLs.
  */
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
@@ -255,4 +255,61 @@ test('a version 1 backup is protected, and becomes generation 0', async () => {
   await run(from, 'backup', 'create', directory);
   await run(from, 'backup', 'restore', directory, '--topic', 'orders', '--generation', '0', '--as', 'earlier');
   expect(await readAll(client, 'earlier', 2)).toHaveLength(10);
+}, 240_000);
+
+test.each([
+  ['an older copy of the disk', 0],
+  ['an older copy of the disk', 30],
+  ['no logs', 2],
+])(
+  'rejects a cluster that restarted with %s and then took %d records',
+  async (disk, added) => {
+    const [directory, data, copy] = [nodes.directory('backup'), nodes.directory('node'), nodes.directory('copy')];
+    const start = () => nodes.start({ name: 'node', config: CONFIG });
+    let node = await start();
+    const backup = (...args: string[]) => command(['backup', ...args, directory], { bootstrap: node.bootstrap ?? '' });
+    await nodes
+      .client(node)
+      .admin()
+      .createTopics([{ name: 'orders', partitions: 2 }]);
+    await send(nodes.client(node), 0, 4);
+    await nodes.stop('node');
+    cpSync(data, copy, { recursive: true });
+    node = await start();
+    await send(nodes.client(node), 4, 20);
+    expect(await backup('create')).toMatchObject({ code: 0 });
+    await nodes.stop('node');
+    rmSync(disk === 'no logs' ? path.join(data, 'broker') : data, { recursive: true });
+    if (disk !== 'no logs') cpSync(copy, data, { recursive: true });
+    node = await start();
+    const client = nodes.client(node);
+    await client.admin().electLeaders('unclean');
+    // The metadata offset passes the backup's, so it no longer shows the rollback.
+    await client.admin().createTopics([{ name: 'later', partitions: 10 }]);
+    await send(client, 100, 100 + added);
+
+    expect(await backup('create')).toMatchObject({ code: 1, err: expect.stringMatching(/orders-\d has lost records/) });
+    expect(await backup('restore', '--topic', 'orders', '--as', 'earlier')).toMatchObject({ code: 0 });
+    expect(await readAll(client, 'earlier', 2)).toHaveLength(20);
+    expect(await backup('create', '--adopt')).toMatchObject({ code: 0 });
+    expect(await backup('create', '--keep', '1ms')).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('does not expire'),
+    });
+    expect(await backup('restore', '--topic', 'orders', '--as', 'adopted')).toMatchObject({ code: 0 });
+    expect(await readAll(client, 'adopted', 2)).toEqual(await readAll(client, 'orders', 2));
+  },
+  240_000,
+);
+
+test('rejects a cluster before it encrypts the backup of another', async () => {
+  const [directory, keys] = [nodes.directory('backup'), path.join(nodes.root, 'keys')];
+  const owner = (await nodes.start({ name: 'owner', config: CONFIG })).bootstrap ?? '';
+  await run(owner, 'backup', 'create', directory);
+  writeFileSync(keys, `other=${Buffer.alloc(32, 1).toString('base64')}\n`);
+  const bootstrap = (await nodes.start({ name: 'other', config: CONFIG })).bootstrap ?? '';
+  expect(await command(['backup', 'create', directory, '--encryption-keys', keys], { bootstrap })).toMatchObject({
+    code: 1,
+  });
+  await run(owner, 'backup', 'list', directory);
 }, 240_000);

@@ -14,6 +14,8 @@ const MiB = 1024 * 1024;
 const SEGMENT_BYTES = 8 * MiB;
 export const STALL_TIMEOUT_MS = 60_000;
 const MAX_WHOLE_COPIES = 5;
+/** A log whose end was lost skips at least this many offsets, with empty batches. */
+const MIN_SKIPPED_OFFSETS = 100_000_000;
 const FETCH = {
   windowBytes: 4 * MiB,
   maxBytes: MiB,
@@ -34,24 +36,24 @@ export interface PartitionCopy {
   readonly isCompacted: boolean;
   /** The previous generation is older than delete.retention.ms. */
   readonly mayHaveMissedTombstones: boolean;
+  /** Called if the log has lost records of `previous`. It throws to end the copy. */
+  readonly onLoss: () => void;
 }
 
 export async function copyPartition(copy: PartitionCopy): Promise<PartitionBackup> {
   const { previous, startOffset, endOffset } = copy;
-  if (
-    previous !== undefined &&
-    previous.startOffset <= startOffset &&
-    startOffset < previous.endOffset &&
-    previous.endOffset <= endOffset
-  ) {
+  if (previous !== undefined && Math.max(startOffset, previous.startOffset) < previous.endOffset) {
     try {
-      if (await hasLastBatch(copy, previous)) {
+      const fate = endOffset < previous.endOffset ? 'lost' : await fateOfLastBatch(copy, previous);
+      if (fate === 'lost') copy.onLoss();
+      if (fate === 'kept' && previous.startOffset <= startOffset) {
         const extended = await extend(copy, previous);
         // A gap may have been a tombstone for a record in the earlier segments.
         if (extended && !(extended.hasGaps && copy.isCompacted && copy.mayHaveMissedTombstones)) return extended.backup;
       }
     } catch (error) {
       if (!(error instanceof BarnabasError) || error.facts?.['divergingOffset'] === undefined) throw error;
+      copy.onLoss();
     }
   }
   for (let attempt = 0; attempt < MAX_WHOLE_COPIES; attempt++) {
@@ -64,13 +66,21 @@ export async function copyPartition(copy: PartitionCopy): Promise<PartitionBacku
 }
 
 /** Leader epochs alone do not detect a cluster whose disks were rolled back. */
-async function hasLastBatch(copy: PartitionCopy, { endOffset, lastBatch }: PartitionBackup): Promise<boolean> {
-  if (lastBatch === undefined) return false;
+async function fateOfLastBatch(
+  copy: PartitionCopy,
+  { endOffset, lastBatch }: PartitionBackup,
+): Promise<'kept' | 'lost' | 'unknown'> {
+  if (lastBatch === undefined) return 'unknown';
   for await (const { header } of readBatches(copy, endOffset - 1, -1)) {
-    if (copy.isCompacted && header.recordCount < Math.max(1, lastBatch.recordCount)) return true;
-    return header.lastOffset === endOffset - 1 && header.crc === lastBatch.crc;
+    if (copy.isCompacted && header.recordCount < Math.max(1, lastBatch.recordCount)) return 'kept';
+    const { baseOffset, lastOffset, recordCount, crc } = header;
+    if (lastOffset === endOffset - 1 && crc === lastBatch.crc) return 'kept';
+    // Compaction rewrites batches, and retention removes expired records from those after a delayed record.
+    if (copy.isCompacted || lastBatch.recordCount === 0) return 'unknown';
+    if (recordCount === 0) return lastOffset + 1 - baseOffset >= MIN_SKIPPED_OFFSETS ? 'lost' : 'unknown';
+    return lastOffset === endOffset - 1 && recordCount < lastBatch.recordCount ? 'unknown' : 'lost';
   }
-  return false;
+  return 'unknown';
 }
 
 /** Returns undefined if compaction has removed a transaction of which the copy has only the start. */

@@ -16,6 +16,8 @@ export interface TopicsCopy {
   readonly client: BarnabasClient;
   readonly directory: BackupDirectory;
   readonly previous: Generation | undefined;
+  /** Called for each partition that has lost records of `previous`. It throws to end the copy. */
+  readonly onLoss: (topic: string, partition: number) => void;
 }
 
 /** Omits the topics that are deleted in the meantime. */
@@ -67,8 +69,9 @@ async function copyTopic(copy: TopicsCopy, topic: TopicDescription, ends: readon
   const starts = (): Promise<number[]> => offsetsOf(admin, name, ends.length, 'earliest');
   const copyFrom = async (partition: number, startOffset: number): Promise<PartitionBackup> => {
     const range = { place: { topic: name, topicId, partition }, startOffset, endOffset: ends[partition] ?? 0 };
+    const onLoss = (): void => copy.onLoss(name, partition);
     try {
-      return await copyPartition({ ...common, ...range, previous: await reusable(copy, topic, partition) });
+      return await copyPartition({ ...common, ...range, onLoss, previous: await reusable(copy, topic, partition) });
     } catch (error) {
       if (!(error instanceof BarnabasError) || error.errorName !== 'OFFSET_OUT_OF_RANGE') throw error;
       // Retention may have overtaken the copy.

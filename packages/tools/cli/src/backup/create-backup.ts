@@ -3,7 +3,7 @@
  * generation contains everything below those, so each group resumes with the record after the last one it consumed.
  *
  * Invariant:
- *   BAK4  a generation continues the cluster and the metadata history of the one before it, unless --adopt is given
+ *   BAK4  a generation continues the cluster, metadata history and logs of the one before it, unless --adopt is given
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -36,13 +36,19 @@ export async function createBackup(
   const admin = client.admin();
   const { generations, damaged } = await directory.catalog();
   const { clusterId, metadata } = await admin.describeCluster();
-  const previous = (await renewAll(context, directory, generations)).at(-1);
-  const difference = previous && (await differenceFrom(previous, admin));
-  if (difference !== undefined && !options.adopt) {
+  const requireAdoption = (difference: string | undefined): void => {
+    if (difference === undefined || options.adopt) return;
     throw new CliError(
       `Cannot add to the backup in ${directory.root}: ${difference}. If this cluster has lost its data, restore it with "barnabas backup restore". If it replaces the backed-up cluster, run this command once with --adopt, which keeps the earlier generations. Otherwise use another directory.`,
     );
-  }
+  };
+  // Another cluster's key must not encrypt the backup. Version 1 has topic ids to compare only once it is renewed.
+  const newest = generations.at(-1);
+  if (newest !== undefined && (newest.id !== '' || newest.clusterId !== clusterId))
+    requireAdoption(await differenceFrom(newest, admin));
+  const previous = (await renewAll(context, directory, generations)).at(-1);
+  const difference = previous && (await differenceFrom(previous, admin));
+  requireAdoption(difference);
   const { topics: mirrors } = await admin.describeMirrors();
   const restored = mirrors.filter(({ link }) => isRestoreLink(link));
   const unfinished = new Set(restored.filter(({ state }) => state !== 'promoted').map(({ topic }) => topic));
@@ -52,12 +58,22 @@ export async function createBackup(
   const names = new Set(listed.map(({ name }) => name));
   const [groups, shareGroups] = [await positionsOf(admin, names), await shareGroupsOf(admin, names)];
   const takenAt = new Date().toISOString();
-  const topics = await copyTopics({ context, client, directory, previous }, listed);
+  const topicsWithLoss = new Set<string>();
+  const onLoss = (topic: string, partition: number): void => {
+    if (!options.adopt) {
+      throw new CliError(
+        `Cannot add to the backup in ${directory.root}: ${topic}-${partition} has lost records that generation ${previous?.number} holds, as after a disk rollback or an unclean election. Restore them with "barnabas backup restore --topic ${topic} --as NAME". To continue the backup, run this command once with --adopt, which keeps that generation.`,
+      );
+    }
+    topicsWithLoss.add(topic);
+  };
+  const topics = await copyTopics({ context, client, directory, previous, onLoss }, listed);
   const isRestored = (name: string): boolean =>
     names.has(name) &&
     restored.some(({ topic, link, clusters }) => topic === name && link === LINK && clusters.at(-1) === previous?.id);
   const isLastCopy =
-    previous !== undefined && difference !== undefined && !previous.topics.every(({ name }) => isRestored(name));
+    previous !== undefined &&
+    (topicsWithLoss.size > 0 || (difference !== undefined && !previous.topics.every(({ name }) => isRestored(name))));
   const generation: Generation = {
     version: 2,
     number: Math.max(previous?.number ?? 0, ...damaged.keys()) + 1,

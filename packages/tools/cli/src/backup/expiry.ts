@@ -50,7 +50,7 @@ export async function expireGenerations(directory: BackupDirectory): Promise<str
     // One clock that was behind must not shorten the retention.
     const replacedAtMs = Math.max(...generations.slice(index, index + 2).map(timeOf));
     const isPinned = newest.pinned.includes(generation.number);
-    const detail = `Generation ${generation.number} is the last one of a former cluster or history, and does not expire`;
+    const detail = `Generation ${generation.number} is the last one of a former cluster or history, or has records that the cluster lost, and does not expire`;
     const reason: DestructionReason = isPinned ? { kind: 'unknown', detail } : retention(replacedAtMs + newest.keepMs);
     if (isPinned) notes.push(`${detail}. Remove ${directory.pathOf(name)} once you no longer need it.`);
     if (generation.version === 1) for (const folder of LEGACY_FOLDERS) removeIf(folder, reason);
