@@ -65,6 +65,14 @@ export const outOfMemory = (isFatal: boolean): PostgresError =>
 /** The errors in the error table that have a specific SQLSTATE. */
 const STATES: Partial<Record<ErrorName, string>> = {
   INVALID_REQUEST: SQLSTATE.syntax,
+  INVALID_TOPIC_EXCEPTION: SQLSTATE.invalidParameter,
+  INVALID_PARTITIONS: SQLSTATE.invalidParameter,
+  INVALID_REPLICATION_FACTOR: SQLSTATE.invalidParameter,
+  INVALID_CONFIG: SQLSTATE.invalidParameter,
+  INVALID_RECORD: SQLSTATE.invalidParameter,
+  INVALID_TIMESTAMP: SQLSTATE.invalidParameter,
+  MESSAGE_TOO_LARGE: SQLSTATE.limitExceeded,
+  RECORD_LIST_TOO_LARGE: SQLSTATE.limitExceeded,
   UNKNOWN_TOPIC_OR_PARTITION: SQLSTATE.noTable,
   TOPIC_ALREADY_EXISTS: SQLSTATE.duplicateTable,
   TOPIC_AUTHORIZATION_FAILED: SQLSTATE.privilege,
