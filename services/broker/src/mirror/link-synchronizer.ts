@@ -126,6 +126,7 @@ export class LinkSynchronizer {
   }
 
   async #attempt(problems: string[], work: () => Promise<void>): Promise<void> {
+    if (this.#isStopped) return;
     try {
       await work();
     } catch (thrown) {
