@@ -49,6 +49,10 @@ export const DEAD_LETTER_HEADERS = {
 } as const;
 
 const MAX_BATCH_RECORDS = 500;
+/** For each group. */
+const MAX_BATCH_BYTES = 16 * 1024 * 1024;
+/** The assumed size of the records in a partition that this coordinator has not read. */
+const UNKNOWN_RECORD_BYTES = 1024 * 1024;
 const RETRY_MS = 1_000;
 
 export class DeadLetters {
@@ -99,18 +103,30 @@ export class DeadLetters {
       this.#isDue = false;
       const byPartition = new Map<SharePartitionId, DeadLetter[]>();
       const letters = await this.options.deadLetters(MAX_BATCH_RECORDS);
-      for (const letter of letters) {
+      const batch = this.#withinSizeLimit(letters);
+      for (const letter of batch) {
         const group = byPartition.get(letter.sharePartition);
         if (group === undefined) byPartition.set(letter.sharePartition, [letter]);
         else group.push(letter);
       }
-      if (letters.length === MAX_BATCH_RECORDS) this.#isDue = true;
+      if (letters.length === MAX_BATCH_RECORDS || batch.length < letters.length) this.#isDue = true;
       const results = await Promise.allSettled(
         [...byPartition].map(([sharePartition, letters]) => this.#writeDeadLetters(sharePartition, letters)),
       );
       const failed = results.find(({ status }) => status === 'rejected') as PromiseRejectedResult | undefined;
       if (failed !== undefined) throw failed.reason;
     }
+  }
+
+  /** The first letters of each group. Their sizes are not stored, so each counts as its partition's largest record. */
+  #withinSizeLimit(letters: readonly DeadLetter[]): DeadLetter[] {
+    const bytesByGroup = new Map<string, number>();
+    return letters.filter(({ sharePartition: { groupId, topicId, partition } }) => {
+      const bytes = bytesByGroup.get(groupId) ?? 0;
+      const source = this.options.shard.group(groupId)?.partition(topicId, partition);
+      bytesByGroup.set(groupId, bytes + (source?.maxRecordBytes || UNKNOWN_RECORD_BYTES));
+      return bytes < MAX_BATCH_BYTES;
+    });
   }
 
   async #writeDeadLetters(sharePartition: SharePartitionId, letters: readonly DeadLetter[]): Promise<void> {

@@ -98,7 +98,8 @@ function overheadOf({ headers }: v1.ConsumedRecord): number {
   return bytes;
 }
 
-function copyOf(record: v1.ConsumedRecord): v1.ConsumedRecord {
+/** A copy that does not keep the record's batch alive. */
+export function copyOf(record: v1.ConsumedRecord): v1.ConsumedRecord {
   const { key, value, headers } = record;
   const headerBytes = headers.reduce((sum, header) => sum + (header.value?.length ?? 0), 0);
   const buffer = Buffer.allocUnsafeSlow((key?.length ?? 0) + (value?.length ?? 0) + headerBytes);

@@ -38,10 +38,17 @@ export function isAddressedTo(groupId: string, { headers }: v1.ConsumedRecord): 
   return header?.value === undefined || header.value.toString() === groupId;
 }
 
-export function toReadRecord(
-  { offset, timestampMs, key, headers }: v1.ConsumedRecord,
-  ordersByKey: boolean,
-): ReadRecord {
+const RECORD_OVERHEAD_BYTES = 64;
+
+/** The approximate size of a record in a message. */
+export function sizeOf(record: v1.ConsumedRecord | undefined): number {
+  let bytes = RECORD_OVERHEAD_BYTES + (record?.key?.length ?? 0) + (record?.value?.length ?? 0);
+  for (const { key, value } of record?.headers ?? []) bytes += key.length + (value?.length ?? 0);
+  return bytes;
+}
+
+export function toReadRecord(record: v1.ConsumedRecord, ordersByKey: boolean): ReadRecord {
+  const { offset, timestampMs, key, headers } = record;
   return {
     offset,
     timestampMs,
@@ -49,6 +56,7 @@ export function toReadRecord(
     deliverAtMs: timeIn(headers, DELIVER_AT_HEADER) ?? 0,
     expiresAtMs: timeIn(headers, EXPIRES_AT_HEADER) ?? Infinity,
     earlierDeliveries: timeIn(headers, DELIVERIES_HEADER) ?? 0,
+    bytes: sizeOf(record),
   };
 }
 

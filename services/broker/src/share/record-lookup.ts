@@ -7,6 +7,7 @@ import type { ClusterRouter, FetchSubscription } from '@barnabas/client/internal
 import { deferred } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { SHARE_FETCH_LIMITS } from './partition-read-ahead.js';
+import { copyOf } from './record-cache.js';
 import { decodeBatches } from './record-conversion.js';
 
 export interface LookupTarget {
@@ -38,7 +39,7 @@ export class RecordLookup {
   /** Returns the records by offset. Missing ones have been deleted from the log. Rejects on a read error or `close`. */
   async find(target: LookupTarget, offsets: readonly number[]): Promise<Map<number, v1.ConsumedRecord>> {
     const found = new Map<number, v1.ConsumedRecord>();
-    await this.visit(target, offsets, (record) => found.set(record.offset, record));
+    await this.visit(target, offsets, (record) => found.set(record.offset, copyOf(record)));
     return found;
   }
 

@@ -58,6 +58,7 @@ function group() {
     maxRecords: 1,
     demand: Infinity,
     isBlocked: false,
+    unsentBytes: 0,
     holdMs: Infinity,
     held: new Set<Entry>(),
     backlog: new Backlog(),

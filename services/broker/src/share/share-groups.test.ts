@@ -4,6 +4,7 @@ import type { Logger } from '@barnabas/common';
 import { SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { RecordedStream, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
+import { RecordLookup } from './record-lookup.js';
 
 const { ACCEPT, RELEASE, REJECT, RENEW } = v1.AcknowledgeType;
 const config = { 'share.coordinator.state.topic.num.partitions': 1 };
@@ -386,6 +387,26 @@ describe('large records', () => {
     await send('new');
     expect(await new WireConsumer().got(1)).toEqual(['new/1']);
     expect(readBytes() - before).toBeLessThan(before / 4);
+  });
+
+  test('returned records and dead letters are reread a few megabytes at a time', async () => {
+    const offsets = [...Array(70).keys()];
+    for (const _ of offsets) await send('x'.repeat(1_000_000));
+    const settings = { deadLetterTopic: 'dead' };
+    const first = new WireConsumer(settings);
+    await first.recorded.until(() => first.records.length === offsets.length);
+    const second = new WireConsumer(settings);
+    await second.recorded.until(() => second.recorded.messages.length > 0);
+    const find = jest.spyOn(RecordLookup.prototype, 'find');
+    const largestRead = (): number => Math.max(...find.mock.calls.map(([, wanted]) => wanted.length));
+    await first.close();
+    await second.recorded.until(() => second.records.length === offsets.length);
+    expect(largestRead()).toBe(5);
+    const acknowledge = { correlationId: 1, topic: 'orders', partition: 0, offsets, type: REJECT, reason: '' };
+    second.recorded.stream.write({ request: { $case: 'acknowledge', acknowledge } });
+    while ((await describeShareGroup()).partitions[0]?.startOffset !== offsets.length) await new Promise(setImmediate);
+    expect(largestRead()).toBe(17);
+    find.mockRestore();
   });
 
   test('read-ahead shrinks under memory pressure, and every record is still delivered once', async () => {

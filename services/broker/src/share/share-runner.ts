@@ -35,7 +35,7 @@ import type {
   ShareRecord,
   ShareShard,
 } from './core/index.js';
-import { TurnAgenda } from './core/index.js';
+import { endDelivery, TurnAgenda } from './core/index.js';
 import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import { reportAbandoned } from './abandoned-records.js';
@@ -493,10 +493,14 @@ export class ShareRunner implements Runner {
 
   #deliverAfter(endOffset: number, delivery: Delivery): void {
     if (delivery.entries.length === 0) return;
-    this.#deliver(delivery, endOffset).catch((error: unknown) => {
-      // The undelivered records go to other consumers, and the client opens a new stream.
-      this.#consumers.get(delivery.member)?.end(toBarnabasError(error));
-    });
+    this.#deliver(delivery, endOffset)
+      .catch((error: unknown) => {
+        // The undelivered records go to other consumers, and the client opens a new stream.
+        this.#consumers.get(delivery.member)?.end(toBarnabasError(error));
+      })
+      .finally(() => {
+        if (endDelivery(delivery)) this.#scheduleDispatch(delivery.partition.sharePartition.groupId, true);
+      });
   }
 
   /** Sends the records once the coordinator's log is committed up to `endOffset`. */

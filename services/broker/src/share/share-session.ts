@@ -12,6 +12,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { CallContext, MessageStream } from '@barnabas/rpc';
 import { topicIdOf } from './core/index.js';
 import type { ShareMember } from './core/index.js';
+import { sizeOf } from './record-conversion.js';
 import type { ShareCoordinator } from './share-coordinator.js';
 import type { ShareConsumer, ShareRunner } from './share-runner.js';
 
@@ -30,7 +31,6 @@ interface Running {
   readonly member: ShareMember;
 }
 
-const RECORD_OVERHEAD_BYTES = 64;
 const MAX_OFFSETS = 10_000;
 
 export class ShareSession implements ShareConsumer {
@@ -75,7 +75,7 @@ export class ShareSession implements ShareConsumer {
   send(records: readonly v1.SharedRecord[]): boolean {
     if (this.#isStopped) return true;
     this.#onStarted();
-    for (const record of records) this.#outgoing.add(record, sizeOf(record));
+    for (const record of records) this.#outgoing.add(record, sizeOf(record.record));
     return !this.#isFull;
   }
 
@@ -205,10 +205,4 @@ function notHeld(): BarnabasError {
     'INVALID_RECORD_STATE',
     'This consumer no longer holds these records. Their locks expired, and they may have been delivered to other consumers.',
   );
-}
-
-function sizeOf({ record }: v1.SharedRecord): number {
-  let bytes = RECORD_OVERHEAD_BYTES + (record?.key?.length ?? 0) + (record?.value?.length ?? 0);
-  for (const { key, value } of record?.headers ?? []) bytes += key.length + (value?.length ?? 0);
-  return bytes;
 }

@@ -142,6 +142,7 @@ class RandomizedRun {
       maxRecords,
       demand: Infinity,
       isBlocked: false,
+      unsentBytes: 0,
       holdMs: Infinity,
       held: new Set(),
       backlog: new Backlog(),

@@ -32,6 +32,8 @@ export interface ShareMember extends Holder {
   demand: number;
   /** The consumer's stream is applying backpressure. */
   isBlocked: boolean;
+  /** The size of the deliveries that have not been sent yet. */
+  unsentBytes: number;
   /** Moving average of the time from delivery to acceptance, in milliseconds. Initially Infinity. */
   holdMs: number;
 }
@@ -54,6 +56,11 @@ const EWMA_WEIGHT = 0.2;
  * partition, so alternating after every record would cost a message and a write for each.
  */
 const RUN_RECORDS = 32;
+/**
+ * A delivery is read into memory and sent at once, so dispatch pauses at these sizes of unsent records. A consumer's
+ * limit is higher, so that one unreadable partition does not block it.
+ */
+const MAX_UNSENT_BYTES = { partition: 4 * 1024 * 1024, member: 8 * 1024 * 1024 };
 
 /** The partition from which a consumer takes records, and how many it has taken from it. */
 interface Cursor {
@@ -279,6 +286,7 @@ export class ShareGroup {
         const index = (first + step) % partitions.length;
         const partition = partitions[index];
         if (partition === undefined || partition.ready === 0 || partition.acquired >= maxLocks) continue;
+        if (partition.unsentBytes >= MAX_UNSENT_BYTES.partition) continue;
         if (requested?.has(partition.sharePartition.partition) === false) continue;
         const entry = partition.take(member, lockedUntilMs);
         if (entry === undefined) continue;
@@ -373,16 +381,31 @@ export class ShareGroup {
   }
 }
 
-function acceptsMore({ held, maxRecords, demand, isBlocked }: ShareMember, isolatedAttempt: number): boolean {
-  if (isBlocked || demand <= 0 || held.size >= maxRecords) return false;
+function acceptsMore(
+  { held, maxRecords, demand, isBlocked, unsentBytes }: ShareMember,
+  isolatedAttempt: number,
+): boolean {
+  if (isBlocked || demand <= 0 || held.size >= maxRecords || unsentBytes >= MAX_UNSENT_BYTES.member) return false;
   // An on-demand consumer is charged for all the records that it holds, and chooses its own batch size.
   if (held.size !== 1 || demand !== Infinity) return true;
   const [only] = held;
   return !(only?.isSuspect === true && only.deliveries >= isolatedAttempt);
 }
 
+/** Call it when a delivery has been sent or has failed. Returns whether dispatch may have been waiting for that. */
+export function endDelivery({ member, partition, entries }: Delivery): boolean {
+  const wasFull = member.unsentBytes >= MAX_UNSENT_BYTES.member || partition.unsentBytes >= MAX_UNSENT_BYTES.partition;
+  for (const { bytes } of entries) {
+    member.unsentBytes -= bytes;
+    partition.unsentBytes -= bytes;
+  }
+  return wasFull;
+}
+
 function add(deliveries: Map<string, Delivery>, member: ShareMember, entry: Entry): void {
-  const { partition } = entry;
+  const { partition, bytes } = entry;
+  member.unsentBytes += bytes;
+  partition.unsentBytes += bytes;
   const key = `${member.memberId}/${partition.sharePartition.topicId}/${partition.sharePartition.partition}`;
   const delivery = deliveries.get(key);
   if (delivery === undefined) deliveries.set(key, { member, partition, entries: [entry] });

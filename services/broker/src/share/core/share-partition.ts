@@ -33,6 +33,8 @@ export interface ReadRecord {
   readonly expiresAtMs: number;
   /** For a record that was rewritten at the end of its topic, the number of delivery attempts before that. */
   readonly earlierDeliveries?: number;
+  /** The size after decompression. Default: 0. */
+  readonly bytes?: number;
 }
 
 /** The part of a consumer's state that records refer to. */
@@ -44,6 +46,7 @@ export interface Holder {
 
 export interface Entry extends ReadRecord {
   readonly partition: SharePartition;
+  readonly bytes: number;
   state: 'held' | 'ready' | 'acquired' | 'waiting' | 'gone';
   /** The delivery count, including the current attempt. */
   deliveries: number;
@@ -79,6 +82,10 @@ const MAX_PREPARED = 5_000;
 
 export class SharePartition {
   readonly progress = new Progress();
+  /** The size of the deliveries that have not been sent yet. */
+  unsentBytes = 0;
+  /** The size of the largest record that has been read, or 0 if none has. */
+  maxRecordBytes = 0;
   readonly #unsettled = new UnsettledKeys();
   readonly #entries = new Map<number, Entry>();
   readonly #lines = new Map<number, KeyQueue>();
@@ -174,8 +181,9 @@ export class SharePartition {
   /** Adds the records read up to `nextOffset`, in order. Missing offsets are treated as gaps in the log. */
   offer(records: Iterable<ReadRecord>, nextOffset: number, nowMs: number): void {
     for (const record of records) {
-      const { offset, deliverAtMs } = record;
+      const { offset, deliverAtMs, bytes = 0 } = record;
       if (offset < this.#readOffset) continue;
+      this.maxRecordBytes = Math.max(this.maxRecordBytes, bytes);
       this.progress.skip(this.#readOffset, offset);
       this.#readOffset = offset + 1;
       if (this.progress.isFinished(offset)) continue;
@@ -207,7 +215,7 @@ export class SharePartition {
   }
 
   #enter(record: ReadRecord, deliveries: number, dueMs: number, nowMs: number): void {
-    const { offset, timestampMs, keyHash, deliverAtMs, expiresAtMs } = record;
+    const { offset, timestampMs, keyHash, deliverAtMs, expiresAtMs, bytes = 0 } = record;
     // Fields are listed explicitly, because a spread would cost more than all other per-record work.
     const entry: Entry = {
       offset,
@@ -215,6 +223,7 @@ export class SharePartition {
       keyHash,
       deliverAtMs,
       expiresAtMs,
+      bytes,
       partition: this,
       state: 'held',
       deliveries,

@@ -47,6 +47,7 @@ function member(memberId: string, topicIds: readonly string[], maxRecords: numbe
     maxRecords,
     demand: Infinity,
     isBlocked: false,
+    unsentBytes: 0,
     holdMs: Infinity,
     held: new Set(),
     backlog: new Backlog(),

@@ -182,6 +182,7 @@ export class ShareShard {
       maxRecords: maxRecords || DEFAULT_MAX_RECORDS,
       demand: onDemand === true ? 0 : Infinity,
       isBlocked: false,
+      unsentBytes: 0,
       holdMs: Infinity,
       held: new Set(),
       backlog: new Backlog(),
