@@ -68,6 +68,12 @@ test('a disconnect rejects a wait, and releases everything except a running requ
   expect([budget.usedBytes, budget.accounts.size]).toEqual([0, 0]);
 });
 
+test('a large request on an idle node can enlarge its reservation', () => {
+  const { request } = setUp().connect();
+  expect(request.receiving(48 * MiB, MiB)).toBe(true);
+  expect([request.received(56 * MiB, 8 * MiB), request.bytes]).toEqual([true, 56 * MiB]);
+});
+
 test('single bytes are merged into few pieces', () => {
   const pieces: Buffer[] = [];
   for (let index = 0; index < 4_000; index++) appendPiece(pieces, Buffer.of(1));

@@ -190,8 +190,10 @@ export class RequestMemory {
     return true;
   }
 
-  #waitFor(bytes: number, bufferedBytes: number, isComplete: boolean): Promise<boolean> {
+  #waitFor(bytes: number, bufferedBytes: number, isComplete: boolean): Reservation {
     this.#resize(0);
+    // The request's own reservation may have been the only obstacle (MB3), and a large buffer is not allowed to wait.
+    if (this.#resize(bytes)) return true;
     this.incomplete.add(this);
     return new Promise((resolve) => {
       const onDone = (isGranted: boolean): void => {
