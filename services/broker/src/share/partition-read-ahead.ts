@@ -95,6 +95,8 @@ export class PartitionReadAhead {
       if (chunk.done === true) this.#finishMessage(data, nowMs);
       else this.#offer(chunk.value, nowMs, ordersByKey);
     }
+    // The budget reclaims memory only after this turn, in which every partition may decompress a batch of 64 MiB.
+    if (this.#cache.isOverdrawn) this.shrink();
   }
 
   /** Removes and returns a cached record. A redelivery reads it from the log again. */

@@ -38,6 +38,11 @@ export class RecordCache {
     return this.#bytes >= PARTITION_BYTES || this.memory.bytes >= Math.min(BROKER_BYTES, this.memory.capacityBytes);
   }
 
+  /** The cache exceeds its own limit, and the memory budget has nothing to spare. */
+  get isOverdrawn(): boolean {
+    return this.#bytes > PARTITION_BYTES && this.memory.bytes >= this.memory.capacityBytes;
+  }
+
   get #accepts(): boolean {
     const maxBytes = this.memory.bytes < 2 * BROKER_BYTES ? 2 * PARTITION_BYTES : MIN_PARTITION_BYTES;
     return !this.#isClosed && this.#bytes < maxBytes;

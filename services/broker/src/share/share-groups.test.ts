@@ -1,7 +1,7 @@
 /** Share groups through the RPCs of one broker: delivery, redelivery and dead letters. */
-import { MemoryBudget, silentLogger, VirtualTime } from '@barnabas/common';
+import { MemoryBudget, ReadAheadMemory, silentLogger, VirtualTime } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
-import { SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
+import { BatchBuilder, SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { RecordedStream, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 import { RecordLookup } from './record-lookup.js';
@@ -407,6 +407,25 @@ describe('large records', () => {
     while ((await describeShareGroup()).partitions[0]?.startOffset !== offsets.length) await new Promise(setImmediate);
     expect(largestRead()).toBe(17);
     find.mockRestore();
+  });
+
+  test('partitions with highly compressed batches do not all keep them decompressed', async () => {
+    const memory = new MemoryBudget(32 * 2 ** 20, new VirtualTime());
+    await broker.stop();
+    broker = await TestBroker.start({ config, memory });
+    await broker.topic('orders', 8);
+    const builder = new BatchBuilder({ compression: 'gzip', maxBytes: 2e7, maxBatchBytes: 2e7 });
+    for (let index = 0; index < 5; index++)
+      builder.tryAppend({ key: null, value: Buffer.alloc(2e6), timestamp: Date.now(), headers: [] });
+    const payload = { $case: 'batch' as const, batch: builder.build() };
+    for (let partition = 0; partition < 8; partition++)
+      await broker.log.produce(produceRequest([{ topic: 'orders', partition, payload }]));
+    const add = jest.spyOn(ReadAheadMemory.prototype, 'add');
+    const consumer = new WireConsumer();
+    await consumer.recorded.until(() => consumer.records.length === 40);
+    let bytes = 0;
+    expect(Math.max(...add.mock.calls.map(([added]) => (bytes += added)))).toBeLessThan(memory.limitBytes);
+    add.mockRestore();
   });
 
   test('read-ahead shrinks under memory pressure, and every record is still delivered once', async () => {
