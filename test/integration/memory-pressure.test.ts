@@ -1,4 +1,5 @@
 /** A gateway and a broker that share the smallest memory budget, with clients that want several times as much. */
+import { BarnabasClient } from '@barnabas/client';
 import { MemoryBudget } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { BarnabasError, v1 } from '@barnabas/protocol';
@@ -64,4 +65,32 @@ test.each(['gateway', 'broker'] as const)('the %s serves each record once beside
     crowd.close();
   }
   await until(() => budget.bytesOf('requests') + budget.bytesOf('responses') === 0);
+});
+
+test('the TypeScript client retries every kind of call that the budget rejects', async () => {
+  const options = { bootstrap: node.bootstrap ?? '' };
+  const [client, newClient] = [new BarnabasClient(options), new BarnabasClient(options)];
+  try {
+    await client.admin().createTopics([{ name: 'retried', partitions: 1 }]);
+    const record = { topic: 'retried', value: 'value' };
+    await client.producer().send(record);
+    const heavy = budget.account({ protocol: 'grpc', address: '', principal: '', clientId: '' });
+    heavy.charge('requests', 30 * MiB);
+    const { rejections } = budget.counts;
+    const consumer = client.consumer({ groupId: 'readers', autoOffsetReset: 'earliest' });
+    consumer.subscribe(['retried']);
+    const outcomes = Promise.allSettled([
+      newClient.producer().send(record),
+      client.producer().send(record),
+      client.producer({ transactionalId: 'writer' }).transaction(async (open) => void (await open.send(record))),
+      client.admin().createTopics([{ name: 'created', partitions: 1 }]),
+      consumer[Symbol.asyncIterator]().next(),
+      new Promise((resolve) => client.queue('retried').process(async (job) => resolve(job))),
+    ]);
+    await until(() => budget.counts.rejections >= rejections + 40);
+    heavy.release('requests', 30 * MiB);
+    expect((await outcomes).filter(({ status }) => status === 'rejected')).toEqual([]);
+  } finally {
+    await Promise.all([client.close(), newClient.close()]);
+  }
 });
