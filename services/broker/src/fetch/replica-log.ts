@@ -148,7 +148,10 @@ async function find(
   replica: ReplicaPartition,
   log: PartitionLog,
 ): Promise<TimestampAndOffset | undefined> {
-  const { logStartOffset, highWatermark, lastStableOffset, leaderEpoch } = replica;
+  const { highWatermark, lastStableOffset, leaderEpoch } = replica;
+  // The replica learns of a deletion when it is complete, but reads fail from its start. A consumer that was then given
+  // the old start would conclude that it is beyond the end, and skip every record.
+  const logStartOffset = Math.max(replica.logStartOffset, log.logStartOffset);
   const readCommitted = isolationLevel === v1.IsolationLevel.READ_COMMITTED;
   const limit = readCommitted ? lastStableOffset : highWatermark;
   // Otherwise a consumer that has read to the end could see the end offset move backward.

@@ -73,6 +73,13 @@ describe('ListOffsets', () => {
     expect(await findAtOffset(0)).toMatchObject({ offset: 1, timestampMs: 300 });
   });
 
+  it('ListOffsets returns the new log start while a deletion is still in progress', async () => {
+    await produce([100, 300, 200]);
+    // The replica is notified only after this call.
+    await broker.logs?.logs()[0]?.deleteRecordsBefore(2);
+    expect(await find({ $case: 'earliest', earliest: true })).toMatchObject({ offset: 2 });
+  });
+
   it('ListOffsets finds no record at an uncommitted offset', async () => {
     await produce([100]);
     const release = broker.store(broker.logs?.logs()[0]?.topicId ?? '').stallWrites();
