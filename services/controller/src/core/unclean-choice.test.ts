@@ -56,6 +56,11 @@ test.each([
   ['a short log over one that has lost more', [damaged(0, 80), log(90)], 'broker 2, loses 90-100'],
   ['a complete log over a damaged one', [damaged(25, 26), log(100)], 'broker 2'],
   ['the less damaged log', [damaged(10, 30), damaged(70, 71)], 'broker 2, loses 70-71'],
+  [
+    'a committed record over an uncommitted one',
+    [log(100, { highWatermark: 99, gaps: [{ fromOffset: 5, toOffset: 6 }] }, DAMAGED), log(99)],
+    'broker 2, loses 99-100',
+  ],
   ['the longer log', ['down', log(10), log(20)], 'broker 3, unknown from 20, without 1'],
   ['a later epoch over a longer log', ['down', log(90), newer], 'broker 3, loses 50-90, unknown from 60, without 1'],
   ['any records over an empty disk', [wiped, log(1)], 'broker 2, unknown from 1'],

@@ -2,7 +2,8 @@
  * Chooses the leader of an unclean election from the replicas' logs, and states what that choice loses (KIP-966). Pure.
  *
  * The most recent log, by last epoch and end offset, defines the partition's history. The replica that has the most
- * offsets of that history intact wins. Protocol: docs/protocols/replication.md, section 12.
+ * offsets of that history intact wins, and among equals the one with the most committed offsets.
+ * Protocol: docs/protocols/replication.md, section 12.
  */
 import { isDamagedReplica } from '@barnabas/metadata';
 import type { PartitionImage } from '@barnabas/metadata';
@@ -56,6 +57,7 @@ export function chooseUncleanLeader(
   const logs = replicas.flatMap(({ log }) => log ?? []);
   const history = best(logs, (log) => [lastEpochOf(log), log.logEndOffset]);
   const startOffset = Math.max(0, ...logs.map(({ logStartOffset }) => logStartOffset));
+  const committedEnd = Math.max(0, ...logs.map(({ highWatermark }) => highWatermark));
   const chosen = best(candidates, ({ id, log, isDamaged, isFailed, isPartlyLost }) => {
     const isLastLeader = partition.lastKnownElr.includes(id);
     if (log === undefined || history === undefined) {
@@ -69,6 +71,7 @@ export function chooseUncleanLeader(
     return [
       kept,
       log.logStartOffset + intactOffsets(log, 0, log.logEndOffset) > 0,
+      intactOffsets(log, startOffset, Math.min(endOffset, committedEnd)),
       endOffset,
       !isFailed,
       isDamaged === (kept === 0),
