@@ -12,4 +12,4 @@ export const isReservedMethod = (name: string): boolean =>
 
 /** Streams whose client must learn whether its requests may have taken effect. */
 export const isWriteStream = (name: string): boolean =>
-  name.endsWith('/ProduceStream') || name.endsWith('/TransactStream');
+  name.endsWith('/ProduceStream') || name.endsWith('/TransactStream') || name.endsWith('SqlService/Execute');
