@@ -1,15 +1,10 @@
 /** Records that are small only while they are compressed: each harms only itself in Consume, Subscribe and queues. */
 import { BarnabasClient } from '@barnabas/client';
-import { v1 } from '@barnabas/protocol';
+import { BatchBudget, RecordReader, v1 } from '@barnabas/protocol';
 import { appendBatch, compressedBatch } from '../support/compressed-record.js';
 import { startTestNode } from '../support/test-node.js';
 import type { RunningNode } from '../support/test-node.js';
 import { until } from '../support/until.js';
-
-// A leader rejects a batch that is too large to decompress, but earlier releases stored it without reading its records.
-jest.mock('../../packages/core/protocol/src/record-batch/check-records.js', () => ({
-  checkRecords: () => ({ earliestMs: -1, latestMs: -1, maxTimestamp: Date.now(), hasNullKey: false }),
-}));
 
 const MAX_RECORD_BYTES = 3_000_000;
 /** Offsets 1 to 3 are within the limit, above it, and too large to decompress. */
@@ -20,6 +15,8 @@ let client: BarnabasClient;
 let address: string;
 
 beforeAll(async () => {
+  // A leader rejects a batch that is too large to decompress, but earlier releases stored it without reading its records.
+  jest.spyOn(BatchBudget.prototype, 'open').mockImplementation(() => new RecordReader(compressedBatch('small', 10), 0));
   node = await startTestNode();
   await node.ready;
   address = node.bootstrap ?? '';
@@ -35,6 +32,7 @@ beforeAll(async () => {
     await appendBatch(client, address, 'jobs', compressedBatch(text, bytes));
   }
   await client.producer().send({ topic: 'jobs', value: 'last' });
+  jest.restoreAllMocks();
 });
 
 afterAll(async () => {
