@@ -5,6 +5,7 @@
 import type {
   Clock,
   DestructionPermit,
+  DestructionReason,
   DestructionRule,
   Logger,
   MemoryBudget,
@@ -398,6 +399,8 @@ export interface OpenLogOptions {
 export interface DeleteLogOptions {
   /** Keeps the files as a stray log for this long, and restores them if the partition is opened in that time. */
   readonly keepMs?: number;
+  /** Asked once, a minute later. If the reason justifies it, the stray log is removed before `keepMs` has passed. */
+  readonly laterReason?: (() => DestructionReason) | undefined;
   /**
    * The log is damaged, and is about to be copied from its leader. Its files are moved aside until the log is
    * deleted. A log that only lacks its latest records is kept instead.

@@ -59,6 +59,6 @@ export type AssignmentChange =
       readonly deleted: boolean;
       /** The topic disappeared without a deletion record, so the metadata may have lost it. */
       readonly isMissingWithoutDeletion?: boolean;
-      /** One replica remains, and it was not just copied, so it may have damage that nobody has noticed yet. */
+      /** No remaining replica was just copied, so they may be lost or damaged without anybody having noticed yet. */
       readonly leavesUnverifiedCopy?: boolean;
     };

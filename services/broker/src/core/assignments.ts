@@ -45,7 +45,7 @@ function unassignMoved(nodeId: number, before: TopicImage, now: TopicImage, resu
     const remaining = now.partitions[index]?.replicas ?? [];
     const isOriginal = (id: number): boolean =>
       partition.replicas.includes(id) && (partition.isr.includes(id) || !partition.addingReplicas.includes(id));
-    const leavesUnverifiedCopy = remaining.length === 1 && [nodeId, ...remaining].every(isOriginal);
+    const leavesUnverifiedCopy = [nodeId, ...remaining].every(isOriginal);
     result.push(leavesUnverifiedCopy ? { ...change, leavesUnverifiedCopy } : change);
   });
 }

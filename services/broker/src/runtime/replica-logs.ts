@@ -220,7 +220,7 @@ export class ReplicaLogs {
 
   /** With `keepFiles`, the files are moved aside and reused if the partition reappears. */
   delete(partition: ReplicaPartition, keepFiles: boolean): void {
-    const remove = this.options.strays.planRemoval(this.#logs.get(partition) ?? partition, !keepFiles);
+    const remove = this.options.strays.planRemoval(this.#logs.get(partition) ?? partition, !keepFiles, keepFiles);
     this.#afterFileWork(partition, () => this.#forget(partition, () => remove));
   }
 

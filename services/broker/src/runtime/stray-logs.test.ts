@@ -37,3 +37,21 @@ test.each([
   await strays.planRemoval({ topic: 'orders', ...ID, ...state }, true)();
   expect(logs.deleteLog.mock.calls).toEqual([['id', 0, isKept ? { keepMs: 9e14 } : { keepsDamagedCopies: true }]]);
 });
+
+test('a replica that a reduction removes is spare only if two others remain in sync', async () => {
+  let isr = [2, 3];
+  const image = () => {
+    const delta = new MetadataDelta(emptyImage);
+    delta.replay({ record: { $case: 'topic', topic: { topicId: 'id', name: 'orders' } } });
+    const partition = internal.PartitionRecord.create({ ...ID, replicas: [2, 3], isr, leader: 2 });
+    delta.replay({ record: { $case: 'partition', partition } });
+    return delta.apply({ offset: 2, term: 1 });
+  };
+  const logs = { storedLogs: jest.fn(), deleteLog: jest.fn(), rule: new DestructionRule({ logger }) };
+  const strays = new StrayLogs({ nodeId: 1, logs, image, isDisputed: () => false, keepMs: 1, logger });
+  await strays.planRemoval({ topic: 'orders', ...ID }, false, true)();
+  const { keepMs, laterReason } = logs.deleteLog.mock.calls[0][2];
+  expect([keepMs, laterReason().kind]).toEqual([1, 'held-elsewhere']);
+  isr = [2];
+  expect(laterReason().kind).toBe('unknown');
+});

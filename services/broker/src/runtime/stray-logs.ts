@@ -44,9 +44,10 @@ export class StrayLogs {
 
   /**
    * Decides on the current metadata, and returns the file operation. `isWitnessed` is false if the broker has not seen
-   * the change itself, but has only found the log unassigned, or if the only remaining replica is unverified.
+   * the change itself, but has only found the log unassigned, or if the remaining replicas are unverified. In that case
+   * `isReduction` lets the log go early, if two others are still in sync once dead brokers have been noticed.
    */
-  planRemoval(log: TopicPartition & LogState, isWitnessed: boolean): () => Promise<void> {
+  planRemoval(log: TopicPartition & LogState, isWitnessed: boolean, isReduction = false): () => Promise<void> {
     const { logs, keepMs, logger } = this.options;
     const { rule } = logs;
     const { topic, topicId, partition } = log;
@@ -61,6 +62,8 @@ export class StrayLogs {
       }
       const keepsDamagedCopies = decision.reason.kind !== 'requested';
       if (isWitnessed) return logs.deleteLog(topicId, partition, { keepsDamagedCopies });
+      if (isReduction && this.#spareReason(log).kind === 'held-elsewhere')
+        return logs.deleteLog(topicId, partition, { keepMs, laterReason: () => this.#spareReason(log) });
       logger.warn('Moving a stray log aside because its partition is not assigned to this broker', {
         action: `none; the partition was deleted or moved, and the log is removed after barnabas.log.stray.delete.delay.ms (${keepMs} ms)`,
         topic,
@@ -69,6 +72,14 @@ export class StrayLogs {
       });
       return logs.deleteLog(topicId, partition, { keepMs });
     };
+  }
+
+  #spareReason(log: LogState): DestructionReason {
+    const reason = this.#reason(log, false);
+    const inSync = this.options.image().topics.partition(log.topicId, log.partition)?.isr.length ?? 0;
+    return reason.kind === 'held-elsewhere' && inSync < 2
+      ? { kind: 'unknown', detail: 'fewer than two other replicas are in sync' }
+      : reason;
   }
 
   #reason(log: LogState, isWitnessed: boolean): DestructionReason {

@@ -4,7 +4,7 @@
  * copies of a log are kept until its topic is deleted.
  */
 import { ConcurrencyLimit, expiryNow } from '@barnabas/common';
-import type { Clock, DestructionRule, Logger, Timer, Timers } from '@barnabas/common';
+import type { Clock, DestructionReason, DestructionRule, Logger, Timer, Timers } from '@barnabas/common';
 import type { StoreFactory } from '@barnabas/store';
 import { failedStorage, nameOf } from '../storage-errors.js';
 import type { LogId, TopicPartition } from '../types.js';
@@ -30,6 +30,8 @@ export interface StrayLog extends LogId {
 
 const DAY_MS = 24 * 3_600_000;
 const RECHECK_MS = 1000;
+/** Far longer than a controller needs to notice a dead broker. */
+const REVIEW_MS = 60_000;
 
 export class DeletedLogs {
   readonly #timers = new Set<Timer>();
@@ -79,32 +81,43 @@ export class DeletedLogs {
     );
   }
 
-  /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
-  addStray(stray: StrayLog, minDelayMs = 0): void {
-    const { clock, logger, rule, runSerialized, isStored, forgetCheckpoint } = this.options;
+  addStray(stray: StrayLog, laterReason?: () => DestructionReason): void {
     const locations = this.#strays.get(idOf(stray)) ?? new Set<string>();
     this.#strays.set(idOf(stray), locations.add(stray.location));
+    this.#expire(stray, 0);
+    if (laterReason !== undefined) this.#after(REVIEW_MS, () => this.#tryRemove(stray, laterReason()));
+  }
+
+  /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
+  #expire(stray: StrayLog, minDelayMs: number): void {
+    const { clock } = this.options;
     const leftMs = Math.max(minDelayMs, stray.until - clock.now());
     this.#after(Math.min(leftMs, DAY_MS), () => {
-      if (!locations.has(stray.location)) return;
       const policy = 'barnabas.log.stray.delete.delay.ms';
-      const { verdict } = rule.decide(
-        { kind: 'replica', name: stray.location, id: idOf(stray) },
-        { kind: 'retention-time', policy, expiresAtMs: stray.until, nowMs: expiryNow(clock) },
-      );
-      if (verdict !== 'destroy') return this.addStray(stray, Math.max(RECHECK_MS, 2 * minDelayMs));
-      locations.delete(stray.location);
-      runSerialized(stray, async () => {
-        await this.destroy(stray.location);
-        if (!(await isStored(stray)) && locations.size === 0) await forgetCheckpoint(stray);
-      }).catch((error: unknown) =>
-        logger.warn('Failed to remove the checkpoint of a stray log', {
-          location: stray.location,
-          error,
-          action: 'check the disk',
-        }),
-      );
+      const reason = { kind: 'retention-time', policy, expiresAtMs: stray.until, nowMs: expiryNow(clock) } as const;
+      if (!this.#tryRemove(stray, reason)) this.#expire(stray, Math.max(RECHECK_MS, 2 * minDelayMs));
     });
+  }
+
+  /** Returns false if the stray log remains. */
+  #tryRemove(stray: StrayLog, reason: DestructionReason): boolean {
+    const { logger, rule, runSerialized, isStored, forgetCheckpoint } = this.options;
+    const locations = this.#strays.get(idOf(stray));
+    if (locations?.has(stray.location) !== true) return true;
+    const { verdict } = rule.decide({ kind: 'replica', name: stray.location, id: idOf(stray) }, reason);
+    if (verdict !== 'destroy') return false;
+    locations.delete(stray.location);
+    runSerialized(stray, async () => {
+      await this.destroy(stray.location);
+      if (!(await isStored(stray)) && locations.size === 0) await forgetCheckpoint(stray);
+    }).catch((error: unknown) =>
+      logger.warn('Failed to remove the checkpoint of a stray log', {
+        location: stray.location,
+        error,
+        action: 'check the disk',
+      }),
+    );
+    return true;
   }
 
   /** Moves the partition's newest stray log to `location`, unless the partition has a log already. */

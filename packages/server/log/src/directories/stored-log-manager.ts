@@ -311,7 +311,7 @@ export class StoredLogManager implements LogManager {
       });
       this.setAside.note(this.#nameAt(newLocation));
       if (keepMs === undefined) this.#deleted.destroyAfter(newLocation, log?.config.fileDeleteDelayMs ?? 0);
-      else this.#deleted.addStray({ topicId, partition, location: newLocation, until });
+      else this.#deleted.addStray({ topicId, partition, location: newLocation, until }, options.laterReason);
     });
   }
 

@@ -117,6 +117,20 @@ describe('a deleted log that is kept for a grace period', () => {
     for (let count = 0; count < 10; count++) await turn();
   };
 
+  it.each([
+    ['removed after a minute if another copy is confirmed', [{ holder: 'broker 2', id: `${TOPIC_ID}/3` }], 0],
+    ['kept if no other copy is confirmed', [], 1],
+  ])('a stray log is %s', async (_, copies, expected) => {
+    const world = await setUp();
+    await world.open();
+    const laterReason = () => ({ kind: 'held-elsewhere' as const, copies });
+    await (await world.manager()).deleteLog(TOPIC_ID, 3, { keepMs: HOUR_MS, laterReason });
+    world.time.advance(60_000);
+    await flushEventLoop();
+    expect(names(world)).toHaveLength(expected);
+    await world.stop();
+  });
+
   it('a deleted log is restored if its partition returns within the grace period, also after a restart', async () => {
     for (const restarts of [0, 1]) {
       const world = await setUp();
