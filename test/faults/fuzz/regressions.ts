@@ -46,6 +46,9 @@ function ambiguousDefault(): unknown {
   return record('R', record('A', ['A', record('B', ['A', 'B'])]), { default: value });
 }
 
+const wideMessage = (index: number): string =>
+  `message M${index} { ${times(2_990, (field) => `int32 f${field} = ${field + 1};`).join(' ')} }`;
+
 /** A name, the call, and the expected error if the input is not valid. */
 const CASES: readonly (readonly [string, () => unknown, RegExp?])[] = [
   [
@@ -59,6 +62,7 @@ const CASES: readonly (readonly [string, () => unknown, RegExp?])[] = [
   ['Avro union', schema('AVRO', () => times(10_000, (index) => ({ type: 'fixed', name: `F${index}`, size: 1 })))],
   ['Avro default', schema('AVRO', ambiguousDefault), /too complex/],
   ['Protobuf without its last brace', schema('PROTOBUF', () => 'syntax = "proto3"; message M {'), /unexpected end/],
+  ['Protobuf wide messages', schema('PROTOBUF', () => `syntax = "proto3"; ${times(12, wideMessage).join(' ')}`)],
   ['Protobuf blank lines', schema('PROTOBUF', () => `${'\n'.repeat(LONG)}message M {}`)],
   [
     'OTLP enum of six bytes',

@@ -4,6 +4,7 @@
  */
 import { common, parse, Root } from 'protobufjs';
 import type { Enum, Field, MapField, NamespaceBase, ReflectionObject, Service, Type } from 'protobufjs';
+import { withFieldIndexes } from './linear-parse.js';
 
 export type Options = Readonly<Record<string, unknown>>;
 
@@ -80,12 +81,12 @@ export const KNOWN_FILES: Readonly<Record<string, string>> = {
 /** Whether an import without a reference is a file that ships with compilers. */
 export const isBuiltIn = (path: string): boolean => /^(google|confluent)\//.test(path);
 
-/** Limited because protobufjs scans all of a message's fields for each field that it adds. */
+/** Limited because protobufjs compiles one function for all of a message's fields. */
 const MAX_FIELDS = 3_000;
 
 function parseText(text: string): ReturnType<typeof parse> {
   try {
-    return parse(text, new Root(), { keepCase: true });
+    return withFieldIndexes(() => parse(text, new Root(), { keepCase: true }));
   } catch (error) {
     // At the end of the text, protobufjs uses the token null as if it were a string.
     const isTruncated = (error as Error).message.startsWith('Cannot read properties of null');

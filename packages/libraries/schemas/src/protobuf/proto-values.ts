@@ -10,6 +10,7 @@ import { readIndexes, writeIndexes } from '../codec/framing.js';
 import { bytesOf, isFields, shorten, toInteger, within, typeMismatch } from '../codec/value-codec.js';
 import type { Fields, FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
+import { withFieldIndexes } from './linear-parse.js';
 import { KNOWN_FILES } from './proto-file.js';
 
 /** `message` may include the package, and defaults to the first message. Throws an Error if it does not exist. */
@@ -21,7 +22,7 @@ export function protoCodec({ text, references }: SchemaSource, message?: string)
   ]);
   load(root, text, files, new Set());
   root.resolveAll();
-  const { root: standaloneRoot, package: name = '' } = parse(text, new Root());
+  const { root: standaloneRoot, package: name = '' } = withFieldIndexes(() => parse(text, new Root()));
   const own = messagesIn(name === '' ? standaloneRoot : (standaloneRoot.lookup(name) as NamespaceBase));
   const typeAt = (indexes: readonly number[]): Type => {
     let [found, inner]: [Type | undefined, readonly Type[]] = [undefined, own];
@@ -62,7 +63,7 @@ function fieldTypeOf({ type, resolvedType, map }: Field): FieldType {
 }
 
 function load(root: Root, text: string, files: ReadonlyMap<string, string>, loaded: Set<string>): void {
-  const { imports = [], weakImports = [] } = parse(text, root, { keepCase: true });
+  const { imports = [], weakImports = [] } = withFieldIndexes(() => parse(text, root, { keepCase: true }));
   for (const path of [...imports, ...weakImports]) {
     if (loaded.has(path)) continue;
     loaded.add(path);
