@@ -1,7 +1,9 @@
 /**
  * Stops a controller whose quorum has been replaced by a recovery, so that former voters cannot form a second quorum.
  * It learns of the recovery from any broker or gateway that knows of it, and by asking the voters that it has no contact
- * with, one of which is the recovered controller. Protocol: docs/protocols/metadata.md, section 10.
+ * with, one of which is the recovered controller. It also stops a controller whose disk was restored from a time when it
+ * was the only voter, because that one would lead beside its own quorum.
+ * Protocol: docs/protocols/metadata.md, section 10.
  */
 import type { Timer, Timers } from '@barnabas/common';
 import { historyOf, recoveryEpochOf } from '@barnabas/metadata';
@@ -37,6 +39,8 @@ export class RecoveryFence {
   #store: KeyValueStore | undefined;
   #storedHistoryId: string | undefined;
   #hadVoters = false;
+  /** The end of the log at the start, if this controller was then the only voter. */
+  #soleEndOffset: number | undefined;
   #isSuperseded = false;
   #timer: Timer | undefined;
 
@@ -84,6 +88,7 @@ export class RecoveryFence {
   /** Call once the log has been read, and before any other controller is contacted. */
   attach({ status }: RaftNode, clusterId: string): void {
     this.#hadVoters = status.voters.length > 0;
+    if (isSoleVoter(status)) this.#soleEndOffset = status.lastIndex + 1;
     this.#clusterId = clusterId;
   }
 
@@ -103,15 +108,20 @@ export class RecoveryFence {
   watch(raft: RaftNode, peers: readonly string[]): void {
     const { connector, timers } = this.options;
     const { status } = raft;
+    if (!isSoleVoter(status)) this.#soleEndOffset = undefined;
     // A second recovery may have run on a controller that is not a voter of this one.
-    const strangers = this.epoch
-      ? peers.filter((peer) => !status.voters.some(({ endpoint }) => endpoint === peer))
-      : [];
+    const strangers =
+      this.epoch || this.#soleEndOffset !== undefined
+        ? peers.filter((peer) => !status.voters.some(({ endpoint }) => endpoint === peer))
+        : [];
     for (const endpoint of [...outOfContact(status), ...strangers]) {
       const client = connector.channel(endpoint).client(internal.ControllerServiceDefinition);
       client.describeQuorum({}, { timeoutMs: POLL_INTERVAL_MS, signal: this.#abort.signal }).then(
-        ({ clusterId, recoveryEpoch, historyId }) =>
-          clusterId === this.#clusterId && this.#onEpoch(recoveryEpoch, historyId),
+        (quorum) => {
+          if (quorum.clusterId !== this.#clusterId) return;
+          this.#onEpoch(quorum.recoveryEpoch, quorum.historyId);
+          if (this.#hasGrownInto(quorum, raft.status)) this.#supersede();
+        },
         // The Raft transport reports unreachable voters.
         () => {},
       );
@@ -126,10 +136,28 @@ export class RecoveryFence {
 
   #onEpoch(epoch = 0, historyId = ''): void {
     const isLater = epoch === this.epoch ? historyId > (this.historyId ?? historyId) : epoch > (this.epoch ?? Infinity);
-    if (this.#isSuperseded || this.#abort.signal.aborted || !isLater) return;
+    if (isLater) this.#supersede();
+  }
+
+  /** Whether another controller leads the same history, and has committed more than this sole voter had. */
+  #hasGrownInto(quorum: internal.DescribeQuorumResponse, status: RaftStatus): boolean {
+    const { leaderId, committedOffset, recoveryEpoch = 0, historyId = this.historyId } = quorum;
+    const isSameHistory = recoveryEpoch === this.epoch && historyId === this.historyId;
+    const isLedElsewhere = leaderId !== -1 && leaderId !== status.nodeId;
+    return (
+      isSoleVoter(status) && isSameHistory && isLedElsewhere && committedOffset > (this.#soleEndOffset ?? Infinity)
+    );
+  }
+
+  #supersede(): void {
+    if (this.#isSuperseded || this.#abort.signal.aborted) return;
     this.#isSuperseded = true;
     this.options.onSuperseded();
   }
+}
+
+function isSoleVoter({ voters, nodeId }: RaftStatus): boolean {
+  return voters.length === 1 && voters[0]?.id === nodeId;
 }
 
 function outOfContact({ voters, nodeId, leaderId, role }: RaftStatus): readonly string[] {
@@ -143,7 +171,7 @@ function outOfContact({ voters, nodeId, leaderId, role }: RaftStatus): readonly 
 export function superseded(directory: string): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
-    `The metadata log in ${directory} belongs to a quorum that "barnabas storage recover-quorum" has replaced, so this controller must not run with it. Move that directory aside, format the controller with --no-initial-controllers, and add it as a voter. If the new quorum is lost too, recover again (docs/operations.md, "Recover from quorum loss").`,
+    `The metadata log in ${directory} belongs to a quorum that "barnabas storage recover-quorum" has replaced, or dates from before its quorum gained voters, so this controller must not run with it. Move that directory aside, format the controller with --no-initial-controllers, and add it as a voter. If the new quorum is lost too, recover again (docs/operations.md, "Recover from quorum loss").`,
   );
 }
 
