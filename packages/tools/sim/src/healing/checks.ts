@@ -98,8 +98,10 @@ export class HealingChecks {
     const [old, partition] = [partitionsOf(before)[move.partition], partitionsOf(image)[move.partition]];
     if (old === undefined || partition === undefined) return;
     const racks = (ids: readonly number[]): number => new Set(ids.map((id) => image.brokers.get(id)?.rack)).size;
+    const hasNoDisk = ({ id }: BrokerImage): boolean =>
+      this.cluster.brokers.some((one) => one.id === id && one.node?.logs.identity?.haveAllFailed === true);
     const usable = brokers
-      .filter((broker) => isServing(broker) && !old.offlineReplicas.includes(broker.id))
+      .filter((broker) => isServing(broker) && !hasNoDisk(broker) && !old.offlineReplicas.includes(broker.id))
       .map(({ id }) => id);
     require('racks', racks(targetOf(partition)) >=
       Math.min(racks(usable), racks(targetOf(old))), 'the replicas share a rack');
