@@ -98,8 +98,9 @@ export class HealingChecks {
     const [old, partition] = [partitionsOf(before)[move.partition], partitionsOf(image)[move.partition]];
     if (old === undefined || partition === undefined) return;
     const racks = (ids: readonly number[]): number => new Set(ids.map((id) => image.brokers.get(id)?.rack)).size;
+    // As of the broker's last heartbeat: its disk may have recovered since.
     const hasNoDisk = ({ id }: BrokerImage): boolean =>
-      this.cluster.brokers.some((one) => one.id === id && one.node?.logs.identity?.haveAllFailed === true);
+      this.cluster.activeController?.runtime?.full.failed.has(id) === true;
     const usable = brokers
       .filter((broker) => isServing(broker) && !hasNoDisk(broker) && !old.offlineReplicas.includes(broker.id))
       .map(({ id }) => id);
