@@ -63,6 +63,8 @@ const CASES: readonly (readonly [string, () => unknown, RegExp?])[] = [
   ['Avro default', schema('AVRO', ambiguousDefault), /too complex/],
   ['Protobuf without its last brace', schema('PROTOBUF', () => 'syntax = "proto3"; message M {'), /unexpected end/],
   ['Protobuf wide messages', schema('PROTOBUF', () => `syntax = "proto3"; ${times(12, wideMessage).join(' ')}`)],
+  ['properties continuations', call('core/common:config/properties', 'parseProperties', `a=${'1\\\n'.repeat(LONG)}`)],
+  ['properties backslashes', call('core/common:config/properties', 'parseProperties', `a=${'\\'.repeat(LONG)}b`)],
   ['Protobuf blank lines', schema('PROTOBUF', () => `${'\n'.repeat(LONG)}message M {}`)],
   [
     'OTLP enum of six bytes',

@@ -22,13 +22,15 @@ export function parseProperties(text: string): readonly Property[] {
   const properties: Property[] = [];
   for (let index = 0; index < lines.length; index++) {
     const line = index + 1;
-    let whole = (lines[index] ?? '').replace(LEADING_BLANKS, '');
+    let part = (lines[index] ?? '').replace(LEADING_BLANKS, '');
     // The text after a lone backslash starts a new logical line, which may be a comment.
-    if (whole === '' || whole === '\\' || whole.startsWith('#') || whole.startsWith('!')) continue;
-    while (isContinued(whole) && index + 1 < lines.length) {
-      whole = whole.slice(0, -1) + (lines[++index] ?? '').replace(LEADING_BLANKS, '');
+    if (part === '' || part === '\\' || part.startsWith('#') || part.startsWith('!')) continue;
+    let earlier = '';
+    while (isContinued(part)) {
+      earlier += part.slice(0, -1);
+      part = (lines[++index] ?? '').replace(LEADING_BLANKS, '');
     }
-    if (isContinued(whole)) whole = whole.slice(0, -1);
+    const whole = earlier + part;
     const [, key = '', value = ''] =
       /^((?:\\.|[^\\=: \t\f])*)(?:[ \t\f]*[=:][ \t\f]*|[ \t\f]+|$)(.*)$/s.exec(whole) ?? [];
     properties.push({ key: unescapeText(key), value: withoutQuotes(unescapeText(withoutTrailingBlanks(value))), line });
@@ -38,7 +40,7 @@ export function parseProperties(text: string): readonly Property[] {
 
 /** Whether the line ends with an odd number of backslashes, the last of which escapes the line break. */
 function isContinued(line: string): boolean {
-  return (/\\+$/.exec(line)?.[0].length ?? 0) % 2 === 1;
+  return (/(?<!\\)\\+$/.exec(line)?.[0].length ?? 0) % 2 === 1;
 }
 
 function withoutTrailingBlanks(value: string): string {
