@@ -65,6 +65,11 @@ const CASES: readonly (readonly [string, () => unknown, RegExp?])[] = [
   ['Protobuf wide messages', schema('PROTOBUF', () => `syntax = "proto3"; ${times(12, wideMessage).join(' ')}`)],
   ['properties continuations', call('core/common:config/properties', 'parseProperties', `a=${'1\\\n'.repeat(LONG)}`)],
   ['properties backslashes', call('core/common:config/properties', 'parseProperties', `a=${'\\'.repeat(LONG)}b`)],
+  [
+    'JSON nesting',
+    call('core/protocol:json-text', 'parseJsonTexts', '['.repeat(LONG) + ']'.repeat(LONG)),
+    /too deeply/,
+  ],
   ['Protobuf blank lines', schema('PROTOBUF', () => `${'\n'.repeat(LONG)}message M {}`)],
   [
     'OTLP enum of six bytes',

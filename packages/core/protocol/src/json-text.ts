@@ -93,13 +93,22 @@ class ExactReader {
   ) {}
 
   read(): unknown {
+    try {
+      return this.#value();
+    } catch (error) {
+      // JSON.parse is not recursive, so it accepts any depth.
+      throw error instanceof RangeError ? new SyntaxError('The JSON value is nested too deeply') : error;
+    }
+  }
+
+  #value(): unknown {
     this.#skip(/\s*/y);
     const first = this.text[this.#position];
     if (first === '{') return this.#members('}', () => this.#member(), Object.fromEntries);
     if (first === '[')
       return this.#members(
         ']',
-        () => this.read(),
+        () => this.#value(),
         (items) => items,
       );
     if (first === '"') return JSON.parse(this.#skip(TEXT));
@@ -111,7 +120,7 @@ class ExactReader {
     this.#skip(/\s*/y);
     const name: unknown = JSON.parse(this.#skip(TEXT));
     this.#skip(/\s*:/y);
-    return [String(name), this.read()];
+    return [String(name), this.#value()];
   }
 
   #members<Item>(end: string, item: () => Item, build: (items: Item[]) => unknown): unknown {

@@ -42,7 +42,12 @@ function encode<T>(type: MessageType<T>, message: T): Uint8Array {
 }
 
 /** Decodes a caller's message. Throws INVALID_REQUEST for malformed bytes, integers beyond 2^53 and too many items. */
-export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array, method: string, maxElements?: number): T {
+export function decodeRequest<T>(
+  type: Pick<MessageType<T>, 'decode'>,
+  bytes: Uint8Array,
+  method: string,
+  maxElements?: number,
+): T {
   try {
     checkRequestCounts(method, bytes, maxElements);
     return type.decode(bytes);

@@ -10,6 +10,7 @@ import { assert } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
 import { status as Status } from '@grpc/grpc-js';
 import type { MethodDefinition as LoadedMethod } from '@grpc/proto-loader';
+import { decodeRequest } from './codec.js';
 import type { DescriptorIndex } from './descriptor-index.js';
 import { service } from './role.js';
 import type { ServiceRegistration } from './role.js';
@@ -67,7 +68,8 @@ export function reflectionServices(services: readonly string[]): ServiceRegistra
           assert(method !== undefined, 'the descriptors must include both reflection versions', {
             service: served.fullName,
           });
-          const request = method.requestDeserialize(Buffer.from(bytes)) as ReflectionRequest;
+          const decode = (): ReflectionRequest => method.requestDeserialize(Buffer.from(bytes)) as ReflectionRequest;
+          const request = decodeRequest({ decode }, bytes, served.fullName);
           const response = { valid_host: request.host, original_request: request, ...respond(request, index, listed) };
           return method.responseSerialize(response);
         }),

@@ -36,9 +36,7 @@ test.each<[string, string, Uint8Array]>([
 test('a request at the limit is decoded, and the contents of a value are not counted', () => {
   const record = v1.Record.create({ value: repeat(elements, field(1)), timestampMs: -1 });
   const bytes = entry(Buffer.concat([repeat(elements - 1, field(1)), field(1, v1.Record.encode(record).finish())]));
-  expect(decodeRequest({ encode: jest.fn(), decode: () => 'decoded' }, bytes, 'barnabas.v1.LogService/Produce')).toBe(
-    'decoded',
-  );
+  expect(decodeRequest({ decode: () => 'decoded' }, bytes, 'barnabas.v1.LogService/Produce')).toBe('decoded');
 });
 
 test('entries are counted after records that the scan skips', () => {

@@ -245,3 +245,9 @@ test('requests that are decoded in slices keep their order, and precede the half
   }
   expect(received).toEqual(counts);
 });
+
+test('a malformed reflection request is rejected as invalid', async () => {
+  await start();
+  const method = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
+  expect(await call(method, framed(Buffer.from('edff', 'hex')))).toBe('INVALID_REQUEST');
+});
