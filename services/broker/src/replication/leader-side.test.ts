@@ -6,6 +6,8 @@ import { CLUSTER_ID } from '../test-kit/scripted-controller.js';
 import { RecordedStream, batchEntry, batchOf, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 import { coalescingLeaderStream, request } from './messages.js';
+import { LeaderSide } from './leader-side.js';
+import type { LeaderSideOptions } from './leader-side.js';
 
 const FOLLOWER = 2;
 const FOLLOWER_EPOCH = 1000;
@@ -272,4 +274,24 @@ it('the leader closes the stream of a follower that is silent for replica.socket
   const follower = connect();
   follower.stream.write(hello());
   expect(await follower.end()).toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
+});
+
+test('a broker epoch that the metadata never confirms blocks the registered follower only until the timeout', () => {
+  const time = new VirtualTime();
+  const options = { nodeId: 1, clusterId: 'a', brokerEpoch: () => 1, knownEpoch: () => 17, timeoutMs: 1_000 };
+  const side = new LeaderSide({
+    ...options,
+    clock: time,
+    timers: time,
+    throttle: { forget() {} },
+  } as unknown as LeaderSideOptions);
+  const errorOf = (followerEpoch: number) => {
+    const stream = { handle: jest.fn(), write: () => true, end: jest.fn(), cancel() {} };
+    side.replicate(stream as never);
+    stream.handle.mock.calls[0][0].onMessage(hello({ clusterId: 'a', leaderId: 1, followerEpoch }));
+    return stream.end.mock.calls[0]?.[0].errorName;
+  };
+  expect([errorOf(20), errorOf(17)]).toEqual([undefined, 'STALE_BROKER_EPOCH']);
+  time.advance(1_000);
+  expect([errorOf(16), errorOf(17)]).toEqual(['STALE_BROKER_EPOCH', undefined]);
 });

@@ -34,6 +34,7 @@ export interface LeaderSideOptions extends LeaderSessionOptions {
 interface Accepted {
   readonly followerEpoch: number;
   readonly session: number;
+  readonly acceptedAt: number;
   end(error: BarnabasError): void;
 }
 
@@ -79,7 +80,7 @@ export class LeaderSide {
   /** Validates the hello and throws if it is rejected. Otherwise ends the follower's previous stream. */
   #accept(hello: internal.FollowerHello, end: (error: BarnabasError) => void): void {
     const { followerId, followerEpoch, session } = hello;
-    const { nodeId, clusterId, knownEpoch } = this.options;
+    const { nodeId, clusterId, knownEpoch, clock, timeoutMs } = this.options;
     if (hello.clusterId !== clusterId) {
       throw new BarnabasError(
         'INCONSISTENT_CLUSTER_ID',
@@ -94,10 +95,13 @@ export class LeaderSide {
     }
     const known = knownEpoch(followerId) ?? -1;
     const before = this.#byFollower.get(followerId);
-    if (followerEpoch < Math.max(known, before?.followerEpoch ?? -1)) throw stale(hello);
+    const acceptedAt = clock.monotonic();
+    // An epoch that the metadata never confirms belongs to a history that the controllers have lost.
+    const recentEpoch = before !== undefined && acceptedAt - before.acceptedAt < timeoutMs ? before.followerEpoch : -1;
+    if (followerEpoch < Math.max(known, recentEpoch)) throw stale(hello);
     if (before !== undefined && before.followerEpoch === followerEpoch && session <= before.session) throw stale(hello);
     // The entry outlives the stream, because an older stream may still arrive.
-    this.#byFollower.set(followerId, { followerEpoch, session, end });
+    this.#byFollower.set(followerId, { followerEpoch, session, acceptedAt, end });
     before?.end(new BarnabasError('NETWORK_EXCEPTION', 'The follower opened a newer stream'));
   }
 }
