@@ -1,6 +1,6 @@
 /**
  * Inputs that once failed a checker, with the outcome that they must have now. Most took minutes or never finished, and
- * now take milliseconds. They run once in each round, as the target `regressions`.
+ * now end quickly. They run once in each round, as the target `regressions`.
  */
 import { InvariantError } from '@barnabas/common';
 import { internal } from './internal.js';
@@ -8,6 +8,7 @@ import type { ParserTarget } from './parser-targets.js';
 import { SCHEMAS } from './samples.js';
 
 const LONG = 500_000;
+const EXPONENTIAL = `(?=a)${'(a|.)'.repeat(50)}b`;
 const times = <T>(length: number, make: (index: number) => T): T[] => Array.from({ length }, (_, index) => make(index));
 const call =
   (module: string, name: string, ...args: unknown[]) =>
@@ -108,6 +109,17 @@ const CASES: readonly (readonly [string, () => unknown, RegExp?])[] = [
     'digits in a float parameter',
     call('front-ends/edge-sql:postgres/parameters', 'parameterOf', 700, false, Buffer.from(`${'1'.repeat(LONG)}-`), 1),
     /parameter/,
+  ],
+  ['unterminated array item', call('front-ends/sql:values/array-text', 'arrayItems', `{"${'a\\"'.repeat(LONG / 5)}}`)],
+  [
+    'SQL backtracking',
+    call('front-ends/sql:expressions/functions/regular-expressions', 'matches', 'a'.repeat(60), EXPONENTIAL),
+    /too expensive/,
+  ],
+  [
+    'pattern backtracking',
+    () => internal<RegExp>('core/common:regex', 'linearRegExp')(EXPONENTIAL).test('a'.repeat(60)),
+    /too expensive/,
   ],
   ['GTID range', call('libraries/connectors:mysql/binlog/gtids', 'parseGtids', 'a:9e33-5', false), /Invalid GTID set/],
   [

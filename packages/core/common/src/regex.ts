@@ -2,6 +2,7 @@
  * Regular expressions that come from users, matched by re2js in time linear in the text. JavaScript's own engine
  * backtracks, so one pattern could block the event loop for hours. The library is loaded on first use.
  */
+import { createContext, Script } from 'node:vm';
 import type { RE2JS } from 're2js';
 
 export type Re2 = RE2JS;
@@ -73,17 +74,45 @@ export interface Matcher {
   toString(): string;
 }
 
+const MAX_BACKTRACKING_MS = 2_000;
+let watchdog: { readonly script: Script; readonly context: { match?: (() => unknown) | undefined } } | undefined;
+
+/** Runs a match on JavaScript's engine, which only a script's timeout can interrupt. Throws if it takes too long. */
+export function withBacktrackingLimit<Result>(
+  match: () => Result,
+  tooExpensive: (reason: string) => Error = (reason) => new Error(`The regular expression is too expensive ${reason}`),
+): Result {
+  watchdog ??= { script: new Script('match()'), context: createContext() };
+  const { script, context } = watchdog;
+  context.match = match;
+  try {
+    return script.runInContext(context, { timeout: MAX_BACKTRACKING_MS }) as Result;
+  } catch (error) {
+    if ((error as { readonly code?: unknown }).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
+    throw tooExpensive(
+      `to match within ${MAX_BACKTRACKING_MS} ms. Shorten it, or remove its lookarounds and backreferences.`,
+    );
+  } finally {
+    context.match = undefined;
+  }
+}
+
 const cache = new Map<string, Matcher>();
 
 /**
  * Like `new RegExp(source, flags)` for the flags i, m, s and u, but linear in time. A pattern that RE2 cannot express, such
- * as one with a lookahead or a back-reference, still runs on JavaScript's engine.
+ * as one with a lookahead or a back-reference, runs on JavaScript's engine with a time limit.
  */
 export function linearRegExp(source: string, flags = ''): Matcher {
   const id = `/${source}/${flags}`;
   const existing = cache.get(id);
   if (existing !== undefined) return existing;
-  let matcher: Matcher = new RegExp(source, flags);
+  const native = new RegExp(source, flags);
+  let matcher: Matcher = {
+    test: (text) => withBacktrackingLimit(() => native.test(text)),
+    exec: (text) => withBacktrackingLimit(() => native.exec(text)),
+    toString: () => id,
+  };
   try {
     // RE2 reads `[]` and `[^]` as the start of a class that contains a bracket.
     if (!/\[\^?\]/.test(source)) {

@@ -205,3 +205,7 @@ test('numeric aggregates ignore values that are not numbers, even if such a valu
   expect(await run(`SELECT ${aggregatesOf('price')} FROM inns`)).toEqual([[2, 4, 1, 3, 1]]);
   expect(await run('SELECT sum(rating) OVER () FROM inns LIMIT 1')).toEqual([[9]]);
 });
+
+test('a bitwise operator rejects a fraction', async () => {
+  await expect(run('SELECT 1.5 | 2 FROM customers')).rejects.toThrow('needs integers');
+});

@@ -4,7 +4,8 @@
 export function arrayItems(text: string): readonly (string | null)[] | undefined {
   const inner = /^\s*\{([\s\S]*)\}\s*$/.exec(text)?.[1];
   if (inner === undefined) return undefined;
-  const items = inner.match(/"(?:[^"\\]|\\[\s\S])*"|[^,"]+/g) ?? [];
+  const items = inner.match(/"(?:[^"\\]|\\[\s\S])*"?|[^,"]+/g) ?? [];
+  if (items.some((item) => item.startsWith('"') && !/^"(?:[^"\\]|\\[\s\S])*"$/.test(item))) return undefined;
   return items.map((item) => {
     if (item.startsWith('"')) return item.slice(1, -1).replace(/\\([\s\S])/g, '$1');
     return /^null$/i.test(item.trim()) ? null : item.trim();

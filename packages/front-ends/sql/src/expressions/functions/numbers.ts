@@ -1,4 +1,5 @@
 /** Numeric functions, and conditional functions that choose between values of any type. */
+import { BarnabasError } from '@barnabas/protocol';
 import { roundAway, roundEven, roundTo } from '../../values/convert.js';
 import { BIGINT, DOUBLE, isNumeric, NUMERIC, variantOf, VARCHAR } from '../../values/types.js';
 import { calculate } from '../arithmetic.js';
@@ -157,9 +158,20 @@ export const NUMBER_OPERATORS: readonly FunctionDefinition[] = [
   ),
 ];
 
+function integerOf(value: unknown): bigint {
+  try {
+    return BigInt(value as number);
+  } catch {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `A bitwise operator needs integers, not ${String(value)}. Cast it to BIGINT.`,
+    );
+  }
+}
+
 function bits(compute: (a: bigint, b: bigint) => bigint): FunctionFactory {
   return (given, at) => {
     const values = given.map((compiled) => (isNumeric(compiled.type) ? compiled : as(compiled, BIGINT, at)));
-    return strict(values, BIGINT, ([a, b]) => Number(compute(BigInt(a as number), BigInt(b as number))));
+    return strict(values, BIGINT, ([a, b]) => Number(compute(integerOf(a), integerOf(b))));
   };
 }

@@ -3,7 +3,7 @@
  * with lookaround or back-references need JavaScript's backtracking engine, and are limited to simple ones on short texts.
  * As in PostgreSQL, a dot also matches a newline.
  */
-import { compileRe2, fromJavaScriptSyntax } from '@barnabas/common/regex';
+import { compileRe2, fromJavaScriptSyntax, withBacktrackingLimit } from '@barnabas/common/regex';
 import type { Re2 } from '@barnabas/common/regex';
 import { BarnabasError } from '@barnabas/protocol';
 
@@ -69,7 +69,9 @@ const tooExpensive = (reason: string): BarnabasError =>
 
 export function matches(text: string, source: string, flags = ''): boolean {
   const pattern = patternFor(text, source, flags);
-  return pattern instanceof RegExp ? text.search(pattern) >= 0 : pattern.test(text);
+  return pattern instanceof RegExp
+    ? withBacktrackingLimit(() => text.search(pattern) >= 0, tooExpensive)
+    : pattern.test(text);
 }
 
 /** In `by`, \\1 is the first group and \\& the whole match. With the flag g, every match is replaced. */
@@ -77,7 +79,11 @@ export function replacedByPattern(text: string, source: string, by: string, flag
   const pattern = patternFor(text, source, flags);
   const deadlineMs = performance.now() + MAX_REPLACE_MS;
   let [result, end] = ['', 0];
-  for (const match of pattern instanceof RegExp ? text.matchAll(pattern) : pattern.matchAll(text)) {
+  const found =
+    pattern instanceof RegExp
+      ? withBacktrackingLimit(() => [...text.matchAll(pattern)], tooExpensive)
+      : pattern.matchAll(text);
+  for (const match of found) {
     const start = match.index ?? 0;
     const groupOf = (name: string) => match[name === '&' ? 0 : Number(name) || -1] ?? '';
     result +=
