@@ -2,8 +2,8 @@
  * Wraps a grpc-js server call so that its fixed cost, its requests and its responses draw on the memory budget.
  *
  * Invariants:
- *   MC1  when the HTTP/2 stream has closed, only requests that a handler has kept are still charged
- *   MC2  a call that may have written something never fails with THROTTLING_QUOTA_EXCEEDED
+ *   MCA1  when the HTTP/2 stream has closed, only requests that a handler has kept are still charged
+ *   MCA2  a call that may have written something never fails with THROTTLING_QUOTA_EXCEEDED
  * Protocol: docs/protocols/memory.md.
  */
 import type { MemoryAccount, Transfer } from '@barnabas/common';

@@ -375,7 +375,7 @@ export class LogCompaction {
   async #beforeWrite(): Promise<void> {
     if (this.#isUnsaved) await this.#remember(this.checkpoint);
     if (this.#markerRemoval !== 'pending') return;
-    // CM1: the pass that emptied the transaction may have been abandoned before its sync.
+    // TXM1: the pass that emptied the transaction may have been abandoned before its sync.
     await this.parts.store.use((store) => store.sync());
     this.parts.invalidateCache(this.cleanedTo);
     this.parts.restartReads();

@@ -3,9 +3,9 @@
  * ends. A marker that is no longer needed expires like a tombstone.
  *
  * Invariants:
- *   CM1  a marker is removed only after all batches of its transaction are gone, on disk
- *   CM2  a transaction that a segment end lists as open keeps its marker, because recovery may start from that end
- *   CM3  a segment end that another one refers to for aborted transactions has a non-empty list, and so is never merged
+ *   TXM1  a marker is removed only after all batches of its transaction are gone, on disk
+ *   TXM2  a transaction that a segment end lists as open keeps its marker, because recovery may start from that end
+ *   TXM3  a segment end that another one refers to for aborted transactions has a non-empty list, and so is never merged
  * Protocol: docs/protocols/partition-log.md, section 8.
  */
 import type { BatchHeader } from '@barnabas/protocol';
@@ -98,7 +98,7 @@ export async function storeTransactionLists(
       segments: stored.segments.filter((one) => !isEmptied(one)),
     }));
   }
-  await store.sync(); // CM1 and CM3
+  await store.sync(); // TXM1 and TXM3
   for (const [endOffset, shortened] of lists) await update(store, endOffset, (stored) => ({ ...stored, ...shortened }));
 }
 
