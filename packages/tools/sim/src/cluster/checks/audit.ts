@@ -5,9 +5,13 @@
 import type { PartitionLog } from '@barnabas/log';
 import { isInternalTopic } from '@barnabas/metadata';
 import { decodeRecords, splitBatches } from '@barnabas/protocol';
+import { isTransient } from '../../disk/disk-errors.js';
+import { Scope } from '../../kernel/scheduler.js';
 import { Violation } from '../../kernel/violation.js';
 import type { Cluster } from '../cluster.js';
 import { tagIn } from '../truth/replica-log.js';
+
+const REOPEN_MS = 2_000;
 
 export async function audit(cluster: Cluster): Promise<void> {
   const { image, brokers, truth } = cluster;
@@ -22,7 +26,10 @@ export async function audit(cluster: Cluster): Promise<void> {
       const startOffset = Math.max(0, ...logs.map(({ log }) => log?.logStartOffset ?? 0));
       for (const { id, log } of logs) {
         if (log === undefined) continue;
-        const content = await readAll(log, startOffset, endOffset);
+        const content = await readAll(log, startOffset, endOffset).catch(async (error: unknown) => {
+          if (!isTransient(error)) throw error;
+          return readAll(await reopened(cluster, id, log), startOffset, endOffset);
+        });
         cluster.counters.count('logs read');
         const [first] = contents;
         // Each replica compacts internal topics independently.
@@ -46,6 +53,18 @@ export async function audit(cluster: Cluster): Promise<void> {
       }
     }
   }
+}
+
+/** An idle log reports a flush that met a full disk only at its next use. The broker must then reopen it by itself. */
+async function reopened(
+  cluster: Cluster,
+  id: number,
+  { topic, topicId, partition }: PartitionLog,
+): Promise<PartitionLog> {
+  await new Scope(cluster.scheduler, 'audit').delay(REOPEN_MS, 'waits for a log');
+  const log = cluster.brokers[id - 1]?.logs?.log(topicId, partition);
+  if (log === undefined) throw new Violation('audit', 'a log was not reopened', { topic, partition, broker: id });
+  return log;
 }
 
 async function readAll(log: PartitionLog, startOffset: number, endOffset: number): Promise<Buffer> {
