@@ -56,6 +56,7 @@ async function main(): Promise<number> {
     }
     await expectRejected('a transaction before they are on', () => transact(client), problems, 'UNSUPPORTED_VERSION');
     await enableTransactions();
+    await waitForMetadata(client);
     await transact(client);
     console.log('transactions are on, and work');
     problems.push(...(await load.finish(TIMEOUT_MS)));
@@ -70,6 +71,19 @@ async function main(): Promise<number> {
   console.log(problems.length === 0 ? 'GOOD' : `BAD (data and logs in ${dataDir})`);
   if (problems.length === 0) rmSync(dataDir, { recursive: true, force: true });
   return problems.length === 0 ? 0 : 1;
+}
+
+/** Brokers apply metadata in order, so one that replicates a new topic has also applied every earlier change. */
+async function waitForMetadata(client: BarnabasClient): Promise<void> {
+  const name = `${TOPIC}-barrier`;
+  const configs = { 'min.insync.replicas': String(SHAPE.brokers) };
+  await client.admin().createTopics([{ name, partitions: 1, replicationFactor: SHAPE.brokers, configs }]);
+  const producer = client.producer({ acks: 'all' });
+  try {
+    await producer.send({ topic: name, value: 'on every broker' });
+  } finally {
+    await producer.close();
+  }
 }
 
 async function transact(client: BarnabasClient): Promise<void> {
