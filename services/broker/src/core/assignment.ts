@@ -59,6 +59,6 @@ export type AssignmentChange =
       readonly deleted: boolean;
       /** The topic disappeared without a deletion record, so the metadata may have lost it. */
       readonly isMissingWithoutDeletion?: boolean;
-      /** No remaining replica was just copied, so they may be lost or damaged without anybody having noticed yet. */
+      /** Unnoticed damage could lose records: one replica remains of several, or none that remains was just copied. */
       readonly leavesUnverifiedCopy?: boolean;
     };

@@ -66,7 +66,7 @@ describe('replica assignment changes derived from a metadata update', () => {
 
   it.each([
     [[2], true],
-    [[3], false],
+    [[3], true],
     [[2, 3], false],
   ])('a reassignment from [1, 2] to %j leaves only an unverified copy: %s', (replicas, expected) => {
     const { changes, image } = after(base.image, partitionChange('A', 0, replicas, replicas[0] ?? -1));

@@ -45,7 +45,8 @@ function unassignMoved(nodeId: number, before: TopicImage, now: TopicImage, resu
     const remaining = now.partitions[index]?.replicas ?? [];
     const isOriginal = (id: number): boolean =>
       partition.replicas.includes(id) && (partition.isr.includes(id) || !partition.addingReplicas.includes(id));
-    const leavesUnverifiedCopy = [nodeId, ...remaining].every(isOriginal);
+    const losesRedundancy = remaining.length === 1 && partition.replicas.filter((id) => id !== remaining[0]).length > 1;
+    const leavesUnverifiedCopy = isOriginal(nodeId) && (losesRedundancy || remaining.every(isOriginal));
     result.push(leavesUnverifiedCopy ? { ...change, leavesUnverifiedCopy } : change);
   });
 }

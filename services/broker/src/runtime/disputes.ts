@@ -4,7 +4,7 @@
  */
 import { partitionDataId } from '@barnabas/common';
 import type { AcceptedLoss, LogConfig } from '@barnabas/log';
-import { ACTIVATIONS_KEY, historyOf, isIncompleteIn } from '@barnabas/metadata';
+import { ACTIVATIONS_KEY, completeReplicasOf, historyOf, isIncompleteIn } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 
 const LIMITS = ['retentionMs', 'retentionBytes', 'deleteRetentionMs', 'minCompactionLagMs'] as const;
@@ -66,8 +66,8 @@ export function assignedLogs(nodeId: number, logs: Disputes['logs'], { topics }:
 }
 
 /**
- * The broker's replicas in `image` that must not count as in sync. Without the `forgotten` image, those are the ones that
- * have no log.
+ * The broker's replicas in `image` that must not count as in sync. If the `forgotten` image is missing or lacks
+ * the partition, those are the ones that have no log.
  */
 export function incompleteReplicas(
   { nodeId, logs, disputes }: { readonly nodeId: number; readonly logs: LogInventory; readonly disputes: Disputes },
@@ -75,15 +75,31 @@ export function incompleteReplicas(
   image: MetadataImage,
 ): string[] {
   const assigned = new Set(disputes.assigned);
+  const writers = forgotten ? brokersAfterBranch(forgotten, image) : [];
+  const isIncomplete = (topicId: string, partition: number): boolean => {
+    const id = partitionDataId({ topicId, partition });
+    const state = forgotten?.topics.partition(topicId, partition);
+    // A stray from an earlier dispute is unchanged, and a recovery has returned to the history that it belongs to.
+    // It lacks records only if another replica may have continued the partition meanwhile.
+    if (logs.strays.has(id) && id in disputes.logs && !assigned.has(id))
+      return state !== undefined && completeReplicasOf(state).some((broker) => writers.includes(broker));
+    if (forgotten === undefined) return !logs.stored.has(id);
+    if (state === undefined && !logs.stored.has(id) && !logs.strays.has(id)) return true;
+    return isIncompleteIn(forgotten, topicId, partition, nodeId);
+  };
   return [...image.topics.values()].flatMap(({ id: topicId, partitions }) =>
-    partitions.flatMap(({ replicas }, partition) => {
-      const id = partitionDataId({ topicId, partition });
-      // A stray from an earlier dispute is unchanged, and a recovery has returned to the history that it belongs to.
-      if (!replicas.includes(nodeId) || (logs.strays.has(id) && id in disputes.logs && !assigned.has(id))) return [];
-      const isIncomplete = forgotten ? isIncompleteIn(forgotten, topicId, partition, nodeId) : !logs.stored.has(id);
-      return isIncomplete ? [id] : [];
-    }),
+    partitions.flatMap(({ replicas }, partition) =>
+      replicas.includes(nodeId) && isIncomplete(topicId, partition) ? [partitionDataId({ topicId, partition })] : [],
+    ),
   );
+}
+
+/** The brokers that registered in `forgotten` after it had parted from `image`. */
+function brokersAfterBranch(forgotten: MetadataImage, image: MetadataImage): number[] {
+  const sharedId = sharedActivationId(forgotten, image);
+  const activations = historyOf(forgotten, ACTIVATIONS_KEY);
+  const branchOffset = activations[activations.findIndex(({ id }) => id === sharedId) + 1]?.branchOffset ?? Infinity;
+  return [...forgotten.brokers.values()].filter(({ epoch }) => epoch >= branchOffset).map(({ id }) => id);
 }
 
 /** The other replicas that lacked records which this broker has, as TOPIC_ID/PARTITION/BROKER_ID. */
