@@ -45,8 +45,10 @@ function positions(sourceOffsets: Offsets, hidden: Offsets = {}) {
   };
   const topics = { withId: () => ({ ...pair.mirror, mirror: { state: state.mirror } }) };
   const image = () => ({ topics }) as unknown as MetadataImage;
-  const followed = new GroupOffsetSync({ admin: source } as SourceCluster, local as unknown as Admin, image);
+  const warn = jest.fn();
+  const followed = new GroupOffsetSync({ admin: source } as SourceCluster, local as unknown as Admin, image, { warn });
   return {
+    warn,
     state,
     committed,
     writes: () => writes,
@@ -90,7 +92,7 @@ test('group offset mirroring reports a group whose offsets cannot be copied, and
 });
 
 test('group offset mirroring deletes a mirrored offset only if the source has deleted it', async () => {
-  const { follow, committed, state } = positions({ billing: 7, secret: 7 });
+  const { follow, committed, state, warn } = positions({ billing: 7, secret: 7 });
   await follow();
   committed.set('own', { topic: 'west.orders', partition: 0, offset: 3 });
   state.theirs = {};
@@ -99,6 +101,7 @@ test('group offset mirroring deletes a mirrored offset only if the source has de
   expect([...committed.keys()]).toEqual(['billing', 'secret', 'own']);
   expect(await follow()).toEqual(['committed offsets of group secret: hidden']);
   expect([...committed.keys()]).toEqual(['secret', 'own']);
+  expect(warn.mock.calls).toMatchObject([[expect.any(String), { groupId: 'billing', offsets: ['west.orders,0,7'] }]]);
 });
 
 test('group offset mirroring does not overwrite offsets once the topic has been promoted', async () => {

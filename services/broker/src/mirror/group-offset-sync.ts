@@ -7,11 +7,12 @@
  * expire. If a mirror ends below a group's source offset, the mirror's end offset is committed for now: the group has
  * read everything available, and after a failover it must not skip records that it never saw.
  */
+import type { Logger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { Admin, FetchedOffset, OffsetToCommit } from '@barnabas/client';
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
-import { DeletionDetector, syncEachGroup, hasLocalMembers } from './group-sync-helpers.js';
+import { DeletionDetector, syncEachGroup, hasLocalMembers, reportRemovedOffsets } from './group-sync-helpers.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 type LocalAdmin = Pick<
@@ -34,6 +35,7 @@ export class GroupOffsetSync {
     private readonly source: Pick<SourceCluster, 'admin'>,
     private readonly admin: LocalAdmin,
     private readonly image: () => MetadataImage,
+    private readonly logger: Pick<Logger, 'warn'>,
   ) {}
 
   /** Synchronizes the groups, and returns the failures of those that could not be synchronized. */
@@ -108,6 +110,7 @@ export class GroupOffsetSync {
     if (due.length === 0) return;
     try {
       await this.admin.deleteGroupOffsets(groupId, due);
+      reportRemovedOffsets(this.logger, groupId, due);
     } catch (error) {
       // The group has local members, so it now belongs to this cluster.
       if (!(error instanceof BarnabasError) || error.errorName !== 'GROUP_SUBSCRIBED_TO_TOPIC') throw error;

@@ -1,5 +1,6 @@
 /** Helpers shared by the synchronization of consumer groups and share groups from the source cluster. */
 import { InvariantError } from '@barnabas/common';
+import type { Logger } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 
 /** Number of groups that are synchronized concurrently. */
@@ -25,6 +26,20 @@ export async function syncEachGroup(
     );
   }
   return failures;
+}
+
+/** The source cannot say whether it deleted an offset or lost it, so the log keeps the value of a removed copy. */
+export function reportRemovedOffsets(
+  logger: Pick<Logger, 'warn'>,
+  groupId: string,
+  removed: readonly { readonly topic: string; readonly partition: number; readonly offset: number }[],
+): void {
+  if (removed.length === 0) return;
+  logger.warn('Removed mirrored offsets that the source cluster no longer has', {
+    action: 'none if they were deleted or have expired; if the source lost them, reset the group to these offsets',
+    groupId,
+    offsets: removed.map(({ topic, partition, offset }) => `${topic},${partition},${offset}`),
+  });
 }
 
 export function hasLocalMembers(): BarnabasError {

@@ -58,8 +58,8 @@ export class LinkSynchronizer {
   constructor(parts: LinkSynchronizerParts) {
     this.#parts = parts;
     this.source = parts.source;
-    this.#positions = new GroupOffsetSync(parts.source, parts.admin, parts.image);
-    this.#shares = new ShareStateSync(parts.source, parts.admin);
+    this.#positions = new GroupOffsetSync(parts.source, parts.admin, parts.image, parts.logger);
+    this.#shares = new ShareStateSync(parts.source, parts.admin, parts.logger);
     this.#refresh();
   }
 

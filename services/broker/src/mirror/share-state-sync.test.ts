@@ -69,7 +69,7 @@ let local: Groups;
 let follow: () => Promise<readonly string[]>;
 beforeEach(() => {
   [source, local] = [new Groups(), new Groups()];
-  const positions = new ShareStateSync({ admin: source.admin } as SourceCluster, local.admin);
+  const positions = new ShareStateSync({ admin: source.admin } as SourceCluster, local.admin, { warn: jest.fn() });
   follow = () => positions.follow([pair, dead], () => true);
 });
 

@@ -8,9 +8,10 @@
  */
 import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
+import type { Logger } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { DISCARD_POSITION, clipped } from '../share/core/index.js';
-import { DeletionDetector, syncEachGroup, hasLocalMembers } from './group-sync-helpers.js';
+import { DeletionDetector, syncEachGroup, hasLocalMembers, reportRemovedOffsets } from './group-sync-helpers.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 export class ShareStateSync {
@@ -19,6 +20,7 @@ export class ShareStateSync {
   constructor(
     private readonly source: Pick<SourceCluster, 'admin'>,
     private readonly admin: Pick<Admin, 'shareGroups' | 'listOffsets'>,
+    private readonly logger: Pick<Logger, 'warn'>,
   ) {}
 
   /** Synchronizes the groups, and returns the failures of those that could not be synchronized. */
@@ -48,9 +50,11 @@ export class ShareStateSync {
         !retainedKeys.has(keyOf(item)) &&
         this.#missing.isDeleted(`${keyOf(item)}/${groupId}`),
     );
+    const offsets = removed.map(({ topic, partition, startOffset }) => ({ topic, partition, offset: startOffset }));
+    const report = (): void => reportRemovedOffsets(this.logger, groupId, offsets);
     // Kafka reports a deleted group as having no state, not as missing.
     if (removed.length > 0 && removed.length === known.size && wanted.length === 0) {
-      await this.#unlessActive(() => this.admin.shareGroups().delete([groupId]));
+      await this.#unlessActive(() => this.admin.shareGroups().delete([groupId]).then(report));
       return;
     }
     const { settings, config } = remote ?? local ?? {};
@@ -68,7 +72,7 @@ export class ShareStateSync {
     });
     const partitions = [...changed, ...removed.map((item) => ({ ...item, startOffset: DISCARD_POSITION, pages: [] }))];
     if (partitions.length === 0 && (isInSync || wanted.length === 0)) return;
-    await this.#unlessActive(() => writeShareGroupState(this.admin, { ...state, partitions }));
+    await this.#unlessActive(() => writeShareGroupState(this.admin, { ...state, partitions }).then(report));
   }
 
   async #clampToLogEnds(partitions: readonly v1.ShareGroupPartitionState[]): Promise<v1.ShareGroupPartitionState[]> {
