@@ -102,6 +102,6 @@ async function repair(store: StoreFactory, location: string, origin: string): Pr
   // Opening may have changed the copy, and the salvage corrects flipped bits only in the original files.
   await store.destroy(location);
   await store.copy(origin, location);
-  await store.salvage?.(location, { correctsWrites: true });
+  await store.salvage(location, { correctsWrites: true });
   return { ...(await truncate()), wasDamaged: true };
 }

@@ -4,19 +4,19 @@ import type { FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { levelStoreFactory, MemoryStoreFactory, StoreError, ValueFileStores } from './index.js';
-import type { KeyValueStore, StoreFactory, ValueFile } from './index.js';
-import { toStoreError } from './level-errors.js';
-import * as files from './write-ahead-files.js';
+import type { KeyValueStore, Disk, ValueFile } from './index.js';
+import { toStoreError } from './files/level-errors.js';
+import * as files from './files/write-ahead-files.js';
 
-jest.mock('./write-ahead-files.js', () => {
-  const actual: typeof files = jest.requireActual('./write-ahead-files.js');
+jest.mock('./files/write-ahead-files.js', () => {
+  const actual: typeof files = jest.requireActual('./files/write-ahead-files.js');
   return { ...actual, syncLogFiles: jest.fn(actual.syncLogFiles), syncFile: jest.fn(actual.syncFile) };
 });
 
 const keyOf = (key: number): Buffer => Buffer.of(key);
 const put = (key: number, bytes = 300) => ({ type: 'put', key: keyOf(key), value: Buffer.alloc(bytes, key) }) as const;
 const errno = (code: string): Error => Object.assign(new Error(code), { code });
-const withValueFiles = (factory: StoreFactory): StoreFactory =>
+const withValueFiles = (factory: Disk): ValueFileStores =>
   new ValueFileStores(factory, { isAllowed: () => true, minWriteBytes: 200 });
 
 async function keysOf(store: KeyValueStore): Promise<number[]> {
@@ -28,10 +28,10 @@ async function keysOf(store: KeyValueStore): Promise<number[]> {
 }
 
 /** Intercepts the value files of a memory factory, which also opens those that it creates. */
-function intercepting(factory: StoreFactory, wrap: (file: ValueFile, name: string) => ValueFile): StoreFactory {
+function intercepting(factory: Disk, wrap: (file: ValueFile, name: string) => ValueFile): Disk {
   const valueFiles = factory.valueFiles?.bind(factory);
   factory.valueFiles = (location) => {
-    const found = valueFiles?.(location);
+    const found = valueFiles(location);
     if (found === undefined) return undefined;
     const openFile = found.open.bind(found);
     found.open = async (name) => wrap(await openFile(name), name);
@@ -107,10 +107,10 @@ describe('a store on disk', () => {
     const [first = ''] = await withTables();
     await truncate(first, 100);
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
-    await levelStoreFactory.salvage?.(location);
+    await levelStoreFactory.salvage(location);
     for (const name of await readdir(location)) if (name.startsWith('MANIFEST')) await rm(join(location, name));
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
-    await levelStoreFactory.salvage?.(location);
+    await levelStoreFactory.salvage(location);
     store = await levelStoreFactory.open(location);
     expect(await keysOf(store)).toEqual([4, 5, 6]);
   });

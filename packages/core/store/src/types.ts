@@ -132,33 +132,15 @@ export interface SalvageOptions {
 export interface StoreFactory {
   /** Rejects with a StoreError of kind 'corrupt' if the store has lost writes, other than unsynced ones in a crash. */
   open(location: string, options?: OpenOptions): Promise<KeyValueStore>;
-  /**
-   * Syncs an append (see WriteOptions) to a closed store without opening it. Returns undefined if that is not possible
-   * now. After a failure the store must be opened, and may or may not have the puts.
-   */
-  appendToClosed?(location: string, puts: readonly StoreOperation[], beginsStretch: boolean): Promise<void> | undefined;
-  /** Makes appendToClosed possible for a store whose files are synced, unless `isUnopened` is false by then. */
-  prepareClosedAppends?(location: string, isEmpty: boolean, isUnopened: () => boolean): Promise<void>;
-  /** Whether this factory has closed the store without an error, and no append to it has failed or is in flight. */
-  isClosedCleanly?(location: string): boolean;
-  /** Durably creates the location of a store, but no database in it. The first open does that. */
-  readonly reserve?: ((location: string) => Promise<void>) | undefined;
-  /**
-   * A text that changes whenever one of the store's files changes, appears or disappears. It is empty if the store has
-   * no files, and undefined if its location does not exist.
-   */
-  readonly fingerprintOf?:
-    | ((location: string, options?: FingerprintOptions) => Promise<string | undefined>)
-    | undefined;
   /** Opens a private snapshot of the store. The original is not modified, and may be locked. */
   openReadOnly(location: string): Promise<KeyValueStore>;
   /** Removes the store, which must be closed. Removing a missing store has no effect. */
   destroy(location: string): Promise<void>;
   /**
    * Repairs a closed, corrupt store so that it opens with all its intact data. Call it only after the owner has
-   * accepted the loss. Absent if the implementation cannot be corrupted.
+   * accepted the loss.
    */
-  salvage?(location: string, options?: SalvageOptions): Promise<void>;
+  salvage(location: string, options?: SalvageOptions): Promise<void>;
   /** Names of the stores directly within a directory, sorted; none if the directory is missing. */
   list(directory: string): Promise<string[]>;
   /** Moves a closed store within its directory, durably. */
@@ -173,16 +155,30 @@ export interface StoreFactory {
   sizeOf(location: string): Promise<number>;
   /** The space on a directory's disk, or undefined if no disk backs it. */
   diskOf(directory: string): Promise<DiskSpace | undefined>;
+}
+
+/** A factory for state that is rebuilt instead of repaired. Applications of the streams library may supply one. */
+export type StateStoreFactory = Omit<StoreFactory, 'salvage'>;
+
+/** The bottom of the layers: databases, and the other files of a log directory. It is real, in memory or simulated. */
+export interface Disk extends StoreFactory {
+  /** Durably creates the location of a store, but no database in it. The first open does that. */
+  reserve(location: string): Promise<void>;
+  /**
+   * A text that changes whenever one of the store's files changes, appears or disappears. It is empty if the store has
+   * no files, and undefined if its location does not exist.
+   */
+  fingerprintOf(location: string, options?: FingerprintOptions): Promise<string | undefined>;
   /** A synchronous `diskOf`, for checks before a write. Also undefined if the disk cannot be queried. */
-  diskNow?(directory: string): DiskSpace | undefined;
+  diskNow(directory: string): DiskSpace | undefined;
   /** How many files the process may have open; undefined if that is not known. */
-  openFilesLimit?(): number | undefined;
-  /** Files for a store's large values. Without them, the store keeps all values in its database. */
-  valueFiles?(location: string): ValueFiles | undefined;
-  /** Files for a journal that the stores of a directory share. Without them, each store syncs separately. */
-  journalFiles?(directory: string): JournalFiles | undefined;
+  openFilesLimit(): number | undefined;
+  /** Files for a store's large values. */
+  valueFiles(location: string): ValueFiles;
+  /** Files for a journal that the stores of a directory share. */
+  journalFiles(directory: string): JournalFiles;
   /** A value that changes each time the store is opened for writing, or undefined if the store does not exist. */
-  stampOf?(location: string): Promise<string | undefined>;
+  stampOf(location: string): Promise<string | undefined>;
 }
 
 export interface FingerprintOptions {

@@ -10,7 +10,7 @@ import type {
   TransactionMarker,
 } from '@barnabas/protocol';
 import { MemoryStoreFactory, StoreError } from '@barnabas/store';
-import type { MemoryStore, ObjectStore, StoreFactory } from '@barnabas/store';
+import type { MemoryStore, ObjectStore, Disk } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG, openLogManager, RemoteStore } from './index.js';
 import type { LogConfig, LogLimits, LogManager, LogManagerOptions, PartitionLog, TopicPartition } from './index.js';
 
@@ -66,7 +66,7 @@ export async function readAll(
 }
 
 export interface WorldOptions {
-  readonly factory?: StoreFactory;
+  readonly factory?: Disk;
   readonly encrypt?: LogManagerOptions['encrypt'];
   readonly mayUseStateCheckpoints?: () => boolean;
   readonly directory?: string;
@@ -120,9 +120,9 @@ export class World {
   }
 
   /** The calls that a crashed broker still has in flight must not open a database. */
-  #memoryUntilCrash(): StoreFactory {
+  #memoryUntilCrash(): Disk {
     const generation = this.#generation;
-    const open: StoreFactory['open'] = (location, options) =>
+    const open: Disk['open'] = (location, options) =>
       generation === this.#generation
         ? this.memory.open(location, options)
         : Promise.reject(new StoreError('closed', 'the simulated machine has crashed', location));

@@ -13,7 +13,7 @@ import type {
   Timers,
 } from '@barnabas/common';
 import type { BarnabasError, BatchBudget } from '@barnabas/protocol';
-import type { DiskSpace, StoreFactory } from '@barnabas/store';
+import type { Disk, DiskSpace, StoreFactory } from '@barnabas/store';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
 import type { AppendCondition, KeyReadRequest, KeyReadResult } from './key-index/types.js';
 import type { AcceptedLoss } from './directories/checkpoints.js';
@@ -489,7 +489,7 @@ export interface LogManagerOptions {
   /** The remote storage for topics with remote.storage.enable. */
   readonly remote?: RemoteSegments;
   /** Defaults to LevelDB. */
-  readonly factory?: StoreFactory;
+  readonly factory?: Disk;
   /** Encrypts the directory's databases. It wraps the journal, so that the journal never receives plaintext records. */
   readonly encrypt?: (stores: StoreFactory, directory: string) => StoreFactory;
   readonly limits?: Partial<LogLimits>;

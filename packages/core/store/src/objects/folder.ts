@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import fs from 'node:fs/promises';
 import path from 'node:path';
 import { syncPath } from '@barnabas/common/file-sync';
-import { makeDirectory } from '../make-directory.js';
+import { makeDirectory } from '../files/make-directory.js';
 import { ObjectStoreError } from './types.js';
 import type { ObjectStore, StoredObject } from './types.js';
 

@@ -1,6 +1,6 @@
 /** Keeps global tables up to date. Every instance reads their topics in full, without a consumer group. */
 import type { BarnabasClient, Consumer } from '@barnabas/client';
-import type { StoreFactory } from '@barnabas/store';
+import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
 import type { StateStore } from '../state/stores.js';
 import type { Topology } from '../topology/graph.js';
@@ -17,7 +17,7 @@ interface Parts {
   readonly applicationId: string;
   readonly client: BarnabasClient;
   readonly stateDir: string;
-  readonly stores: StoreFactory;
+  readonly stores: StateStoreFactory;
   readonly processingGuarantee?: StreamsOptions['processingGuarantee'];
   /** Handles records that cannot be deserialized. */
   readonly onFailure: FailureHandler;

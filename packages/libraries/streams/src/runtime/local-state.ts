@@ -3,7 +3,7 @@
  * instances, and deletion of state that has moved away permanently.
  */
 import type { BarnabasClient, TopicPartition } from '@barnabas/client';
-import type { StoreFactory } from '@barnabas/store';
+import type { StateStoreFactory } from '@barnabas/store';
 import type { StateStore } from '../state/stores.js';
 import type { Topology } from '../topology/graph.js';
 import type { SubTopology } from '../topology/nodes.js';
@@ -34,7 +34,7 @@ export interface LocalStateParts {
   readonly options: {
     readonly applicationId: string;
     readonly stateDir: string;
-    readonly stores: StoreFactory;
+    readonly stores: StateStoreFactory;
     readonly numStandbyReplicas: number;
     readonly stateCleanupDelayMs: number;
     readonly onRestore?: (progress: RestoreProgress) => void;

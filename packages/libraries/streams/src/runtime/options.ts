@@ -1,6 +1,6 @@
 /** Application settings. Names are those of Kafka Streams in camel case, and times are in milliseconds. */
 import type { ClientOptions } from '@barnabas/client';
-import type { StoreFactory } from '@barnabas/store';
+import type { StateStoreFactory } from '@barnabas/store';
 import type { TimestampExtractor } from '../topology/nodes.js';
 import type { FailureHandler } from '../topology/task.js';
 
@@ -113,7 +113,7 @@ export interface StreamsOptions {
   /** Called with the current and end offsets of each store while its state is restored. */
   readonly onRestore?: (progress: RestoreProgress) => void;
   /** Opens the state stores. LevelDB is used unless a test overrides it. */
-  readonly stores?: StoreFactory;
+  readonly stores?: StateStoreFactory;
 }
 
 /** The progress of restoring one store from its changelog, as passed to `onRestore`. */

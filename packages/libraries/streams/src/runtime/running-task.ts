@@ -8,7 +8,7 @@
  *   4. with at-least-once, the input offsets are committed
  *   5. stores that are restored from an input topic are written with their positions in that topic
  */
-import type { StoreFactory } from '@barnabas/store';
+import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
 import type { StateReader } from '../state/state-buffer.js';
 import type { StateStore } from '../state/stores.js';
@@ -29,7 +29,7 @@ export interface RunningTaskParts {
   /** The topics that have this partition, all of which the task reads. */
   readonly inputs: readonly string[];
   readonly directory: string;
-  readonly stores: StoreFactory;
+  readonly stores: StateStoreFactory;
   readonly outputs: Outputs;
   readonly changelogs: Changelogs;
   /** Closes the local standby or warm-up replica of the task's state. */

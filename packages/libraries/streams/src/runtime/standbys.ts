@@ -7,7 +7,7 @@
  */
 import { setTimeout } from 'node:timers/promises';
 import type { TopicPartition } from '@barnabas/client';
-import type { StoreFactory } from '@barnabas/store';
+import type { StateStoreFactory } from '@barnabas/store';
 import { StateBuffer } from '../state/state-buffer.js';
 import type { StateStore } from '../state/stores.js';
 import type { StoreSpec, SubTopology } from '../topology/nodes.js';
@@ -49,7 +49,7 @@ export interface StandbyTask {
 }
 
 export interface StandbysParts {
-  readonly stores: StoreFactory;
+  readonly stores: StateStoreFactory;
   readonly locationOf: (taskId: string, store: string) => string;
   readonly changelogs: Changelogs;
   readonly changelogOf: (store: string) => string | undefined;

@@ -1,5 +1,5 @@
 /** Deletes the local state of tasks that have been owned by other instances for state.cleanup.delay.ms. */
-import type { StoreFactory } from '@barnabas/store';
+import type { StateStoreFactory } from '@barnabas/store';
 
 export interface TaskState {
   readonly taskId: string;
@@ -13,7 +13,7 @@ export class MigratedStateCleaner {
 
   constructor(
     private readonly tasks: readonly TaskState[],
-    private readonly stores: Pick<StoreFactory, 'destroy'>,
+    private readonly stores: Pick<StateStoreFactory, 'destroy'>,
     private readonly delayMs: number,
     now: number,
   ) {

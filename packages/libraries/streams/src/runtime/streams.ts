@@ -10,7 +10,7 @@ import { deferred, noMetrics } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
-import type { StoreFactory } from '@barnabas/store';
+import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
 import type { KeyValueStore, SessionStore, StateStore, WindowStore } from '../state/stores.js';
 import type { VersionedKeyValueStore } from '../state/versioned-store.js';
@@ -89,7 +89,7 @@ const MAX_RECOVERIES_AFTER_REJECTION = 200;
  */
 export class Streams {
   readonly #topology: Topology;
-  readonly #options: StreamsOptions & typeof DEFAULTS & { readonly stores: StoreFactory };
+  readonly #options: StreamsOptions & typeof DEFAULTS & { readonly stores: StateStoreFactory };
   readonly #client: BarnabasClient;
   readonly #names: TopicNames;
   readonly #localState: LocalState;

@@ -30,7 +30,7 @@ export async function openCheckpointStore(
     damage = corruptionIn(error);
   }
   try {
-    await factory.salvage?.(location, { correctsWrites: true });
+    await factory.salvage(location, { correctsWrites: true });
     return { store: await open(), damage };
   } catch (error) {
     corruptionIn(error);

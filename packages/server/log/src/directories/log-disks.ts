@@ -330,7 +330,7 @@ function cleanShutdownEpochOf(disks: readonly Checkpoints[]): number {
 
 /** Lowers the number of open databases to what the process's limit of open files allows. */
 function capToOpenFilesLimit(limits: LogLimits, { factory = levelStoreFactory, logger }: LogManagerOptions): LogLimits {
-  const openFilesLimit = factory.openFilesLimit?.() ?? Infinity;
+  const openFilesLimit = factory.openFilesLimit() ?? Infinity;
   const maxOpenDatabases = Math.max(1, Math.floor((openFilesLimit * OPEN_FILES_SHARE) / FILES_PER_DATABASE));
   if (maxOpenDatabases >= limits.maxOpenDatabases) return limits;
   logger.warn('The open file limit allows fewer open partitions than barnabas.log.max.open.partitions', {

@@ -1,7 +1,14 @@
-/** Connects a log directory to its journal (store/src/journal): sizes, the pool of databases, and log lines. */
+/** Connects a log directory to its journal (store/src/layers/2-journal): sizes, the pool of databases, and log lines. */
 import { assert } from '@barnabas/common';
 import { findJournal, logStoreFactory, withJournal } from '@barnabas/store';
-import type { FoundJournal, JournaledStores, JournalEnvironment, JournalReport, StoreFactory } from '@barnabas/store';
+import type {
+  FoundJournal,
+  JournaledStores,
+  JournalEnvironment,
+  JournalReport,
+  StoreFactory,
+  ValueFileStores,
+} from '@barnabas/store';
 import { CHECKPOINTS } from './checkpoints.js';
 import type { Checkpoints, Doubt } from './checkpoints.js';
 import { parseDirectoryName } from './log-directory.js';
@@ -30,11 +37,11 @@ const MAX_LOGGED_PARTITIONS = 20;
 /** Returns undefined if each log syncs for itself. */
 export function findJournalOf(
   directory: string,
-  factory: StoreFactory,
+  factory: ValueFileStores,
   { limits, memory, moreDirectories = [] }: LogManagerOptions,
 ): Promise<FoundJournal | undefined> {
   const { journalBytes, maxJournaledBytes, minJournaledWrites } = { ...DEFAULT_LOG_LIMITS, ...limits };
-  const { totalBytes = Infinity } = factory.diskNow?.(directory) ?? {};
+  const { totalBytes = Infinity } = factory.below.diskNow(directory) ?? {};
   const budgetBytes = ((memory?.limitBytes ?? Infinity) * MAX_BUDGET_SHARE) / (1 + moreDirectories.length);
   const maxGrownBytes = Math.floor(Math.min(totalBytes * MAX_JOURNAL_SHARE, budgetBytes));
   return findJournal(factory, directory, `${directory}/${CHECKPOINTS}`, {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { deferred, noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
 import { levelStoreFactory, MemoryStoreFactory } from '@barnabas/store';
-import type { StoreFactory } from '@barnabas/store';
+import type { Disk } from '@barnabas/store';
 import { until } from '../../../../../test/support/until.js';
 import { DEFAULT_LOG_CONFIG, openLogDisks } from '../index.js';
 import type { LogManager, PartitionLog } from '../index.js';
@@ -20,7 +20,7 @@ beforeEach(() => {
   memory = new MemoryStoreFactory();
 });
 
-function open(factory: StoreFactory, directories = ['/a', '/b']) {
+function open(factory: Disk, directories = ['/a', '/b']) {
   const time = new VirtualTime();
   const [directory = '', ...moreDirectories] = directories;
   return openLogDisks({
@@ -38,12 +38,12 @@ function open(factory: StoreFactory, directories = ['/a', '/b']) {
 }
 
 /** The memory store factory with some methods overridden. */
-function changed(changes: Partial<StoreFactory>): StoreFactory {
-  const unchanged: StoreFactory = memory;
+function changed(changes: Partial<Disk>): Disk {
+  const unchanged: Disk = memory;
   return new Proxy(unchanged, {
     get: (target, name) => {
-      const change = changes[name as keyof StoreFactory];
-      const value = change ?? target[name as keyof StoreFactory];
+      const change = changes[name as keyof Disk];
+      const value = change ?? target[name as keyof Disk];
       return typeof value === 'function' ? value.bind(target) : value;
     },
   });

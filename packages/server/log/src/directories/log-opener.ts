@@ -190,7 +190,7 @@ export class LogOpener {
     try {
       await stores.close(location);
       const isStored = await this.options.isStored(partition);
-      if (isStored) await factory.salvage?.(location);
+      if (isStored) await factory.salvage(location);
       const options = losses.repairOf(expected, isStored);
       const lost = await stores.use(location, (store) =>
         repairLog(store, options, (offset) => losses.accept(expected, offset)),

@@ -373,7 +373,7 @@ export class StoredLogManager implements LogManager {
   async #keepJournaled(location: string): Promise<void> {
     if ((this.journaled?.stores.pendingKeyBounds(location).length ?? 0) === 0) return;
     try {
-      await this.factory.salvage?.(location);
+      await this.factory.salvage(location);
       await this.#stores.use(location, (store) => store.sync()).finally(() => this.#stores.close(location));
     } catch (error) {
       this.options.logger.warn("Failed to add the journal's records to a damaged log before moving it aside", {
@@ -489,7 +489,7 @@ export class StoredLogManager implements LogManager {
   }
 
   diskNow(directory: string): DiskSpace | undefined {
-    return (this.options.factory ?? levelStoreFactory).diskNow?.(directory);
+    return (this.options.factory ?? levelStoreFactory).diskNow(directory);
   }
 
   moveLog(_partition: TopicPartition, directory: string): void {

@@ -227,6 +227,7 @@ export class BrokerProcess {
       maxWriteBytes: 1000,
       minJournaledWrites,
       minValueFileBytes,
+      ...this.bug.limits,
     };
     // The hook for encryption is the only one above the journal. It also wraps the checkpoints' factory, which has no resume().
     const encrypt = (stores: StoreFactory): StoreFactory =>

@@ -4,7 +4,7 @@ import type { createController } from '@barnabas/controller';
 import { openLogDisks } from '@barnabas/log';
 import type { LogManager, PartitionLog } from '@barnabas/log';
 import { MemoryObjects } from '@barnabas/store';
-import type { StoreFactory } from '@barnabas/store';
+import type { Disk } from '@barnabas/store';
 import type { ClusterEnvironment } from '../cluster/environment.js';
 import { BrokerNode } from '../cluster/nodes/broker-node.js';
 import { ControllerNode } from '../cluster/nodes/controller-node.js';
@@ -33,12 +33,13 @@ export class ProductionBroker extends BrokerNode {
     return this.node && this.#logs;
   }
 
-  protected override roleOptions(factory: StoreFactory): Partial<Parameters<typeof createBroker>[0]> {
+  protected override roleOptions(factory: Disk): Partial<Parameters<typeof createBroker>[0]> {
     return {
       metadataCopies: this.metadataCopies,
       reservesProducerIds: true,
       openLogs: async (options) => {
-        const real = await openLogDisks({ ...options, factory });
+        const limits = { ...options.limits, ...(!this.env.hasJournals && { journalBytes: 0 }) };
+        const real = await openLogDisks({ ...options, factory, limits });
         this.initialGeneration = real.identity?.mark?.generation ?? 0;
         const logs = withOverrides(real, { openLog: async (...args) => this.#watch(await real.openLog(...args)) });
         this.#logs = this.env.bug.logs?.(logs, this.env) ?? logs;

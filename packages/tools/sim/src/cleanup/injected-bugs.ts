@@ -94,7 +94,7 @@ export const CLEANUP_BUGS: readonly ClusterBug[] = [
     files: (files) =>
       withOverrides(files, {
         valueFiles: (location) => {
-          const real = files.valueFiles?.(location);
+          const real = files.valueFiles(location);
           return real && withOverrides(real, { remove: () => Promise.resolve() });
         },
       }),

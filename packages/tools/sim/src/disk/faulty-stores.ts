@@ -1,5 +1,5 @@
 /** Misbehaving stores, used for injected bugs. */
-import type { KeyValueStore, StoreFactory, ValueFile } from '@barnabas/store';
+import type { KeyValueStore, Disk, ValueFile } from '@barnabas/store';
 import type { Rng } from '../kernel/rng.js';
 import { withOverrides } from '../kernel/overrides.js';
 
@@ -24,7 +24,7 @@ export function completionsLost(store: KeyValueStore, rng: Rng, oneIn: number): 
 }
 
 /** Value files report successful syncs without syncing. */
-export function unsyncedFiles(files: StoreFactory): StoreFactory {
+export function unsyncedFiles(files: Disk): Disk {
   const loose = (file: ValueFile): ValueFile => ({
     ...file,
     write: (bytes, position) => file.write(bytes, position, { sync: false }),
@@ -32,8 +32,8 @@ export function unsyncedFiles(files: StoreFactory): StoreFactory {
   });
   return withOverrides(files, {
     valueFiles: (location) => {
-      const found = files.valueFiles?.(location);
-      if (found === undefined) throw new Error('a simulated disk has value files');
+      const found = files.valueFiles(location);
+
       return withOverrides(found, { create: async (name) => loose(await found.create(name)) });
     },
   });

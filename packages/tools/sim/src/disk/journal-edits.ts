@@ -1,6 +1,6 @@
-/** Changes what recovery reads from the journal, for injected bugs. The format is that of store/src/journal. */
+/** Changes what recovery reads from the journal, for injected bugs. The format is that of store/src/layers/2-journal. */
 import { crc32c } from '@barnabas/protocol';
-import type { StoreFactory } from '@barnabas/store';
+import type { Disk } from '@barnabas/store';
 import { withOverrides } from '../kernel/overrides.js';
 
 const BLOCK_BYTES = 32 * 1024;
@@ -13,10 +13,10 @@ const [BELOW_AT, BELOW_BYTES] = [7, 6];
 export const MAX_SEQUENCE = 2 ** 40;
 
 /** Makes every intact settled record cancel the puts below this sequence. */
-export function withSettledBelow(files: StoreFactory, below: number): StoreFactory {
+export function withSettledBelow(files: Disk, below: number): Disk {
   return withOverrides(files, {
     journalFiles: (directory) => {
-      const journal = files.journalFiles?.(directory);
+      const journal = files.journalFiles(directory);
       return journal && withOverrides(journal, { read: async (name) => edited(await journal.read(name), below) });
     },
   });
@@ -47,10 +47,10 @@ function maskedCrc(bytes: Buffer): number {
 }
 
 /** Makes every file that has no torn tail look ended, which shows that its last write was synced. */
-export function withProvenLastWrite(files: StoreFactory): StoreFactory {
+export function withProvenLastWrite(files: Disk): Disk {
   return withOverrides(files, {
     journalFiles: (directory) => {
-      const journal = files.journalFiles?.(directory);
+      const journal = files.journalFiles(directory);
       return journal && withOverrides(journal, { read: async (name) => ended(await journal.read(name)) });
     },
   });

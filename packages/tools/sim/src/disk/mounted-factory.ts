@@ -1,23 +1,23 @@
 /** Opens the stores of a simulated disk for one process. Every call is a separate event. */
 import { FailureLatch } from '@barnabas/store';
-import type { JournalFiles, KeyValueStore, OpenOptions, StoreFactory, ValueFiles } from '@barnabas/store';
+import type { JournalFiles, KeyValueStore, OpenOptions, Disk, ValueFiles } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
 import { MountedJournal } from './mounted-journal.js';
 import { MountedStore } from './mounted-store.js';
 import { MountedValueFiles } from './mounted-value-files.js';
 import type { SimulatedDisk } from './simulated-disk.js';
 
-export class MountedFactory implements StoreFactory {
+export class MountedFactory implements Disk {
   constructor(
     private readonly disk: SimulatedDisk,
     private readonly scope: Scope,
-    private readonly hasJournals = true,
+
     private readonly newLatch = (): Pick<FailureLatch, 'run'> => new FailureLatch(),
   ) {}
 
   /** For injected bugs: stores that stay writable after a failure. */
   withoutLatch(): MountedFactory {
-    return new MountedFactory(this.disk, this.scope, this.hasJournals, () => ({ run: (change) => change() }));
+    return new MountedFactory(this.disk, this.scope, () => ({ run: (change) => change() }));
   }
 
   async open(location: string, options?: OpenOptions): Promise<KeyValueStore> {
@@ -78,8 +78,18 @@ export class MountedFactory implements StoreFactory {
     return this.disk.files.diskOf();
   }
 
-  journalFiles(directory: string): JournalFiles | undefined {
-    if (!this.hasJournals) return undefined;
+  diskNow(): undefined {
+    return undefined;
+  }
+
+  openFilesLimit(): undefined {
+    return undefined;
+  }
+
+  /** A database in memory always opens, so there is nothing to repair. */
+  async salvage(): Promise<void> {}
+
+  journalFiles(directory: string): JournalFiles {
     return new MountedJournal(this.disk.files.journalFiles(directory), this.disk, this.scope);
   }
 

@@ -3,8 +3,7 @@
  * leave a partial write. A failed sync drops the file's dirty data and also fails the other calls in flight, as on
  * Linux when each has its own descriptor.
  */
-import type { StoreFactory, ValueFile, ValueFiles } from '@barnabas/store';
-import { withOverrides } from '../kernel/overrides.js';
+import type { ValueFile, ValueFiles } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
 import { diskError } from './disk-errors.js';
 import type { SimulatedDisk } from './simulated-disk.js';
@@ -101,6 +100,3 @@ export class MountedValueFiles implements ValueFiles {
  * 1.
  */
 export const hasValueFiles = (idleCloseMs: number): boolean => (idleCloseMs % 7) % 2 === 1;
-
-export const withoutValueFiles = (files: StoreFactory): StoreFactory =>
-  withOverrides(files, { valueFiles: () => undefined });

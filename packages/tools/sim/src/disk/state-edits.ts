@@ -1,6 +1,6 @@
 /** Changes the checkpoints of logs' states as they are written, for injected bugs. The format is that of @barnabas/log. */
 import { crc32c } from '@barnabas/protocol';
-import type { StoreFactory, StoreOperation } from '@barnabas/store';
+import type { Disk, StoreOperation } from '@barnabas/store';
 import { withOverrides } from '../kernel/overrides.js';
 
 /** The parts of a checkpoint that injected bugs change. */
@@ -13,9 +13,9 @@ const [CRC_AT, BODY_AT] = [1, 5];
 
 /** Passes each write of a state checkpoint through `edit`, which returns the operations to apply instead. */
 export function withStateWrites(
-  files: StoreFactory,
+  files: Disk,
   edit: (operation: StoreOperation, log: string) => readonly StoreOperation[],
-): StoreFactory {
+): Disk {
   const edited = (operation: StoreOperation): readonly StoreOperation[] => {
     const key = Buffer.from(operation.key).toString();
     return key.startsWith('state/') ? edit(operation, key) : [operation];
@@ -31,9 +31,9 @@ export function withStateWrites(
 
 /** `previous` is the log's last checkpoint in this process, as it was before the change. */
 export function withStates(
-  files: StoreFactory,
+  files: Disk,
   change: (checkpoint: StateCheckpoint, previous: StateCheckpoint | undefined) => StateCheckpoint,
-): StoreFactory {
+): Disk {
   const previous = new Map<string, StateCheckpoint>();
   return withStateWrites(files, (operation, log) => {
     if (operation.type === 'del') return [operation];

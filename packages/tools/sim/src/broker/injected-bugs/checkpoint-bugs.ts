@@ -25,7 +25,7 @@ export const resumeChangedFiles: BrokerBug = {
   caughtBy: LOSS_CHECKS,
   needs: ['frequentCheckpoints', 'kill'],
   files: (files) =>
-    withOverrides(files, { fingerprintOf: async (location) => (await files.fingerprintOf?.(location)) && 'unchanged' }),
+    withOverrides(files, { fingerprintOf: async (location) => (await files.fingerprintOf(location)) && 'unchanged' }),
 };
 
 /** SE3. */

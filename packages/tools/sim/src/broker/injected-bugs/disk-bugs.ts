@@ -1,5 +1,5 @@
 /** Injected bugs in the log's use of its disk, implemented by a misbehaving disk. */
-import type { KeyValueStore, StoreFactory } from '@barnabas/store';
+import type { KeyValueStore, Disk } from '@barnabas/store';
 import { isDiskError } from '../../disk/disk-errors.js';
 import { completionsLost, entriesFirst, unsynced, unsyncedFiles } from '../../disk/faulty-stores.js';
 import { MountedFactory } from '../../disk/mounted-factory.js';
@@ -7,10 +7,7 @@ import { withOverrides } from '../../kernel/overrides.js';
 import type { BrokerBug } from './injected-bug.js';
 
 /** Each store is wrapped as it is opened. */
-function wrapEachStore(
-  files: StoreFactory,
-  wrap: (store: KeyValueStore, location: string) => KeyValueStore,
-): StoreFactory {
+function wrapEachStore(files: Disk, wrap: (store: KeyValueStore, location: string) => KeyValueStore): Disk {
   return withOverrides(files, {
     open: async (location, options) => wrap(await files.open(location, options), location),
   });
@@ -23,13 +20,10 @@ export const acknowledgeBeforeSync: BrokerBug = {
   description: 'batches are acknowledged once they are written, before they are synced',
   caughtBy: ['durable', 'watermark', 'produce-response', 'one-record-an-offset'],
   needs: ['powerLoss'],
-  files: (files) => {
-    const stores = wrapEachStore(files, (store, location) =>
-      isCheckpoints(location) ? store : unsynced(store, () => true),
-    );
-    // A journal would preserve the data that the stores lose.
-    return withOverrides(stores, { journalFiles: () => undefined });
-  },
+  // A journal would preserve the data that the stores lose.
+  limits: { journalBytes: 0 },
+  files: (files) =>
+    wrapEachStore(files, (store, location) => (isCheckpoints(location) ? store : unsynced(store, () => true))),
 };
 
 export const acknowledgeBeforeSyncOfFile: BrokerBug = {
@@ -56,7 +50,7 @@ export const retryFailedSyncs: BrokerBug = {
   needs: ['failedSync', 'powerLoss'],
   files: (files, { rng, disk }) => {
     if (!(files instanceof MountedFactory)) throw new Error('this bug needs the simulated disk itself');
-    const stores = wrapEachStore(files.withoutLatch(), (store, location) => {
+    return wrapEachStore(files.withoutLatch(), (store, location) => {
       if (isCheckpoints(location)) return store;
       const retry = (error: unknown): Promise<void> => {
         if (!isDiskError('sync', error)) throw error;
@@ -71,9 +65,9 @@ export const retryFailedSyncs: BrokerBug = {
         sync: () => store.sync().catch(retry),
       });
     });
-    // The journal and value files would take most of the syncs, and they do not retry them.
-    return withOverrides(stores, { journalFiles: () => undefined, valueFiles: () => undefined });
   },
+  // The journal and value files would take most of the syncs, and they do not retry them.
+  limits: { journalBytes: 0, minValueFileBytes: Infinity },
 };
 
 export const forgetLogStart: BrokerBug = {

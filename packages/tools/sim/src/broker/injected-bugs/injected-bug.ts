@@ -3,8 +3,8 @@
  * enable one. Each exists to prove that a checker can fail.
  */
 import type { ReplicaPartition } from '@barnabas/broker/parts';
-import type { LogManager, PartitionLog, TopicPartition } from '@barnabas/log';
-import type { StoreFactory } from '@barnabas/store';
+import type { LogLimits, LogManager, PartitionLog, TopicPartition } from '@barnabas/log';
+import type { Disk, StoreFactory } from '@barnabas/store';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { RunRequirement } from '../plan.js';
 import type { BrokerEnvironment } from '../environment.js';
@@ -30,9 +30,11 @@ export interface BrokerBug {
   /** The conditions that a run needs in order to trigger the bug. */
   readonly needs?: readonly RunRequirement[];
   /** The broker's disk. */
-  files?(files: StoreFactory, env: BrokerEnvironment): StoreFactory;
+  files?(files: Disk, env: BrokerEnvironment): Disk;
   /** The partitions' stores as their logs use them, above the journal. */
   journaled?(stores: StoreFactory, env: BrokerEnvironment): StoreFactory;
+  /** Overrides the limits of the logs, to turn off what would hide the bug. */
+  readonly limits?: Partial<LogLimits>;
   /** The broker's logs. */
   logs?(logs: LogManager, env: BrokerEnvironment): LogManager;
   /** Called for each partition of the replica manager after every event. */

@@ -1,17 +1,16 @@
-/** Injected bugs in the journal's write path. The invariants are those of packages/core/store/src/journal. */
-import { present } from '@barnabas/common';
-import type { JournalFiles, KeyValueStore, StoreFactory, ValueFile } from '@barnabas/store';
+/** Injected bugs in the journal's write path. The invariants are those of packages/core/store/src/layers/2-journal. */
+import type { JournalFiles, KeyValueStore, Disk, ValueFile } from '@barnabas/store';
 import { unsynced } from '../../disk/faulty-stores.js';
 import { MAX_SEQUENCE, withSettledBelow } from '../../disk/journal-edits.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import { LOSS_CHECKS } from './injected-bug.js';
 import type { BrokerBug } from './injected-bug.js';
 
-function withJournalFiles(files: StoreFactory, change: (journal: JournalFiles) => Partial<JournalFiles>): StoreFactory {
+function withJournalFiles(files: Disk, change: (journal: JournalFiles) => Partial<JournalFiles>): Disk {
   return withOverrides(files, {
     journalFiles: (directory) => {
-      const journal = files.journalFiles?.(directory);
-      return journal && withOverrides(journal, change(journal));
+      const journal = files.journalFiles(directory);
+      return withOverrides(journal, change(journal));
     },
   });
 }
@@ -91,15 +90,15 @@ export const settleBeforeSyncOfClosed: BrokerBug = {
   files: (files) =>
     withOverrides(files, {
       valueFiles: (location) => {
-        const real = files.valueFiles?.(location);
+        const real = files.valueFiles(location);
         const open = async (name: string): Promise<ValueFile> => {
-          const file = await present(real, 'value files').open(name);
+          const file = await real.open(name);
           return withOverrides(file, {
             write: (bytes, position, { sync }) =>
               file.write(bytes, position, { sync: sync && bytes[0]?.[FRAME_KIND_AT] !== WRITE_FRAME }),
           });
         };
-        return real && withOverrides(real, { open });
+        return withOverrides(real, { open });
       },
     }),
 };

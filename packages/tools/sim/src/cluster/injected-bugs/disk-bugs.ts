@@ -1,14 +1,14 @@
 /** Injected bugs in the handling of read errors, exhausted file descriptors, restored disks and truncated logs. */
 import type { internal } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
-import type { KeyValueStore, StoreFactory } from '@barnabas/store';
+import type { KeyValueStore, Disk } from '@barnabas/store';
 import { isDiskError } from '../../disk/disk-errors.js';
 import { withSettledBelow } from '../../disk/journal-edits.js';
 import { withStateWrites } from '../../disk/state-edits.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { ClusterBug } from './injected-bug.js';
 
-function eachStore(files: StoreFactory, wrap: (store: KeyValueStore) => KeyValueStore): StoreFactory {
+function eachStore(files: Disk, wrap: (store: KeyValueStore) => KeyValueStore): Disk {
   return withOverrides(files, { open: async (location, options) => wrap(await files.open(location, options)) });
 }
 

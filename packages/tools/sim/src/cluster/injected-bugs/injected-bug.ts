@@ -7,7 +7,7 @@ import type { Clock, Timers } from '@barnabas/common';
 import type { ControllerConfig, ControllerRuntime } from '@barnabas/controller';
 import type { LogManager } from '@barnabas/log';
 import type { MetadataImage } from '@barnabas/metadata';
-import type { ObjectStore, StoreFactory } from '@barnabas/store';
+import type { ObjectStore, Disk } from '@barnabas/store';
 import type { Simulation } from '../../kernel/simulation.js';
 import type { Envelope } from '../network/call.js';
 import type { ClusterPlan, RunRequirement } from '../plan.js';
@@ -36,7 +36,7 @@ export interface ClusterBug {
   /** A controller, before it starts. */
   controller?(runtime: ControllerRuntime): void;
   /** A broker's disk. */
-  files?(files: StoreFactory, context: BugContext): StoreFactory;
+  files?(files: Disk, context: BugContext): Disk;
   /** A broker's logs. */
   logs?(logs: LogManager, context: BugContext): LogManager;
   /** A replica, after every event. */

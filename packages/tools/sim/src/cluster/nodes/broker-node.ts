@@ -5,11 +5,11 @@
 import { createBroker } from '@barnabas/broker';
 import type { ReplicaNode } from '@barnabas/broker/parts';
 import { openLogManager } from '@barnabas/log';
-import { hasValueFiles, withoutValueFiles } from '../../disk/mounted-value-files.js';
+import { hasValueFiles } from '../../disk/mounted-value-files.js';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { Role } from '@barnabas/rpc';
-import type { StoreFactory } from '@barnabas/store';
+import type { Disk } from '@barnabas/store';
 import { checkingIntactLogs } from '../checks/intact-logs.js';
 import { checkingReadErrors } from '../checks/read-errors.js';
 import type { ClusterEnvironment } from '../environment.js';
@@ -57,7 +57,7 @@ export class BrokerNode extends RoleNode {
   }
 
   /** Options that replace the usual ones. */
-  protected roleOptions(_files: StoreFactory): Partial<Parameters<typeof createBroker>[0]> {
+  protected roleOptions(_files: Disk): Partial<Parameters<typeof createBroker>[0]> {
     return {};
   }
 
@@ -67,7 +67,7 @@ export class BrokerNode extends RoleNode {
     this.#logs = undefined;
   }
 
-  async #openLogs(options: LogManagerOptions, factory: StoreFactory): Promise<LogManager> {
+  async #openLogs(options: LogManagerOptions, factory: Disk): Promise<LogManager> {
     const { plan, bug, truth } = this.env;
     const { idleCloseMs } = plan;
     // In some clusters, logs alternate between the journal and their own syncs.
@@ -78,11 +78,10 @@ export class BrokerNode extends RoleNode {
       idleCloseMs,
       maxWriteBytes: 1000,
       minJournaledWrites,
-      minValueFileBytes: 300,
+      minValueFileBytes: hasValueFiles(idleCloseMs) ? 300 : Infinity,
+      ...(!this.env.hasJournals && { journalBytes: 0 }),
     };
-    const stores = hasValueFiles(idleCloseMs) ? factory : withoutValueFiles(factory);
-    const own = { factory: stores, limits };
-    const logs = truth.watching(this.id, await openLogManager({ ...options, ...own }));
+    const logs = truth.watching(this.id, await openLogManager({ ...options, factory, limits }));
     this.#logs = checkingIntactLogs(checkingReadErrors(bug.logs?.(logs, this.env) ?? logs, this.env), this.env);
     return this.#logs;
   }

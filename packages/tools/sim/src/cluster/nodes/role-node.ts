@@ -162,7 +162,7 @@ export abstract class RoleNode {
         logger,
         onFault: (fault) => env.fail(fault),
       }),
-      files: new MountedFactory(this.disk, scope, env.hasJournals),
+      files: new MountedFactory(this.disk, scope),
     };
   }
 

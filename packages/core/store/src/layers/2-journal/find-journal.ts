@@ -1,0 +1,148 @@
+/**
+ * Opens the journal of a directory, for the broker that owns the directory and for tools that only read it.
+ *
+ * The journal is valid only if no release without a journal has opened the directory since it was written. A ledger
+ * that lists its files proves that, because such a release cannot join a cluster that allows the ledger. Otherwise the
+ * journal relies on a stamp of the store that locks the directory, which changes each time that store is opened.
+ */
+import { basename, dirname, resolve } from 'node:path';
+import { assert } from '@barnabas/common';
+import { MemoryStoreFactory } from '../../memory/memory-store-factory.js';
+import type { JournalFiles, KeyValueStore, StoreFactory, StoreOperation } from '../../types.js';
+import { OPENING, readJournal } from './journal-content.js';
+import type { JournalContent } from './journal-content.js';
+import { filesIn, JournalLedger } from './journal-ledger.js';
+import type { LedgerEntries, LedgerStore } from './journal-ledger.js';
+import { findLosses } from './journal-losses.js';
+import type { JournalLosses } from './journal-losses.js';
+import type { JournalOptions } from './journal-policy.js';
+import { JournaledStores } from './journaled-stores.js';
+import type { JournalEnvironment } from './journaled-stores.js';
+import { StoreLayer } from '../../store-layer.js';
+import type { ValueFileStores } from '../3-value-files/value-file-stores.js';
+
+/** What is wrong with the journal that the previous process left. */
+export interface JournalReport extends JournalLosses {
+  /** A release without a journal may have used the directory since, so the journal is not replayed. */
+  readonly isOutdated: boolean;
+  readonly correctedBits: number;
+  /** The copies of the files that could not be used in full. */
+  readonly setAside: readonly string[];
+}
+
+/** The journal of a directory, before the store that locks the directory is opened. */
+export interface FoundJournal {
+  /** Opens the store that locks the directory, the first time or again. */
+  openLock(open: () => Promise<KeyValueStore>): Promise<KeyValueStore>;
+  /**
+   * Call it once the directory is locked. `onReport` must record any losses durably: the evidence is removed after it
+   * has resolved.
+   */
+  begin(
+    environment: JournalEnvironment,
+    ledger: LedgerStore,
+    onReport: (report: JournalReport) => Promise<void>,
+  ): Promise<JournaledStores>;
+}
+
+/** Returns undefined if the journal is disabled and none exists. `lock` is the store that locks the directory. */
+export async function findJournal(
+  factory: ValueFileStores,
+  directory: string,
+  lock: string,
+  options: JournalOptions,
+): Promise<FoundJournal | undefined> {
+  const files = factory.below.journalFiles(directory);
+  // Released once the stores have copied it.
+  let content: JournalContent | undefined = await readJournal(files, await factory.below.stampOf(lock));
+  if (options.maxBytes === 0 && content.files.length === 0) return undefined;
+  const stamp = async (): Promise<string> => (await factory.below.stampOf(lock)) ?? '';
+  let stores: JournaledStores | undefined;
+  return {
+    openLock: async (open) => {
+      await markOpening(files);
+      const store = await open();
+      // If the new stamp cannot be written, the marker stays and keeps the journal valid.
+      await stores?.journal.begin(await stamp()).then(
+        () => files.remove(OPENING),
+        () => undefined,
+      );
+      return store;
+    },
+    begin: async (environment, ledgerStore, onReport) => {
+      assert(content !== undefined, 'a journal must be started only once');
+      const report = await inspect(files, content, ledgerStore.entries);
+      await onReport(report);
+      const ledger = new JournalLedger(ledgerStore);
+      for (const name of report.damage.keys()) {
+        const file = content.files.find((each) => each.name === name);
+        await (file === undefined ? ledger.forget(name) : ledger.lower(name, file.intactBytes));
+      }
+      if (report.isOutdated) {
+        for (const { name } of content.files) await files.remove(name);
+        content = { ...content, files: [], puts: new Map(), unsyncedSettled: [] };
+      }
+      const lastName = [...filesIn(ledgerStore.entries).keys(), ...content.files.map(({ name }) => name)].sort().at(-1);
+      const found = { files, content, ledger, nextFile: Number(lastName ?? 0) + 1 };
+      stores = new JournaledStores(factory, directory, found, options, environment);
+      const { journal } = stores;
+      const { unsyncedSettled } = content;
+      content = undefined;
+      await Promise.all([
+        journal.begin(await stamp()),
+        // The puts that these records cancel are not replayed now, so a power loss must not bring them back.
+        ...unsyncedSettled.map(({ store, below }) =>
+          journal.settled({ text: store, bytes: Buffer.from(store) }, below),
+        ),
+      ]);
+      await files.remove(OPENING);
+      return stores;
+    },
+  };
+}
+
+async function inspect(files: JournalFiles, content: JournalContent, ledger: LedgerEntries): Promise<JournalReport> {
+  const isOutdated = content.hasOtherStamp && filesIn(ledger).size === 0;
+  const losses = findLosses(content, ledger);
+  const setAside: string[] = [];
+  for (const { name, hasUnusableBytes, correctedBits, stores } of content.files) {
+    const isIgnored = isOutdated && [...stores].some((store) => content.puts.has(store));
+    if (!isIgnored && !hasUnusableBytes && correctedBits === 0 && !losses.damage.has(name)) continue;
+    const copy = await files.setAside?.(name, await files.read(name));
+    if (copy !== undefined) setAside.push(copy);
+  }
+  const correctedBits = content.files.reduce((sum, file) => sum + file.correctedBits, 0);
+  return { ...losses, ...(isOutdated && { suspects: [...content.puts.keys()] }), isOutdated, correctedBits, setAside };
+}
+
+/** The marker keeps the journal valid if the process dies after the stamp has changed but before it is recorded. */
+async function markOpening(files: JournalFiles): Promise<void> {
+  if (!(await files.list()).includes(OPENING)) await (await files.create(OPENING)).close();
+}
+
+/** A factory whose read-only copies include the puts that are only in the journal. `lock` is a name in the directory. */
+export function withJournal(factory: ValueFileStores, lock: string): StoreFactory {
+  const openReadOnly = async (location: string): Promise<KeyValueStore> => {
+    const [directory, name] = [dirname(resolve(location)), basename(resolve(location))];
+    const files = factory.below.journalFiles(directory);
+    // The journal first: a running broker moves puts from there to the database.
+    const stamp = await factory.below.stampOf(`${directory}/${lock}`);
+    const content = await readJournal(files, stamp);
+    // Until its first flush, a store is only an empty directory.
+    const isEmpty = stamp !== undefined && (await factory.below.fingerprintOf(location).catch(() => undefined)) === '';
+    const copy = await (isEmpty ? new MemoryStoreFactory().open(location) : factory.openReadOnly(location));
+    try {
+      for (const { puts } of (content.hasOtherStamp ? undefined : content.puts.get(name)) ?? []) {
+        await copy.write(
+          puts.map((put): StoreOperation => ({ type: 'put', ...put })),
+          { sync: false },
+        );
+      }
+      return copy;
+    } catch (error) {
+      await copy.close();
+      throw error;
+    }
+  };
+  return Object.assign(new StoreLayer(factory), { openReadOnly });
+}

@@ -1,0 +1,142 @@
+/**
+ * Recovers the last value file of a store after a crash or an I/O error. Afterwards the database points to every complete
+ * write in the file and to nothing else in it, and the file is on disk with an end frame.
+ *
+ * After a failed sync, the page cache still returns data that never reached the disk, and no later sync writes it. So
+ * whatever is not known to have been synced is written again before it is trusted. Bytes that are cut off are set aside.
+ */
+import { StoreError } from '../../errors.js';
+import type { Neighbours } from '../../errors.js';
+import type { Entry, KeyValueStore, StoreOperation, ValueFile, ValueFiles } from '../../types.js';
+import { isZero } from '../../files/torn-writes.js';
+import { findWrites } from './file-scan.js';
+import type { FoundWrites, ScannedValue } from './file-scan.js';
+import { END_BYTES, encodeEnd, frameAt } from './frames.js';
+import type { ValueFileName } from './names.js';
+import { encodeLiteral, encodePointer, pointerOf } from './pointers.js';
+
+const CHUNK_BYTES = 256 * 1024;
+const REWRITE_BYTES = 1024 * 1024;
+
+export async function hasEnd(files: ValueFiles, { name }: ValueFileName): Promise<boolean> {
+  const file = await files.open(name);
+  try {
+    const position = (await file.size()) - END_BYTES;
+    return position >= 0 && frameAt(await file.read(position, END_BYTES), 0, position)?.kind === 'end';
+  } finally {
+    await file.close();
+  }
+}
+
+/** The sync of an end frame may have failed. Without the frame, a later recovery would restore keys deleted since. */
+export async function rewriteEnd(files: ValueFiles, { name }: ValueFileName): Promise<void> {
+  const file = await files.open(name);
+  try {
+    const position = (await file.size()) - END_BYTES;
+    await file.write([await file.read(position, END_BYTES)], position, { sync: true });
+  } finally {
+    await file.close();
+  }
+}
+
+export interface RecoverOptions {
+  readonly location: string;
+  /** Smaller values stay in the database. */
+  readonly minValueBytes: number;
+  /** Keeps whatever is intact: the owner has accepted the loss, or only reads. */
+  readonly acceptsLoss?: boolean;
+  /** The store is a read-only copy, and the file must not be changed. */
+  readonly isReadOnlyCopy?: boolean;
+  /** See OpenOptions. */
+  readonly onSetAside?: ((path: string) => void) | undefined;
+}
+
+/** Throws a StoreError of kind 'corrupt' if synced data is damaged. */
+export async function recoverLast(
+  store: KeyValueStore,
+  files: ValueFiles,
+  name: ValueFileName,
+  { location, minValueBytes, acceptsLoss = false, isReadOnlyCopy = false, onSetAside }: RecoverOptions,
+): Promise<void> {
+  const file = await files.open(name.name);
+  try {
+    const found = await findWrites(file, minValueBytes);
+    const { endFrame } = found;
+    if (found.damagedAt !== undefined && endFrame === undefined && !acceptsLoss)
+      throw await damaged(location, name, file, found);
+    if (!isReadOnlyCopy) {
+      const end = endFrame?.end ?? found.end;
+      const tail = await file.read(end, (await file.size()) - end);
+      const copy = isZero(tail) ? undefined : await files.setAside?.(name.name, tail);
+      if (copy !== undefined) onSetAside?.(copy);
+      await rewrite(file, endFrame?.position ?? Math.min(found.synced, end), end);
+    }
+    // The database has had all pointers, and may have changed keys since.
+    if (endFrame !== undefined) {
+      const { position, count } = endFrame;
+      return isReadOnlyCopy ? undefined : await file.write([encodeEnd(position, count)], position, { sync: true });
+    }
+    const values = found.writes.flatMap((write) => write.values);
+    await deleteTorn(store, name, new Set(values.map(({ position }) => position)), Math.min(found.synced, found.end));
+    const puts = values.map((value) => putOf(value, name));
+    if (puts.length > 0) await store.write(puts, { sync: false });
+    if (isReadOnlyCopy) return;
+    await store.sync();
+    const pointers = values.filter(({ bytes }) => bytes === undefined).length;
+    await file.write([encodeEnd(found.end, pointers)], found.end, { sync: true });
+  } finally {
+    await file.close();
+  }
+}
+
+/** Writes a range again, truncates the file after it, and syncs. */
+async function rewrite(file: ValueFile, from: number, to: number): Promise<void> {
+  await file.truncate(to);
+  for (let position = from; position < to; position += REWRITE_BYTES) {
+    const bytes = await file.read(position, Math.min(REWRITE_BYTES, to - position));
+    await file.write([bytes], position, { sync: false });
+  }
+  await file.sync();
+}
+
+function putOf({ key, position, length, bytes }: ScannedValue, { number }: ValueFileName): StoreOperation {
+  const value = bytes === undefined ? encodePointer({ file: number, position, length }) : encodeLiteral(bytes);
+  return { type: 'put', key, value };
+}
+
+/** Deletes the entries whose values did not reach the file. Values below `synced` did, even if their head is damaged. */
+async function deleteTorn(
+  store: KeyValueStore,
+  name: ValueFileName,
+  present: ReadonlySet<number>,
+  synced: number,
+): Promise<void> {
+  const torn: StoreOperation[] = [];
+  for await (const entries of store.read({ gte: name.firstKey, chunkBytes: CHUNK_BYTES })) {
+    for (const { key, value } of entries) {
+      const pointer = pointerOf(value);
+      if (pointer?.file !== name.number || present.has(pointer.position)) continue;
+      if (pointer.position >= synced) torn.push({ type: 'del', key });
+    }
+  }
+  if (torn.length > 0) await store.write(torn, { sync: false });
+}
+
+async function damaged(
+  location: string,
+  { name }: ValueFileName,
+  file: ValueFile,
+  { writes, damagedAt = 0 }: FoundWrites,
+): Promise<StoreError> {
+  const entryOf = async (value: ScannedValue | undefined): Promise<Entry | undefined> =>
+    value && { key: value.key, value: await file.read(value.position, value.length) };
+  const next = writes.find(({ position }) => position > damagedAt);
+  const before = await entryOf(writes.findLast(({ position }) => position < damagedAt)?.values.at(-1));
+  const after = await entryOf(next?.values[0]);
+  const neighbours: Neighbours = {
+    ...(before === undefined ? {} : { before }),
+    ...(after === undefined ? {} : { after }),
+  };
+  const text = `bytes ${damagedAt} to ${next?.position ?? (await file.size())} of ${name} are corrupt`;
+  return new StoreError('corrupt', `the database at ${location} is damaged: ${text}`, location, { neighbours });
+}
