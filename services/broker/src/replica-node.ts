@@ -59,6 +59,7 @@ import { LeaderThrottle, TokenBucket } from './replication/throttle.js';
 import type { ThrottleRules } from './replication/throttle.js';
 import { ThrottledCredit } from './replication/follower-throttle.js';
 import { DiskSpaceMonitor } from './runtime/disk-space-monitor.js';
+import { HungDisks } from './runtime/hung-disks.js';
 import { sampleLogs } from './runtime/log-sizes.js';
 import { IsrProposals } from './runtime/isr-proposals.js';
 import { LeaderLookup } from './runtime/leader-lookup.js';
@@ -122,6 +123,8 @@ export interface ReplicaNodeOptions {
   readonly allocateProducerIds: () => Promise<ProducerIdBlock>;
   readonly replication: ReplicationOptions;
   readonly confirmLeadership: ConfirmLeadership;
+  /** Sends the state of the disks to the controller now. */
+  readonly reportDisks?: () => void;
   /** Routes calls to leaders and coordinators. If absent, transactions are unavailable on this broker. */
   readonly router?: ClusterRouter;
   /** Creates internal topics. */
@@ -158,6 +161,7 @@ export class ReplicaNode {
 
   readonly driver: ReplicaDriver;
   readonly serving: Serving;
+  readonly hungDisks: HungDisks;
   /** Serves followers. */
   readonly leaderSide: LeaderSide;
   readonly inspector: LogInspector;
@@ -202,7 +206,9 @@ export class ReplicaNode {
       keepMs: config['barnabas.log.stray.delete.delay.ms'],
       logger,
     });
+    this.hungDisks = this.#makeHungDisks();
     this.driver = new ReplicaDriver({
+      hungDisks: this.hungDisks,
       nodeId,
       logs,
       diskSpace,
@@ -231,6 +237,7 @@ export class ReplicaNode {
     const cleanup = { image: () => follower.image, config, configs, logs, remote, clock, timers, logger, onFault };
     this.cleanup = new LogCleanup({
       ...cleanup,
+      isHung: (partition) => this.hungDisks.isHung(partition),
       driver: this.driver,
       metrics: environment.metrics,
       memory: environment.memory,
@@ -315,6 +322,7 @@ export class ReplicaNode {
   async close(): Promise<void> {
     this.#stopCoordinators();
     this.shares?.close();
+    this.hungDisks.stop();
     this.#sampler?.stop();
     await this.cleanup.stop();
     this.leaderSide.stop();
@@ -328,6 +336,20 @@ export class ReplicaNode {
         action: 'check the disk; at the next start, unwritten data is recovered or the log is rejected',
         error,
       });
+    });
+  }
+
+  #makeHungDisks(): HungDisks {
+    const { config, environment, reportDisks } = this.options;
+    return new HungDisks({
+      nodeId: config['node.id'],
+      monitors: environment.disks?.filter(({ role }) => role === 'broker') ?? [],
+      logDirectories: logDirectories(config),
+      logs: this.logs,
+      onUpdate: () => {
+        reportDisks?.();
+        this.#followerSide.reconsider();
+      },
     });
   }
 
@@ -373,6 +395,7 @@ export class ReplicaNode {
       clusterId: follower.image.clusterId,
       driver,
       metrics,
+      hungDisks: this.hungDisks,
       throttle: new LeaderThrottle(rules, clock, timers),
       maxMessageBytes: config['replica.fetch.max.bytes'],
       overdraftBytes: config['replica.fetch.response.max.bytes'],
@@ -404,6 +427,7 @@ export class ReplicaNode {
         configs.throttledRate('follower') !== Infinity &&
         !isr.includes(nodeId) &&
         configs.isThrottled('follower', topic, partition, nodeId),
+      isWithdrawn: (partition) => this.hungDisks.isWithdrawn(partition),
       newThrottledCredit: (grant) => new ThrottledCredit(bucket, windowBytes, timers, grant),
       propose: (partition, proposal, again) => this.#proposals.propose(partition, proposal, again),
       reportOffline: (partition, leaderEpoch) => this.#offlineReports.report(partition, leaderEpoch),
@@ -426,6 +450,7 @@ export class ReplicaNode {
       lookup: this.#lookup,
       driver,
       selector,
+      hungDisks: this.hungDisks,
       admission: environment.memory && new ReadAdmission(environment.memory),
       requireCurrentLeader: this.#requireCurrentLeader,
       confirmLeadership,
@@ -638,6 +663,7 @@ function logManagerOptions(
     memory: environment.memory,
     directory,
     moreDirectories,
+    disks: environment.disks,
     clusterId: follower.image.clusterId,
     nodeId: config['node.id'],
     ...(newDirectoryId === undefined ? {} : { newDirectoryId }),

@@ -34,6 +34,7 @@ import { registerMetrics } from './metrics.js';
 import { membershipOf } from './membership.js';
 import { CustomPolicies } from './policies.js';
 import { ControllerRuntime } from './runtime/controller-runtime.js';
+import { handOverWhileHung } from './runtime/hung-disk-handover.js';
 import { RecoveryFence, superseded } from './runtime/recovery-fence.js';
 import { setAsideLog } from './set-aside-log.js';
 import type { BrokerRoute } from './runtime/unclean-elections.js';
@@ -89,6 +90,7 @@ class ControllerRole implements Role {
   #store: KeyValueStore | undefined;
   #raft: RaftNode | undefined;
   #announcement: Timer | undefined;
+  #unwatchDisk: (() => void) | undefined;
 
   constructor(private readonly options: ControllerOptions) {
     // Avoid unhandled rejections if the caller does not await these promises.
@@ -174,6 +176,9 @@ class ControllerRole implements Role {
     this.#raft = raft;
     if (this.#stopping !== undefined) return this.#closeStore();
     this.#announceQuorum();
+    const { disk, feeds } = this.#runtime;
+    this.#unwatchDisk =
+      disk && handOverWhileHung({ disk, raft, feeds, connector: this.options.connector, logger: environment.logger });
     if (this.options.watchesRecoveries === true) this.#fence.watch(raft, peers);
     if (isAlone(raft)) await this.#runtime.active;
     else if (part === 'observer') await this.#until(() => hasJoined(raft));
@@ -226,6 +231,7 @@ class ControllerRole implements Role {
     this.#abort.abort();
     this.#emptyLogWarning?.cancel();
     this.#announcement?.cancel();
+    this.#unwatchDisk?.();
     this.#runtime.stop();
     await this.#closeStore();
   }

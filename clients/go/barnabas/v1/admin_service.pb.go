@@ -4425,7 +4425,9 @@ type NodeVersion struct {
 	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	// The release and the commit, such as `1.2.3+0123456789ab`. Empty if the node is down, or if it or the controller
 	// that it follows runs a release that does not report versions.
-	Version       string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	Version string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	// The node's disks that have not responded for barnabas.disk.timeout.ms; absent if there are none.
+	HungDisks     *HungDisks `protobuf:"bytes,5,opt,name=hung_disks,json=hungDisks,proto3,oneof" json:"hung_disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4488,6 +4490,114 @@ func (x *NodeVersion) GetVersion() string {
 	return ""
 }
 
+func (x *NodeVersion) GetHungDisks() *HungDisks {
+	if x != nil {
+		return x.HungDisks
+	}
+	return nil
+}
+
+// Wraps a list so that it can be absent.
+type HungDisks struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One entry per directory.
+	Disks         []*HungDisk `protobuf:"bytes,1,rep,name=disks,proto3" json:"disks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HungDisks) Reset() {
+	*x = HungDisks{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HungDisks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HungDisks) ProtoMessage() {}
+
+func (x *HungDisks) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HungDisks.ProtoReflect.Descriptor instead.
+func (*HungDisks) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *HungDisks) GetDisks() []*HungDisk {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+// A disk that counts as failed until it responds again.
+type HungDisk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The directory's path on its node.
+	Directory string `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	// How long the disk has not responded, in milliseconds.
+	StalledMs     int64 `protobuf:"varint,2,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HungDisk) Reset() {
+	*x = HungDisk{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HungDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HungDisk) ProtoMessage() {}
+
+func (x *HungDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HungDisk.ProtoReflect.Descriptor instead.
+func (*HungDisk) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *HungDisk) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *HungDisk) GetStalledMs() int64 {
+	if x != nil {
+		return x.StalledMs
+	}
+	return 0
+}
+
 // Requests the feature levels.
 type DescribeFeaturesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4497,7 +4607,7 @@ type DescribeFeaturesRequest struct {
 
 func (x *DescribeFeaturesRequest) Reset() {
 	*x = DescribeFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4509,7 +4619,7 @@ func (x *DescribeFeaturesRequest) String() string {
 func (*DescribeFeaturesRequest) ProtoMessage() {}
 
 func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4522,7 +4632,7 @@ func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
 }
 
 // The cluster's features.
@@ -4536,7 +4646,7 @@ type DescribeFeaturesResponse struct {
 
 func (x *DescribeFeaturesResponse) Reset() {
 	*x = DescribeFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4548,7 +4658,7 @@ func (x *DescribeFeaturesResponse) String() string {
 func (*DescribeFeaturesResponse) ProtoMessage() {}
 
 func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4561,7 +4671,7 @@ func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DescribeFeaturesResponse) GetFeatures() []*Feature {
@@ -4588,7 +4698,7 @@ type Feature struct {
 
 func (x *Feature) Reset() {
 	*x = Feature{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4600,7 +4710,7 @@ func (x *Feature) String() string {
 func (*Feature) ProtoMessage() {}
 
 func (x *Feature) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4613,7 +4723,7 @@ func (x *Feature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feature.ProtoReflect.Descriptor instead.
 func (*Feature) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Feature) GetName() string {
@@ -4659,7 +4769,7 @@ type UpdateFeaturesRequest struct {
 
 func (x *UpdateFeaturesRequest) Reset() {
 	*x = UpdateFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +4781,7 @@ func (x *UpdateFeaturesRequest) String() string {
 func (*UpdateFeaturesRequest) ProtoMessage() {}
 
 func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +4794,7 @@ func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *UpdateFeaturesRequest) GetUpdates() []*FeatureUpdate {
@@ -4723,7 +4833,7 @@ type FeatureUpdate struct {
 
 func (x *FeatureUpdate) Reset() {
 	*x = FeatureUpdate{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4735,7 +4845,7 @@ func (x *FeatureUpdate) String() string {
 func (*FeatureUpdate) ProtoMessage() {}
 
 func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4748,7 +4858,7 @@ func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureUpdate.ProtoReflect.Descriptor instead.
 func (*FeatureUpdate) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *FeatureUpdate) GetName() string {
@@ -4784,7 +4894,7 @@ type UpdateFeaturesResponse struct {
 
 func (x *UpdateFeaturesResponse) Reset() {
 	*x = UpdateFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4796,7 +4906,7 @@ func (x *UpdateFeaturesResponse) String() string {
 func (*UpdateFeaturesResponse) ProtoMessage() {}
 
 func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4809,7 +4919,7 @@ func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *UpdateFeaturesResponse) GetMetadataOffset() int64 {
@@ -4836,7 +4946,7 @@ type AlterMirrorsRequest struct {
 
 func (x *AlterMirrorsRequest) Reset() {
 	*x = AlterMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4848,7 +4958,7 @@ func (x *AlterMirrorsRequest) String() string {
 func (*AlterMirrorsRequest) ProtoMessage() {}
 
 func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4861,7 +4971,7 @@ func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AlterMirrorsRequest) GetLink() string {
@@ -4905,7 +5015,7 @@ type AlterMirrorsResponse struct {
 
 func (x *AlterMirrorsResponse) Reset() {
 	*x = AlterMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4917,7 +5027,7 @@ func (x *AlterMirrorsResponse) String() string {
 func (*AlterMirrorsResponse) ProtoMessage() {}
 
 func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4930,7 +5040,7 @@ func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AlterMirrorsResponse) GetResults() []*AlterMirrorsResult {
@@ -4960,7 +5070,7 @@ type AlterMirrorsResult struct {
 
 func (x *AlterMirrorsResult) Reset() {
 	*x = AlterMirrorsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4972,7 +5082,7 @@ func (x *AlterMirrorsResult) String() string {
 func (*AlterMirrorsResult) ProtoMessage() {}
 
 func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4985,7 +5095,7 @@ func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResult.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AlterMirrorsResult) GetTopic() string {
@@ -5013,7 +5123,7 @@ type DescribeMirrorsRequest struct {
 
 func (x *DescribeMirrorsRequest) Reset() {
 	*x = DescribeMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5025,7 +5135,7 @@ func (x *DescribeMirrorsRequest) String() string {
 func (*DescribeMirrorsRequest) ProtoMessage() {}
 
 func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5038,7 +5148,7 @@ func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DescribeMirrorsRequest) GetLinks() []string {
@@ -5061,7 +5171,7 @@ type DescribeMirrorsResponse struct {
 
 func (x *DescribeMirrorsResponse) Reset() {
 	*x = DescribeMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5073,7 +5183,7 @@ func (x *DescribeMirrorsResponse) String() string {
 func (*DescribeMirrorsResponse) ProtoMessage() {}
 
 func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5086,7 +5196,7 @@ func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DescribeMirrorsResponse) GetLinks() []*MirrorLink {
@@ -5125,7 +5235,7 @@ type MirrorLink struct {
 
 func (x *MirrorLink) Reset() {
 	*x = MirrorLink{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5137,7 +5247,7 @@ func (x *MirrorLink) String() string {
 func (*MirrorLink) ProtoMessage() {}
 
 func (x *MirrorLink) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5150,7 +5260,7 @@ func (x *MirrorLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorLink.ProtoReflect.Descriptor instead.
 func (*MirrorLink) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MirrorLink) GetName() string {
@@ -5214,7 +5324,7 @@ type MirrorTopic struct {
 
 func (x *MirrorTopic) Reset() {
 	*x = MirrorTopic{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5226,7 +5336,7 @@ func (x *MirrorTopic) String() string {
 func (*MirrorTopic) ProtoMessage() {}
 
 func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5239,7 +5349,7 @@ func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
 func (*MirrorTopic) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MirrorTopic) GetTopic() string {
@@ -5297,7 +5407,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5309,7 +5419,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5322,7 +5432,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MirrorPartition) GetSourceEpochs() []*SourceEpoch {
@@ -5373,7 +5483,7 @@ type SourceEpoch struct {
 
 func (x *SourceEpoch) Reset() {
 	*x = SourceEpoch{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5385,7 +5495,7 @@ func (x *SourceEpoch) String() string {
 func (*SourceEpoch) ProtoMessage() {}
 
 func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5398,7 +5508,7 @@ func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceEpoch.ProtoReflect.Descriptor instead.
 func (*SourceEpoch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SourceEpoch) GetLeaderEpoch() int32 {
@@ -5428,7 +5538,7 @@ type DescribeClientQuotasRequest struct {
 
 func (x *DescribeClientQuotasRequest) Reset() {
 	*x = DescribeClientQuotasRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5440,7 +5550,7 @@ func (x *DescribeClientQuotasRequest) String() string {
 func (*DescribeClientQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5453,7 +5563,7 @@ func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DescribeClientQuotasRequest) GetFilters() []*ClientQuotaFilter {
@@ -5488,7 +5598,7 @@ type ClientQuotaFilter struct {
 
 func (x *ClientQuotaFilter) Reset() {
 	*x = ClientQuotaFilter{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5500,7 +5610,7 @@ func (x *ClientQuotaFilter) String() string {
 func (*ClientQuotaFilter) ProtoMessage() {}
 
 func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5513,7 +5623,7 @@ func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaFilter.ProtoReflect.Descriptor instead.
 func (*ClientQuotaFilter) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ClientQuotaFilter) GetEntityType() string {
@@ -5577,7 +5687,7 @@ type DescribeClientQuotasResponse struct {
 
 func (x *DescribeClientQuotasResponse) Reset() {
 	*x = DescribeClientQuotasResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5589,7 +5699,7 @@ func (x *DescribeClientQuotasResponse) String() string {
 func (*DescribeClientQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5602,7 +5712,7 @@ func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DescribeClientQuotasResponse) GetQuotas() []*ClientQuota {
@@ -5625,7 +5735,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5637,7 +5747,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5650,7 +5760,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ClientQuota) GetEntity() []*ClientQuotaEntityPart {
@@ -5680,7 +5790,7 @@ type ClientQuotaEntityPart struct {
 
 func (x *ClientQuotaEntityPart) Reset() {
 	*x = ClientQuotaEntityPart{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5692,7 +5802,7 @@ func (x *ClientQuotaEntityPart) String() string {
 func (*ClientQuotaEntityPart) ProtoMessage() {}
 
 func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5705,7 +5815,7 @@ func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaEntityPart.ProtoReflect.Descriptor instead.
 func (*ClientQuotaEntityPart) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ClientQuotaEntityPart) GetEntityType() string {
@@ -5737,7 +5847,7 @@ type DescribeLogDirsRequest struct {
 
 func (x *DescribeLogDirsRequest) Reset() {
 	*x = DescribeLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5749,7 +5859,7 @@ func (x *DescribeLogDirsRequest) String() string {
 func (*DescribeLogDirsRequest) ProtoMessage() {}
 
 func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5762,7 +5872,7 @@ func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DescribeLogDirsRequest) GetBrokerIds() []int32 {
@@ -5797,7 +5907,7 @@ type DescribeLogDirsResponse struct {
 
 func (x *DescribeLogDirsResponse) Reset() {
 	*x = DescribeLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5809,7 +5919,7 @@ func (x *DescribeLogDirsResponse) String() string {
 func (*DescribeLogDirsResponse) ProtoMessage() {}
 
 func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5822,7 +5932,7 @@ func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DescribeLogDirsResponse) GetBrokers() []*BrokerLogDirs {
@@ -5849,7 +5959,7 @@ type BrokerLogDirs struct {
 
 func (x *BrokerLogDirs) Reset() {
 	*x = BrokerLogDirs{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5861,7 +5971,7 @@ func (x *BrokerLogDirs) String() string {
 func (*BrokerLogDirs) ProtoMessage() {}
 
 func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5874,7 +5984,7 @@ func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerLogDirs.ProtoReflect.Descriptor instead.
 func (*BrokerLogDirs) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *BrokerLogDirs) GetBrokerId() int32 {
@@ -5916,7 +6026,7 @@ type CleanupStatus struct {
 
 func (x *CleanupStatus) Reset() {
 	*x = CleanupStatus{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5928,7 +6038,7 @@ func (x *CleanupStatus) String() string {
 func (*CleanupStatus) ProtoMessage() {}
 
 func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5941,7 +6051,7 @@ func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CleanupStatus.ProtoReflect.Descriptor instead.
 func (*CleanupStatus) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *CleanupStatus) GetStalled() []*StalledCleanup {
@@ -5970,7 +6080,7 @@ type StalledCleanup struct {
 
 func (x *StalledCleanup) Reset() {
 	*x = StalledCleanup{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5982,7 +6092,7 @@ func (x *StalledCleanup) String() string {
 func (*StalledCleanup) ProtoMessage() {}
 
 func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5995,7 +6105,7 @@ func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StalledCleanup.ProtoReflect.Descriptor instead.
 func (*StalledCleanup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *StalledCleanup) GetTask() string {
@@ -6052,7 +6162,7 @@ type LogDir struct {
 
 func (x *LogDir) Reset() {
 	*x = LogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6064,7 +6174,7 @@ func (x *LogDir) String() string {
 func (*LogDir) ProtoMessage() {}
 
 func (x *LogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6077,7 +6187,7 @@ func (x *LogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDir.ProtoReflect.Descriptor instead.
 func (*LogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *LogDir) GetPath() string {
@@ -6132,7 +6242,7 @@ type LogDirReplica struct {
 
 func (x *LogDirReplica) Reset() {
 	*x = LogDirReplica{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6144,7 +6254,7 @@ func (x *LogDirReplica) String() string {
 func (*LogDirReplica) ProtoMessage() {}
 
 func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6157,7 +6267,7 @@ func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDirReplica.ProtoReflect.Descriptor instead.
 func (*LogDirReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{88}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *LogDirReplica) GetTopic() string {
@@ -6199,7 +6309,7 @@ type AlterReplicaLogDirsRequest struct {
 
 func (x *AlterReplicaLogDirsRequest) Reset() {
 	*x = AlterReplicaLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6211,7 +6321,7 @@ func (x *AlterReplicaLogDirsRequest) String() string {
 func (*AlterReplicaLogDirsRequest) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6224,7 +6334,7 @@ func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{89}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AlterReplicaLogDirsRequest) GetReplicas() []*ReplicaLogDir {
@@ -6251,7 +6361,7 @@ type ReplicaLogDir struct {
 
 func (x *ReplicaLogDir) Reset() {
 	*x = ReplicaLogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6263,7 +6373,7 @@ func (x *ReplicaLogDir) String() string {
 func (*ReplicaLogDir) ProtoMessage() {}
 
 func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6276,7 +6386,7 @@ func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLogDir.ProtoReflect.Descriptor instead.
 func (*ReplicaLogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{90}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ReplicaLogDir) GetTopic() string {
@@ -6318,7 +6428,7 @@ type AlterReplicaLogDirsResponse struct {
 
 func (x *AlterReplicaLogDirsResponse) Reset() {
 	*x = AlterReplicaLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6330,7 +6440,7 @@ func (x *AlterReplicaLogDirsResponse) String() string {
 func (*AlterReplicaLogDirsResponse) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6343,7 +6453,7 @@ func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{91}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AlterReplicaLogDirsResponse) GetResults() []*AlterReplicaLogDirsResult {
@@ -6366,7 +6476,7 @@ type AlterReplicaLogDirsResult struct {
 
 func (x *AlterReplicaLogDirsResult) Reset() {
 	*x = AlterReplicaLogDirsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6378,7 +6488,7 @@ func (x *AlterReplicaLogDirsResult) String() string {
 func (*AlterReplicaLogDirsResult) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6391,7 +6501,7 @@ func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResult.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{92}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *AlterReplicaLogDirsResult) GetReplica() *ReplicaLogDir {
@@ -6417,7 +6527,7 @@ type DescribeHealingRequest struct {
 
 func (x *DescribeHealingRequest) Reset() {
 	*x = DescribeHealingRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6429,7 +6539,7 @@ func (x *DescribeHealingRequest) String() string {
 func (*DescribeHealingRequest) ProtoMessage() {}
 
 func (x *DescribeHealingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6442,7 +6552,7 @@ func (x *DescribeHealingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeHealingRequest.ProtoReflect.Descriptor instead.
 func (*DescribeHealingRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{93}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{95}
 }
 
 // The state of self-healing.
@@ -6466,7 +6576,7 @@ type DescribeHealingResponse struct {
 
 func (x *DescribeHealingResponse) Reset() {
 	*x = DescribeHealingResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6478,7 +6588,7 @@ func (x *DescribeHealingResponse) String() string {
 func (*DescribeHealingResponse) ProtoMessage() {}
 
 func (x *DescribeHealingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6491,7 +6601,7 @@ func (x *DescribeHealingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeHealingResponse.ProtoReflect.Descriptor instead.
 func (*DescribeHealingResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{94}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DescribeHealingResponse) GetMode() HealingMode {
@@ -6557,7 +6667,7 @@ type HealingMove struct {
 
 func (x *HealingMove) Reset() {
 	*x = HealingMove{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6569,7 +6679,7 @@ func (x *HealingMove) String() string {
 func (*HealingMove) ProtoMessage() {}
 
 func (x *HealingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6582,7 +6692,7 @@ func (x *HealingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealingMove.ProtoReflect.Descriptor instead.
 func (*HealingMove) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{95}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *HealingMove) GetTopic() string {
@@ -6642,7 +6752,7 @@ type AlterHealingRequest struct {
 
 func (x *AlterHealingRequest) Reset() {
 	*x = AlterHealingRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6654,7 +6764,7 @@ func (x *AlterHealingRequest) String() string {
 func (*AlterHealingRequest) ProtoMessage() {}
 
 func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6667,7 +6777,7 @@ func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingRequest.ProtoReflect.Descriptor instead.
 func (*AlterHealingRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{96}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *AlterHealingRequest) GetMode() HealingMode {
@@ -6702,7 +6812,7 @@ type AlterHealingResponse struct {
 
 func (x *AlterHealingResponse) Reset() {
 	*x = AlterHealingResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6714,7 +6824,7 @@ func (x *AlterHealingResponse) String() string {
 func (*AlterHealingResponse) ProtoMessage() {}
 
 func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6727,7 +6837,7 @@ func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingResponse.ProtoReflect.Descriptor instead.
 func (*AlterHealingResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{97}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *AlterHealingResponse) GetMetadataOffset() int64 {
@@ -6748,7 +6858,7 @@ type DescribeMemoryRequest struct {
 
 func (x *DescribeMemoryRequest) Reset() {
 	*x = DescribeMemoryRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6760,7 +6870,7 @@ func (x *DescribeMemoryRequest) String() string {
 func (*DescribeMemoryRequest) ProtoMessage() {}
 
 func (x *DescribeMemoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6773,7 +6883,7 @@ func (x *DescribeMemoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMemoryRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMemoryRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{98}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *DescribeMemoryRequest) GetMaxClients() int32 {
@@ -6794,7 +6904,7 @@ type DescribeMemoryResponse struct {
 
 func (x *DescribeMemoryResponse) Reset() {
 	*x = DescribeMemoryResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6806,7 +6916,7 @@ func (x *DescribeMemoryResponse) String() string {
 func (*DescribeMemoryResponse) ProtoMessage() {}
 
 func (x *DescribeMemoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6819,7 +6929,7 @@ func (x *DescribeMemoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMemoryResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMemoryResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{99}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DescribeMemoryResponse) GetProcesses() []*ProcessMemory {
@@ -6854,7 +6964,7 @@ type ProcessMemory struct {
 
 func (x *ProcessMemory) Reset() {
 	*x = ProcessMemory{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6866,7 +6976,7 @@ func (x *ProcessMemory) String() string {
 func (*ProcessMemory) ProtoMessage() {}
 
 func (x *ProcessMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6879,7 +6989,7 @@ func (x *ProcessMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessMemory.ProtoReflect.Descriptor instead.
 func (*ProcessMemory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{100}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ProcessMemory) GetBrokerId() int32 {
@@ -6951,7 +7061,7 @@ type MemoryUsage struct {
 
 func (x *MemoryUsage) Reset() {
 	*x = MemoryUsage{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6963,7 +7073,7 @@ func (x *MemoryUsage) String() string {
 func (*MemoryUsage) ProtoMessage() {}
 
 func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6976,7 +7086,7 @@ func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUsage.ProtoReflect.Descriptor instead.
 func (*MemoryUsage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{101}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MemoryUsage) GetUse() string {
@@ -7020,7 +7130,7 @@ type ClientMemory struct {
 
 func (x *ClientMemory) Reset() {
 	*x = ClientMemory{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7032,7 +7142,7 @@ func (x *ClientMemory) String() string {
 func (*ClientMemory) ProtoMessage() {}
 
 func (x *ClientMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7045,7 +7155,7 @@ func (x *ClientMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientMemory.ProtoReflect.Descriptor instead.
 func (*ClientMemory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{102}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ClientMemory) GetProtocol() string {
@@ -7402,12 +7512,21 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\"\x16\n" +
 	"\x14DescribeNodesRequest\"G\n" +
 	"\x15DescribeNodesResponse\x12.\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"|\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"\xc7\x01\n" +
 	"\vNodeVersion\x12)\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x15.barnabas.v1.NodeRoleR\x04role\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x05R\x02id\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\tR\aversion\"\x19\n" +
+	"\aversion\x18\x04 \x01(\tR\aversion\x12:\n" +
+	"\n" +
+	"hung_disks\x18\x05 \x01(\v2\x16.barnabas.v1.HungDisksH\x00R\thungDisks\x88\x01\x01B\r\n" +
+	"\v_hung_disks\"8\n" +
+	"\tHungDisks\x12+\n" +
+	"\x05disks\x18\x01 \x03(\v2\x15.barnabas.v1.HungDiskR\x05disks\"G\n" +
+	"\bHungDisk\x12\x1c\n" +
+	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x1d\n" +
+	"\n" +
+	"stalled_ms\x18\x02 \x01(\x03R\tstalledMs\"\x19\n" +
 	"\x17DescribeFeaturesRequest\"L\n" +
 	"\x18DescribeFeaturesResponse\x120\n" +
 	"\bfeatures\x18\x01 \x03(\v2\x14.barnabas.v1.FeatureR\bfeatures\"}\n" +
@@ -7694,7 +7813,7 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 107)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -7766,74 +7885,76 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(*DescribeNodesRequest)(nil),                // 67: barnabas.v1.DescribeNodesRequest
 	(*DescribeNodesResponse)(nil),               // 68: barnabas.v1.DescribeNodesResponse
 	(*NodeVersion)(nil),                         // 69: barnabas.v1.NodeVersion
-	(*DescribeFeaturesRequest)(nil),             // 70: barnabas.v1.DescribeFeaturesRequest
-	(*DescribeFeaturesResponse)(nil),            // 71: barnabas.v1.DescribeFeaturesResponse
-	(*Feature)(nil),                             // 72: barnabas.v1.Feature
-	(*UpdateFeaturesRequest)(nil),               // 73: barnabas.v1.UpdateFeaturesRequest
-	(*FeatureUpdate)(nil),                       // 74: barnabas.v1.FeatureUpdate
-	(*UpdateFeaturesResponse)(nil),              // 75: barnabas.v1.UpdateFeaturesResponse
-	(*AlterMirrorsRequest)(nil),                 // 76: barnabas.v1.AlterMirrorsRequest
-	(*AlterMirrorsResponse)(nil),                // 77: barnabas.v1.AlterMirrorsResponse
-	(*AlterMirrorsResult)(nil),                  // 78: barnabas.v1.AlterMirrorsResult
-	(*DescribeMirrorsRequest)(nil),              // 79: barnabas.v1.DescribeMirrorsRequest
-	(*DescribeMirrorsResponse)(nil),             // 80: barnabas.v1.DescribeMirrorsResponse
-	(*MirrorLink)(nil),                          // 81: barnabas.v1.MirrorLink
-	(*MirrorTopic)(nil),                         // 82: barnabas.v1.MirrorTopic
-	(*MirrorPartition)(nil),                     // 83: barnabas.v1.MirrorPartition
-	(*SourceEpoch)(nil),                         // 84: barnabas.v1.SourceEpoch
-	(*DescribeClientQuotasRequest)(nil),         // 85: barnabas.v1.DescribeClientQuotasRequest
-	(*ClientQuotaFilter)(nil),                   // 86: barnabas.v1.ClientQuotaFilter
-	(*DescribeClientQuotasResponse)(nil),        // 87: barnabas.v1.DescribeClientQuotasResponse
-	(*ClientQuota)(nil),                         // 88: barnabas.v1.ClientQuota
-	(*ClientQuotaEntityPart)(nil),               // 89: barnabas.v1.ClientQuotaEntityPart
-	(*DescribeLogDirsRequest)(nil),              // 90: barnabas.v1.DescribeLogDirsRequest
-	(*DescribeLogDirsResponse)(nil),             // 91: barnabas.v1.DescribeLogDirsResponse
-	(*BrokerLogDirs)(nil),                       // 92: barnabas.v1.BrokerLogDirs
-	(*CleanupStatus)(nil),                       // 93: barnabas.v1.CleanupStatus
-	(*StalledCleanup)(nil),                      // 94: barnabas.v1.StalledCleanup
-	(*LogDir)(nil),                              // 95: barnabas.v1.LogDir
-	(*LogDirReplica)(nil),                       // 96: barnabas.v1.LogDirReplica
-	(*AlterReplicaLogDirsRequest)(nil),          // 97: barnabas.v1.AlterReplicaLogDirsRequest
-	(*ReplicaLogDir)(nil),                       // 98: barnabas.v1.ReplicaLogDir
-	(*AlterReplicaLogDirsResponse)(nil),         // 99: barnabas.v1.AlterReplicaLogDirsResponse
-	(*AlterReplicaLogDirsResult)(nil),           // 100: barnabas.v1.AlterReplicaLogDirsResult
-	(*DescribeHealingRequest)(nil),              // 101: barnabas.v1.DescribeHealingRequest
-	(*DescribeHealingResponse)(nil),             // 102: barnabas.v1.DescribeHealingResponse
-	(*HealingMove)(nil),                         // 103: barnabas.v1.HealingMove
-	(*AlterHealingRequest)(nil),                 // 104: barnabas.v1.AlterHealingRequest
-	(*AlterHealingResponse)(nil),                // 105: barnabas.v1.AlterHealingResponse
-	(*DescribeMemoryRequest)(nil),               // 106: barnabas.v1.DescribeMemoryRequest
-	(*DescribeMemoryResponse)(nil),              // 107: barnabas.v1.DescribeMemoryResponse
-	(*ProcessMemory)(nil),                       // 108: barnabas.v1.ProcessMemory
-	(*MemoryUsage)(nil),                         // 109: barnabas.v1.MemoryUsage
-	(*ClientMemory)(nil),                        // 110: barnabas.v1.ClientMemory
-	nil,                                         // 111: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 112: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 113: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 114: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 115: barnabas.v1.Error
+	(*HungDisks)(nil),                           // 70: barnabas.v1.HungDisks
+	(*HungDisk)(nil),                            // 71: barnabas.v1.HungDisk
+	(*DescribeFeaturesRequest)(nil),             // 72: barnabas.v1.DescribeFeaturesRequest
+	(*DescribeFeaturesResponse)(nil),            // 73: barnabas.v1.DescribeFeaturesResponse
+	(*Feature)(nil),                             // 74: barnabas.v1.Feature
+	(*UpdateFeaturesRequest)(nil),               // 75: barnabas.v1.UpdateFeaturesRequest
+	(*FeatureUpdate)(nil),                       // 76: barnabas.v1.FeatureUpdate
+	(*UpdateFeaturesResponse)(nil),              // 77: barnabas.v1.UpdateFeaturesResponse
+	(*AlterMirrorsRequest)(nil),                 // 78: barnabas.v1.AlterMirrorsRequest
+	(*AlterMirrorsResponse)(nil),                // 79: barnabas.v1.AlterMirrorsResponse
+	(*AlterMirrorsResult)(nil),                  // 80: barnabas.v1.AlterMirrorsResult
+	(*DescribeMirrorsRequest)(nil),              // 81: barnabas.v1.DescribeMirrorsRequest
+	(*DescribeMirrorsResponse)(nil),             // 82: barnabas.v1.DescribeMirrorsResponse
+	(*MirrorLink)(nil),                          // 83: barnabas.v1.MirrorLink
+	(*MirrorTopic)(nil),                         // 84: barnabas.v1.MirrorTopic
+	(*MirrorPartition)(nil),                     // 85: barnabas.v1.MirrorPartition
+	(*SourceEpoch)(nil),                         // 86: barnabas.v1.SourceEpoch
+	(*DescribeClientQuotasRequest)(nil),         // 87: barnabas.v1.DescribeClientQuotasRequest
+	(*ClientQuotaFilter)(nil),                   // 88: barnabas.v1.ClientQuotaFilter
+	(*DescribeClientQuotasResponse)(nil),        // 89: barnabas.v1.DescribeClientQuotasResponse
+	(*ClientQuota)(nil),                         // 90: barnabas.v1.ClientQuota
+	(*ClientQuotaEntityPart)(nil),               // 91: barnabas.v1.ClientQuotaEntityPart
+	(*DescribeLogDirsRequest)(nil),              // 92: barnabas.v1.DescribeLogDirsRequest
+	(*DescribeLogDirsResponse)(nil),             // 93: barnabas.v1.DescribeLogDirsResponse
+	(*BrokerLogDirs)(nil),                       // 94: barnabas.v1.BrokerLogDirs
+	(*CleanupStatus)(nil),                       // 95: barnabas.v1.CleanupStatus
+	(*StalledCleanup)(nil),                      // 96: barnabas.v1.StalledCleanup
+	(*LogDir)(nil),                              // 97: barnabas.v1.LogDir
+	(*LogDirReplica)(nil),                       // 98: barnabas.v1.LogDirReplica
+	(*AlterReplicaLogDirsRequest)(nil),          // 99: barnabas.v1.AlterReplicaLogDirsRequest
+	(*ReplicaLogDir)(nil),                       // 100: barnabas.v1.ReplicaLogDir
+	(*AlterReplicaLogDirsResponse)(nil),         // 101: barnabas.v1.AlterReplicaLogDirsResponse
+	(*AlterReplicaLogDirsResult)(nil),           // 102: barnabas.v1.AlterReplicaLogDirsResult
+	(*DescribeHealingRequest)(nil),              // 103: barnabas.v1.DescribeHealingRequest
+	(*DescribeHealingResponse)(nil),             // 104: barnabas.v1.DescribeHealingResponse
+	(*HealingMove)(nil),                         // 105: barnabas.v1.HealingMove
+	(*AlterHealingRequest)(nil),                 // 106: barnabas.v1.AlterHealingRequest
+	(*AlterHealingResponse)(nil),                // 107: barnabas.v1.AlterHealingResponse
+	(*DescribeMemoryRequest)(nil),               // 108: barnabas.v1.DescribeMemoryRequest
+	(*DescribeMemoryResponse)(nil),              // 109: barnabas.v1.DescribeMemoryResponse
+	(*ProcessMemory)(nil),                       // 110: barnabas.v1.ProcessMemory
+	(*MemoryUsage)(nil),                         // 111: barnabas.v1.MemoryUsage
+	(*ClientMemory)(nil),                        // 112: barnabas.v1.ClientMemory
+	nil,                                         // 113: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 114: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 115: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 116: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 117: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	9,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	11,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	111, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	113, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	10,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
 	13,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	115, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	117, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
 	16,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	112, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	114, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
 	19,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	115, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	117, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
 	21,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
 	11,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	23,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	115, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	117, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
 	24,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
 	27,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
 	24,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
 	28,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	115, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	117, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
 	29,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
 	30,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
@@ -7844,123 +7965,125 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
 	35,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
 	24,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	115, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	117, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
 	37,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
 	39,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	115, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	117, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
 	40,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	43,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
 	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
 	40,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	46,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	115, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	117, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
 	47,  // 40: barnabas.v1.ElectLeadersResult.loss:type_name -> barnabas.v1.ElectionLoss
 	48,  // 41: barnabas.v1.ElectionLoss.lost_offsets:type_name -> barnabas.v1.LostOffsets
 	40,  // 42: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	51,  // 43: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
 	53,  // 44: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	115, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	117, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
 	52,  // 46: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	115, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	115, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	117, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	117, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
 	39,  // 49: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
 	60,  // 50: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
 	60,  // 51: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
 	69,  // 52: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
 	4,   // 53: barnabas.v1.NodeVersion.role:type_name -> barnabas.v1.NodeRole
-	72,  // 54: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
-	74,  // 55: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
-	5,   // 56: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
-	78,  // 57: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	115, // 58: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
-	81,  // 59: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
-	82,  // 60: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	113, // 61: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
-	10,  // 62: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
-	6,   // 63: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
-	83,  // 64: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
-	84,  // 65: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
-	86,  // 66: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
-	88,  // 67: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
-	89,  // 68: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	114, // 69: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
-	92,  // 70: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
-	95,  // 71: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	115, // 72: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
-	93,  // 73: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
-	94,  // 74: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
-	96,  // 75: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
-	98,  // 76: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
-	100, // 77: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
-	98,  // 78: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	115, // 79: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
-	7,   // 80: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
-	103, // 81: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
-	103, // 82: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
-	7,   // 83: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
-	108, // 84: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
-	109, // 85: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
-	110, // 86: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
-	115, // 87: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
-	8,   // 88: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	17,  // 89: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	20,  // 90: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	25,  // 91: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	31,  // 92: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	85,  // 93: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	14,  // 94: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	36,  // 95: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	41,  // 96: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	44,  // 97: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	49,  // 98: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	54,  // 99: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	56,  // 100: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	101, // 101: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
-	104, // 102: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
-	58,  // 103: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	61,  // 104: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	63,  // 105: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	65,  // 106: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	67,  // 107: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
-	70,  // 108: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	73,  // 109: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	76,  // 110: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	79,  // 111: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	90,  // 112: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	97,  // 113: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	106, // 114: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
-	12,  // 115: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	18,  // 116: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	22,  // 117: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	26,  // 118: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	34,  // 119: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	87,  // 120: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	15,  // 121: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	38,  // 122: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	42,  // 123: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	45,  // 124: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	50,  // 125: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	55,  // 126: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	57,  // 127: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	102, // 128: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
-	105, // 129: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
-	59,  // 130: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	62,  // 131: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	64,  // 132: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	66,  // 133: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	68,  // 134: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
-	71,  // 135: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	75,  // 136: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	77,  // 137: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	80,  // 138: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	91,  // 139: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	99,  // 140: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	107, // 141: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
-	115, // [115:142] is the sub-list for method output_type
-	88,  // [88:115] is the sub-list for method input_type
-	88,  // [88:88] is the sub-list for extension type_name
-	88,  // [88:88] is the sub-list for extension extendee
-	0,   // [0:88] is the sub-list for field type_name
+	70,  // 54: barnabas.v1.NodeVersion.hung_disks:type_name -> barnabas.v1.HungDisks
+	71,  // 55: barnabas.v1.HungDisks.disks:type_name -> barnabas.v1.HungDisk
+	74,  // 56: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
+	76,  // 57: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
+	5,   // 58: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
+	80,  // 59: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
+	117, // 60: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	83,  // 61: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
+	84,  // 62: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
+	115, // 63: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	10,  // 64: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
+	6,   // 65: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
+	85,  // 66: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
+	86,  // 67: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
+	88,  // 68: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
+	90,  // 69: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
+	91,  // 70: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
+	116, // 71: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	94,  // 72: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
+	97,  // 73: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
+	117, // 74: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	95,  // 75: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
+	96,  // 76: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
+	98,  // 77: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
+	100, // 78: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
+	102, // 79: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
+	100, // 80: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
+	117, // 81: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	7,   // 82: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
+	105, // 83: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
+	105, // 84: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
+	7,   // 85: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
+	110, // 86: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
+	111, // 87: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
+	112, // 88: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
+	117, // 89: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
+	8,   // 90: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	17,  // 91: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	20,  // 92: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	25,  // 93: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	31,  // 94: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	87,  // 95: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	14,  // 96: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	36,  // 97: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	41,  // 98: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	44,  // 99: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	49,  // 100: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	54,  // 101: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	56,  // 102: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	103, // 103: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
+	106, // 104: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
+	58,  // 105: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	61,  // 106: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	63,  // 107: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	65,  // 108: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	67,  // 109: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	72,  // 110: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	75,  // 111: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	78,  // 112: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	81,  // 113: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	92,  // 114: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	99,  // 115: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	108, // 116: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
+	12,  // 117: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	18,  // 118: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	22,  // 119: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	26,  // 120: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	34,  // 121: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	89,  // 122: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	15,  // 123: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	38,  // 124: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	42,  // 125: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	45,  // 126: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	50,  // 127: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	55,  // 128: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	57,  // 129: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	104, // 130: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
+	107, // 131: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
+	59,  // 132: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	62,  // 133: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	64,  // 134: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	66,  // 135: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	68,  // 136: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	73,  // 137: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	77,  // 138: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	79,  // 139: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	82,  // 140: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	93,  // 141: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	101, // 142: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	109, // 143: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
+	117, // [117:144] is the sub-list for method output_type
+	90,  // [90:117] is the sub-list for method input_type
+	90,  // [90:90] is the sub-list for extension type_name
+	90,  // [90:90] is the sub-list for extension extendee
+	0,   // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -7977,23 +8100,24 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[28].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[38].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[43].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[73].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[61].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[75].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[78].OneofWrappers = []any{
+	file_barnabas_v1_admin_service_proto_msgTypes[77].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[80].OneofWrappers = []any{
 		(*ClientQuotaFilter_Name)(nil),
 		(*ClientQuotaFilter_Default)(nil),
 	}
-	file_barnabas_v1_admin_service_proto_msgTypes[81].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[82].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[83].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[84].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[87].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[86].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[89].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   107,
+			NumMessages:   109,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -5,6 +5,7 @@ export * from './cluster-clock.js';
 export * from './concurrency-limit.js';
 export * from './deferred.js';
 export * from './destruction.js';
+export * from './disk-monitor.js';
 export * from './event-queue.js';
 export * from './logger.js';
 export * from './broker-machines.js';

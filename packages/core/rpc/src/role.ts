@@ -2,7 +2,17 @@
  * A role that a process runs. The composition root binds the role's services to a server with health NOT_SERVING,
  * starts the role, reports its services as serving, and finally reports the node as serving once it is ready.
  */
-import type { Clock, Logger, MemoryBudget, Metrics, PortProbe, Random, Timers, Tracer } from '@barnabas/common';
+import type {
+  Clock,
+  DiskMonitor,
+  Logger,
+  MemoryBudget,
+  Metrics,
+  PortProbe,
+  Random,
+  Timers,
+  Tracer,
+} from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { FaultListener, Handlers, MessageStream, MethodDefinition, ServiceDefinition } from './types.js';
 
@@ -19,6 +29,8 @@ export interface Environment {
   readonly probe?: PortProbe | undefined;
   /** The process's memory budget. Absent in clients and in the simulator, where only individual limits apply. */
   readonly memory?: MemoryBudget | undefined;
+  /** The monitors of the process's directories. Without them, a hung disk is not noticed. */
+  readonly disks?: readonly DiskMonitor[] | undefined;
 }
 
 /** A service and its handlers. */

@@ -7,6 +7,7 @@ import type {
   DestructionPermit,
   DestructionReason,
   DestructionRule,
+  DiskMonitor,
   Logger,
   MemoryBudget,
   Metrics,
@@ -432,7 +433,7 @@ export interface LogManager {
    */
   copyAside(partition: TopicPartition, fromOffset?: number): Promise<string>;
   /** Every log on disk, open or not. The broker compares them with its metadata to find stray logs. */
-  storedLogs(): Promise<readonly StoredLog[]>;
+  storedLogs(options?: { readonly skipsHungDisks: boolean }): Promise<readonly StoredLog[]>;
   /** The partitions that have a stray log, as TOPIC_ID/PARTITION. */
   strays(): readonly string[];
   /** Describes the contents of each directory, optionally only for some topics. */
@@ -446,8 +447,11 @@ export interface LogManager {
   directoryOf?(topicId: string, partition: number): string;
   /** The current disk space of one of the directories. */
   diskNow?(directory: string): DiskSpace | undefined;
-  /** Writes high watermarks and log start offsets that changed. Also done every checkpointIntervalMs and at close. */
-  checkpoint(): Promise<void>;
+  /**
+   * Writes high watermarks and log start offsets that changed, in the directory of `log` or else in all. Also done every
+   * checkpointIntervalMs and at close.
+   */
+  checkpoint(log?: LogId): Promise<void>;
   stats(): LogManagerStats;
   /**
    * The broker epoch passed to the last clean `close`, or -1 if a process has opened the directory since. Only one
@@ -479,6 +483,8 @@ export interface LogManagerOptions {
   readonly directory: string;
   /** The other directories of Kafka's log.dirs. */
   readonly moreDirectories?: readonly string[];
+  /** The monitors of the directories. A hung one gets no new logs, and does not delay calls that concern all. */
+  readonly disks?: readonly DiskMonitor[] | undefined;
   /** Whether a directory currently accepts no new logs. If all directories are cordoned, cordoning is ignored. */
   readonly isCordoned?: (directory: string) => boolean;
   /** A directory that belongs to another cluster or node is rejected. */

@@ -1,7 +1,7 @@
 /** Disk space metrics for a node's directories, sampled at each scrape. */
-import { statfsSync } from 'node:fs';
 import type { StatsFs } from 'node:fs';
 import type { Metrics, Sample } from '@barnabas/common';
+import { spaceOf } from '@barnabas/common/disk-io';
 
 export interface DiskDirectory {
   readonly role: 'broker' | 'controller';
@@ -15,12 +15,9 @@ export function sampleDisks(metrics: Metrics, directories: readonly DiskDirector
   const sample = (name: string, help: string, bytes: (disk: StatsFs) => number): void =>
     metrics.sampledEach?.({ name, help, labels: ['role', 'directory'] }, () =>
       directories.flatMap(({ role, directory, isOneOfSeveral = false }): readonly Sample[] => {
-        try {
-          const labels = isOneOfSeveral ? { role, directory } : { role };
-          return [{ labels, value: bytes(statfsSync(directory)) }];
-        } catch {
-          return [];
-        }
+        const space = spaceOf(directory);
+        const labels = isOneOfSeveral ? { role, directory } : { role };
+        return space === undefined ? [] : [{ labels, value: bytes(space) }];
       }),
     );
   sample(

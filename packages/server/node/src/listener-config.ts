@@ -4,6 +4,7 @@
  *
  * A key of `listenerConfig` can be overridden for a single listener as `listener.name.NAME.KEY`.
  */
+import { DEFAULT_DISK_TIMEOUT_MS } from '@barnabas/common';
 import {
   boolean,
   double,
@@ -224,6 +225,10 @@ export const nodeConfig = defineConfig({
   'barnabas.brokers.per.machine': key(brokerCount(), {
     default: 1,
     doc: 'Number of brokers that the node runs. Each has its own process, because a broker uses about one CPU core. auto starts one per core (docs/operations.md#run-multiple-brokers-per-machine).',
+  }),
+  'barnabas.disk.timeout.ms': key(integer({ min: 0 }), {
+    default: DEFAULT_DISK_TIMEOUT_MS,
+    doc: 'How long a disk may complete no write before it counts as hung, and other nodes take over its work. Use the same value on all nodes. 0 disables the check.',
   }),
   'barnabas.memory.budget.bytes': key(long({ min: MIN_BUDGET_BYTES }), {
     default: null,

@@ -6,9 +6,10 @@ import { setFlagsFromString } from 'node:v8';
 
 /**
  * How many threads libuv gets. LevelDB's reads, writes and fsyncs run there; with libuv's own 4 they
- * wait for each other (256 partitions, each write fsynced: 40 MB/s with 4 threads, 70 MB/s with 16).
+ * wait for each other (256 partitions, each write fsynced: 40 MB/s with 4 threads, 70 MB/s with 16). One disk may use two
+ * thirds of them, so that the rest keep working if it hangs.
  */
-export const THREAD_POOL_SIZE = '16';
+export const THREAD_POOL_SIZE = '32';
 
 /**
  * V8 runs a full collection when the heap has grown by this much since the last one. By default it picks a few percent

@@ -40,6 +40,7 @@ import { generateClusterId } from './cluster-id.js';
 import { openDataDirectory } from './data-directory.js';
 import type { DataDirectory } from './data-directory.js';
 import { sampleDisks } from './disk-metrics.js';
+import { NodeDisks } from './disk-monitors.js';
 import { EDGES } from './edges.js';
 import { readFirstUsers } from './initial-users.js';
 import { NodeEncryption } from './encryption.js';
@@ -158,15 +159,17 @@ async function startRoles(
   const budgetBytes = config.node['barnabas.memory.budget.bytes'] ?? defaultBudgetBytes(processCountOf(config));
   const memory = new MemoryBudget(budgetBytes, systemTimers);
   sampleMemory(ownMetrics, memory);
-  const environment: Environment = { ...createEnvironment(options.logger, ownMetrics), tracer, memory };
+  const shared: Environment = { ...createEnvironment(options.logger, ownMetrics), tracer, memory };
   const logLevel = options.logLevel?.now ?? 'info';
   const brokers = options.isOneOfSeveral
     ? undefined
-    : brokersOfMachine({ config, layers, dataDir, logLevel, environment });
+    : brokersOfMachine({ config, layers, dataDir, logLevel, environment: shared });
   directory?.claim({ clusterId: config.clusterId, nodeId: config.nodeId });
 
   const directories = directoriesOf(config, brokers === undefined);
   sampleDisks(ownMetrics, directories);
+  const disks = new NodeDisks({ ...shared, directories, dataDir, timeoutMs: config.node['barnabas.disk.timeout.ms'] });
+  const environment: Environment = { ...shared, disks: disks.monitors };
   const directoryPaths = directories.map((one) => one.directory);
   const released = releaseReservedSpace(directoryPaths);
   if (released.length > 0) {
@@ -204,6 +207,7 @@ async function startRoles(
   const collector = collectAfterPeaks(memory, systemTimers);
   const close = async () => {
     collector.cancel();
+    await disks.close();
     await audit.close(0);
     await http?.close();
     await tracer?.close();
@@ -223,6 +227,7 @@ async function startRoles(
   };
   let runner: RoleRunner | undefined;
   try {
+    disks.attach();
     const connector = connectorTo(calledBrokerListener(config, security, logger));
     const controllers = connectorTo(controllerListener(config));
     const seeds = config.gateway ?? config.broker;
@@ -274,6 +279,7 @@ async function startRoles(
       http = await serveHttp(config, roles, logger, { ...served, memory });
     await runner.start(options.signal);
     made.isServing = true;
+    disks.start();
     if (made.metadata !== undefined) await kafka?.serve(made, made.metadata);
     await reserveSpace(directoryPaths);
   } catch (error) {

@@ -25,7 +25,7 @@ export class CleanupLogs {
   async select(isWanted: (partition: ReplicaPartition) => boolean): Promise<ReplicaPartition[]> {
     const wanted = [...this.partitions()].filter(isWanted);
     const isClosed = (one: ReplicaPartition): boolean => one.log.kind === 'closed' && one.leaderError() === undefined;
-    const stored = wanted.some(isClosed) ? await this.options.logs.storedLogs() : [];
+    const stored = wanted.some(isClosed) ? await this.options.logs.storedLogs({ skipsHungDisks: true }) : [];
     const ids = new Set(stored.map(({ topicId, partition }) => `${topicId}-${partition}`));
     return wanted.filter((item) => item.log.kind === 'online' || ids.has(`${item.topicId}-${item.partition}`));
   }

@@ -16,6 +16,8 @@ export interface TaskEnvironment {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly onFault: (fault: Error) => void;
+  /** Whether a partition's disk is hung. Its jobs do not start, and running ones do not count toward the limit. */
+  readonly isHung?: (partition: ReplicaPartition) => boolean;
 }
 
 export interface PartitionTaskOptions extends TaskEnvironment {
@@ -123,10 +125,19 @@ export class PartitionTask {
     this.#startNext();
   }
 
+  #firstQueued(): ReplicaPartition | undefined {
+    for (const partition of this.#queue) {
+      if (this.options.isHung?.(partition) !== true) return partition;
+      this.#queue.delete(partition);
+    }
+    return undefined;
+  }
+
   #startNext(): void {
-    const [partition] = this.#queue;
+    const partition = this.#firstQueued();
     if (partition === undefined || this.#isStopped) return;
-    if (this.#slice !== undefined || this.#running.size >= MAX_RUNNING) return;
+    const working = [...this.#running.keys()].filter((one) => this.options.isHung?.(one) !== true);
+    if (this.#slice !== undefined || working.length >= MAX_RUNNING) return;
     const { clock, timers } = this.options;
     this.#queue.delete(partition);
     const running: Running = { progressMs: clock.monotonic(), done: Promise.resolve() };

@@ -115,6 +115,19 @@ export function diskFull(
   );
 }
 
+/** Nothing was written. */
+export function diskHung(
+  name: PartitionName,
+  brokerId: number,
+  { directory, stalledMs }: { readonly directory: string; readonly stalledMs: number },
+): BarnabasError {
+  return refusal(
+    'KAFKA_STORAGE_ERROR',
+    `Cannot use ${nameOf(name)}: the disk of ${directory} on broker ${brokerId} is hung, and has not responded for ${stalledMs} ms. Retry; the partition resumes when an in-sync replica takes over or the disk responds.`,
+    { topic: name.topic, partition: name.partition, brokerId, directory, kind: 'hung' },
+  );
+}
+
 export function isMirror(name: PartitionName): BarnabasError {
   return refusal(
     'POLICY_VIOLATION',

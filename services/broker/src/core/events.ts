@@ -113,7 +113,7 @@ export type ReplicaEvent<Token> =
       readonly now: number;
     }
   /** Periodic check for lagging followers. */
-  | { readonly type: 'isrCheck'; readonly now: number }
+  | { readonly type: 'isrCheck'; readonly now: number; readonly skips?: (partition: Partition<Token>) => boolean }
   /** The outcome of an ISR proposal. */
   | {
       readonly type: 'isrResponse';

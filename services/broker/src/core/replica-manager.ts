@@ -144,7 +144,9 @@ export class ReplicaManager<Token> {
       case 'followerProgress':
         return this.#leading.progress(event);
       case 'isrCheck':
-        for (const partition of this.partitions()) this.#leading.check(partition, event.now);
+        for (const partition of this.partitions()) {
+          if (event.skips?.(partition) !== true) this.#leading.check(partition, event.now);
+        }
         return;
       case 'isrResponse':
         return this.#leading.onResponse(event);

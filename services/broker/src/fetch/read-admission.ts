@@ -24,7 +24,7 @@ export class ReadAdmission {
     this.#holder = budget.holder('responses');
   }
 
-  read(log: PartitionLog, request: ReadRequest, isRemote: boolean): Promise<ReadResult> {
+  read(log: Pick<PartitionLog, 'read'>, request: ReadRequest, isRemote: boolean): Promise<ReadResult> {
     const bytes = Math.max(BATCH_BYTES, request.maxBytes);
     if (this.#holder.bytes + bytes > this.budget.spareBytes * SHARE_OF_SPARE) {
       const maxBytes = Math.min(BATCH_BYTES, request.maxBytes);

@@ -25,6 +25,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { StreamMemory } from '@barnabas/rpc';
 import { Fifo } from '../core/fifo.js';
 import { replicaErrors } from '../core/index.js';
+import type { HungDisks } from '../runtime/hung-disks.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
@@ -44,6 +45,7 @@ const NO_BATCHES = Buffer.alloc(0);
 /** Dependencies shared by the reads of all clients. */
 export interface ReplicaReadParts {
   readonly lookup: LeaderLookup;
+  readonly hungDisks?: HungDisks | undefined;
   readonly driver: ReplicaDriver;
   /** replica.selector.class. If undefined, consumers read from leaders. */
   readonly selector: ReadReplicaSelector | undefined;
@@ -255,7 +257,9 @@ export class ReplicaReads implements PartitionReads {
     else this.#reads += 1;
     this.#reserved += reserved ?? 0;
     const request = { offset, maxBytes, maxOffset, minOneBatch: true, committedOnly: subscription.isCommittedOnly };
-    (this.parts.admission?.read(log, request, isRemote) ?? log.read(request)).then(
+    const { admission, hungDisks } = this.parts;
+    const source: Pick<typeof log, 'read'> = hungDisks ? { read: (part) => hungDisks.read(log, part) } : log;
+    (admission?.read(source, request, isRemote) ?? source.read(request)).then(
       (result) => {
         this.#releaseRead(reserved);
         try {

@@ -14,6 +14,7 @@
 import type { ReadResult } from '@barnabas/log';
 import { Fifo } from '../core/fifo.js';
 import { replicaErrors } from '../core/index.js';
+import type { HungDisks } from '../runtime/hung-disks.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
 import { alignBatchTo } from './batch-offsets.js';
 import { markToProto, response } from './messages.js';
@@ -31,6 +32,7 @@ const MAX_REMOTE_READS = 2;
 
 export interface BatchSenderOptions {
   readonly metrics: BrokerMetrics;
+  readonly hungDisks?: HungDisks | undefined;
   readonly throttle: LeaderThrottle;
   /** replica.fetch.max.bytes. */
   readonly maxMessageBytes: number;
@@ -190,7 +192,8 @@ export class BatchSender implements Throttled {
     credit.reserve(maxBytes);
     // If the follower started at a batch that straddles the log start, that batch is sent first.
     const offset = Math.max(position, log.logStartOffset);
-    log.read({ offset, maxBytes, maxOffset, minOneBatch: true }).then(
+    const request = { offset, maxBytes, maxOffset, minOneBatch: true };
+    (this.options.hungDisks?.read(log, request) ?? log.read(request)).then(
       (result) => this.#hasRead(served, credit, () => this.#take(served, credit, result)),
       (caught: unknown) => this.#hasRead(served, credit, () => served.failed(caught)),
     );

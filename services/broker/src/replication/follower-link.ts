@@ -26,6 +26,8 @@ export interface FollowerLinkOptions extends LeaderConnectionOptions {
   readonly windowBytes: number;
   /** Whether a partition is to use the throttled credit now. */
   readonly isThrottled: (partition: ReplicaPartition) => boolean;
+  /** Whether a partition must stay out of the ISR. It is reported as full, which all releases understand. */
+  readonly isWithdrawn?: (partition: ReplicaPartition) => boolean;
   readonly newThrottledCredit: (grant: (bytes: number) => void) => ThrottledCredit;
 }
 
@@ -36,6 +38,8 @@ const GRANT_PARTS = 8;
 interface FollowRequest {
   readonly partition: ReplicaPartition;
   throttled: boolean;
+  /** As of the latest acknowledgement; undefined before the first. */
+  isWithdrawn?: boolean;
 }
 
 export class FollowerLink implements ConnectionUser {
@@ -97,8 +101,10 @@ export class FollowerLink implements ConnectionUser {
 
   /** Acknowledgements from one event loop turn share a message, which carries the offsets as of sending. */
   acknowledge(partition: ReplicaPartition, handle: number, isFull = false): void {
-    if (!this.#requested.has(handle)) return;
-    if (isFull) this.#full.add(handle);
+    const requested = this.#requested.get(handle);
+    if (requested === undefined) return;
+    requested.isWithdrawn = this.options.isWithdrawn?.(partition) === true;
+    if (isFull || requested.isWithdrawn) this.#full.add(handle);
     this.#unacknowledged.set(handle, partition);
     this.#flushSoon();
   }
@@ -112,6 +118,14 @@ export class FollowerLink implements ConnectionUser {
       this.#connection.write(request({ $case: 'throttle', throttle: { handle, throttled } }));
     }
     this.#throttled.setPartitionCount(this.#throttledHandles());
+  }
+
+  /** Tells the leader which partitions may join the ISR, after a change to an ISR or to a disk's state. */
+  reconsiderWithdrawals(): void {
+    for (const [handle, { partition, isWithdrawn }] of this.#requested) {
+      if (isWithdrawn === undefined || isWithdrawn === (this.options.isWithdrawn?.(partition) === true)) continue;
+      if (partition.following?.expects('fetching', handle) === true) this.acknowledge(partition, handle);
+    }
   }
 
   /** This broker has registered again. */

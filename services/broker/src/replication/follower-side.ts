@@ -52,12 +52,13 @@ export class FollowerSide implements ReplicationPort {
     this.options.propose(partition, proposal, again);
   }
 
-  /** Called after a metadata change, which may affect this broker's registration, ISRs or throttles. */
+  /** Called after a change to the metadata or to a disk, which may affect this broker's registration, ISRs or throttles. */
   reconsider(): void {
     const epoch = this.options.brokerEpoch();
     for (const link of this.#links.values()) {
       if (epoch !== undefined) link.registeredAs(epoch);
       link.reconsiderThrottles();
+      link.reconsiderWithdrawals();
     }
   }
 

@@ -52,6 +52,7 @@ export interface LifecycleOptions {
   /** Replicas that are rejecting writes because of a full disk, for heartbeats. */
   readonly fullReplicas?: () => internal.FullTopic[];
   readonly haveAllDisksFailed?: () => boolean;
+  readonly stalledDisks?: () => internal.StalledDisks | undefined;
   /** The state of the disks, for the heartbeats in which it is due. */
   readonly disks?: () => internal.DiskReports | undefined;
   /** Heartbeats compare it with the clocks of the other nodes. */
@@ -89,6 +90,8 @@ export class BrokerLifecycle {
   #previousEpoch = -1;
   #leaving = false;
   #over = false;
+  /** The next heartbeat has something to report that cannot wait for the regular interval. */
+  #hasNews = false;
   #running: Promise<void> = Promise.resolve();
   #pause: { readonly timer: Timer; readonly done: Deferred<void> } | undefined;
   /** Send time of the latest heartbeat that got a response. */
@@ -131,6 +134,12 @@ export class BrokerLifecycle {
     this.#confirmationWaiters.push(confirmed);
     this.#wake();
     return confirmed.promise;
+  }
+
+  /** Sends a heartbeat without waiting for the regular interval. */
+  reportNow(): void {
+    this.#hasNews = true;
+    this.#wake();
   }
 
   /** Registers and waits until the metadata log shows this broker as unfenced. */
@@ -203,7 +212,7 @@ export class BrokerLifecycle {
         const isSteady = await this.#sendHeartbeat();
         const { heartbeatIntervalMs } = this.options;
         // A caller that began to wait during the heartbeat needs another one.
-        const isUrgent = !isSteady || this.#confirmationWaiters.length > 0;
+        const isUrgent = !isSteady || this.#hasNews || this.#confirmationWaiters.length > 0;
         await this.#wait(isUrgent ? Math.min(heartbeatIntervalMs, FAST_HEARTBEAT_MS) : heartbeatIntervalMs);
       }
     } catch (error) {
@@ -269,6 +278,8 @@ export class BrokerLifecycle {
     const waiters = this.#confirmationWaiters.splice(0);
     const usages = tenants?.usage() ?? [];
     const disks = this.options.disks?.();
+    const stalledDisks = this.options.stalledDisks?.();
+    this.#hasNews = false;
     const full = this.options.fullReplicas?.() ?? [];
     const request = {
       brokerId: nodeId,
@@ -278,6 +289,7 @@ export class BrokerLifecycle {
       wantShutDown: this.#leaving,
       ...(usages.length > 0 && { tenants: { usages } }),
       ...(disks && { disks }),
+      ...(stalledDisks && { stalledDisks }),
       ...(this.options.clusterClock && { timeMs: this.options.clusterClock.systemNow() }),
       ...(full.length > 0 && { fullReplicas: { topics: full } }),
       ...(this.options.haveAllDisksFailed?.() === true && { haveAllDisksFailed: true }),

@@ -13,6 +13,7 @@ import { toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { PendingProduce } from '../core/index.js';
 import type { DiskSpaceMonitor } from './disk-space-monitor.js';
+import type { HungDisks } from './hung-disks.js';
 import type { BrokerMetrics } from './metrics.js';
 import type { ReplicaLogs } from './replica-logs.js';
 import type { ProduceToken, ReplicaPartition } from './replica-partition.js';
@@ -26,6 +27,7 @@ export interface ReplicaAppendsOptions {
   readonly logger: Logger;
   readonly metrics: BrokerMetrics;
   readonly diskSpace?: DiskSpaceMonitor | undefined;
+  readonly hungDisks?: HungDisks | undefined;
   /** The log end offset has advanced on a leader. */
   readonly onLeaderAppend: (partition: ReplicaPartition) => void;
   readonly onFailed: (partition: ReplicaPartition, error: BarnabasError) => void;
@@ -66,6 +68,10 @@ export class ReplicaAppends {
   asFollower(partition: ReplicaPartition, handle: number, data: InboundBatches): void {
     const { eventLoop, logger, metrics, diskSpace, onFailed, onFull } = this.options;
     const log = this.options.logs.onlineLog(partition);
+    if (this.options.hungDisks?.isHung(partition) === true) {
+      eventLoop.handleNow({ type: 'followEnded', partition, handle });
+      return;
+    }
     if (diskSpace?.writeError(partition, data.bytes.length) !== undefined) {
       onFull(partition, handle);
       eventLoop.handleNow({ type: 'followEnded', partition, handle });
@@ -98,8 +104,9 @@ export class ReplicaAppends {
     this.#awaitStable(partition, log, result, () => data.release());
   }
 
-  #awaitStable(partition: ReplicaPartition, log: PartitionLog, append: AppendResult, written: () => void): void {
-    const { eventLoop, onFailed } = this.options;
+  #awaitStable(partition: ReplicaPartition, log: PartitionLog, append: AppendResult, release: () => void): void {
+    const { eventLoop, hungDisks, onFailed } = this.options;
+    const written = hungDisks?.releaseIfHung(partition, release) ?? release;
     // The handlers catch their own faults, because a `catch` would add a promise to every append.
     append.stable.then(
       () => {

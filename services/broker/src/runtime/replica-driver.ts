@@ -26,6 +26,7 @@ import type {
 } from '../core/index.js';
 import type { DiskSpaceMonitor } from './disk-space-monitor.js';
 import { AggregatingLogger } from './aggregating-logger.js';
+import type { HungDisks } from './hung-disks.js';
 import { KeyLookups } from './key-lookups.js';
 import type { BrokerMetrics } from './metrics.js';
 import { PartitionListeners } from './partition-listeners.js';
@@ -50,6 +51,7 @@ export interface ReplicaDriverOptions {
   readonly strays: StrayLogs;
   /** If absent, free space is not checked and writes continue until the disk fails them. */
   readonly diskSpace?: DiskSpaceMonitor;
+  readonly hungDisks?: HungDisks | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -116,6 +118,7 @@ export class ReplicaDriver {
       metrics,
       onFailed,
       diskSpace: options.diskSpace,
+      hungDisks: options.hungDisks,
     });
   }
 
@@ -153,16 +156,18 @@ export class ReplicaDriver {
     this.#effects.startReplication(replication);
     this.#eventLoop.take({ type: 'caughtUp', metadataOffset: this.#metadataOffset });
     this.#eventLoop.take({ type: 'started' });
-    this.#timers.checkIsr();
+    this.#timers.checkIsr((partition) => this.options.hungDisks?.hadLongStall(partition) === true);
   }
 
   produce(partition: ReplicaPartition, input: ProduceInput<ProduceToken>): void {
     if (this.#eventLoop.isStopped || this.#rejecting)
       return input.token.answer({ kind: 'refused', error: notServing() });
-    const full = partition.isLeader
-      ? this.options.diskSpace?.writeError(partition, input.batches.length, input.origin)
+    const diskError = partition.isLeader
+      ? (this.options.hungDisks?.errorFor(partition) ??
+        this.options.diskSpace?.writeError(partition, input.batches.length, input.origin))
       : undefined;
-    if (full !== undefined) return input.token.answer({ kind: 'refused', error: partition.leaderError() ?? full });
+    if (diskError !== undefined)
+      return input.token.answer({ kind: 'refused', error: partition.leaderError() ?? diskError });
     if (input.condition !== undefined) this.#lookups ??= this.#newLookups();
     if (this.#lookups === undefined) this.#eventLoop.take({ type: 'produce', partition, input });
     else this.#lookups.produce(partition, input);
@@ -170,7 +175,8 @@ export class ReplicaDriver {
 
   /** Returns an error if a partition cannot accept writes on this leader, as when its disk has failed or is full. */
   writeError(partition: ReplicaPartition): BarnabasError | undefined {
-    return partition.leaderError() ?? this.options.diskSpace?.writeError(partition, 0);
+    const { hungDisks, diskSpace } = this.options;
+    return partition.leaderError() ?? hungDisks?.errorFor(partition) ?? diskSpace?.writeError(partition, 0);
   }
 
   #newLookups(): KeyLookups {

@@ -15,6 +15,7 @@ import { positionOf, replicaErrors } from '../core/index.js';
 import type { Follow, FollowSink } from '../core/index.js';
 import type { DiskSpaceMonitor } from './disk-space-monitor.js';
 import type { AggregatingLogger } from './aggregating-logger.js';
+import type { HungDisks } from './hung-disks.js';
 import type { BrokerMetrics } from './metrics.js';
 import type { PartitionListeners } from './partition-listeners.js';
 import { ReplicaAppends } from './replica-appends.js';
@@ -33,6 +34,7 @@ export interface ReplicaEffectsOptions {
   readonly logger: Logger;
   readonly aggregatedLog: AggregatingLogger;
   readonly diskSpace?: DiskSpaceMonitor | undefined;
+  readonly hungDisks?: HungDisks | undefined;
   readonly metrics: BrokerMetrics;
   readonly onFailed: (partition: ReplicaPartition, error: BarnabasError) => void;
 }
@@ -41,6 +43,8 @@ export interface ReplicaEffectsOptions {
 const FOLLOW_BACKOFF = { minMs: 20, maxMs: 1_000 };
 /** Backoff for a follower whose disk is full. It keeps retrying so that it learns of deletions. */
 const FULL_PAUSE_MS = 5_000;
+/** Backoff for a follower whose disk is hung. */
+const HUNG_PAUSE_MS = 2_000;
 /** Backoff for reopening a partition whose disk was full. */
 const REOPEN_BACKOFF = { minMs: 1_000, maxMs: 10_000 };
 /** Backoff for reopening a failed log. */
@@ -217,9 +221,9 @@ export class ReplicaEffects {
   }
 
   #pause(partition: ReplicaPartition, handle: number, attempt: number): void {
-    const { timers, eventLoop, diskSpace } = this.options;
-    const pauseMs =
-      diskSpace?.writeError(partition, 0) === undefined ? growingPauseMs(FOLLOW_BACKOFF, attempt) : FULL_PAUSE_MS;
+    const { timers, eventLoop, diskSpace, hungDisks } = this.options;
+    const backoffMs = hungDisks?.isHung(partition) === true ? HUNG_PAUSE_MS : growingPauseMs(FOLLOW_BACKOFF, attempt);
+    const pauseMs = diskSpace?.writeError(partition, 0) === undefined ? backoffMs : FULL_PAUSE_MS;
     timers.afterPause(pauseMs, () => eventLoop.take({ type: 'paused', partition, handle }));
   }
 }

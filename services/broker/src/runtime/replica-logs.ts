@@ -132,7 +132,7 @@ export class ReplicaLogs {
   async #lowerHighWatermark(log: PartitionLog, offset: number): Promise<void> {
     if (offset >= log.highWatermark) return;
     log.noteHighWatermark(Math.max(offset, log.logStartOffset));
-    await this.options.logs.checkpoint();
+    await this.options.logs.checkpoint(log);
   }
 
   /** Sets aside and truncates, once, the records that a mirror's source does not have. */

@@ -4,6 +4,7 @@
  */
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { Event } from './replica-event-loop.js';
+import type { ReplicaPartition } from './replica-partition.js';
 
 export interface ReplicaTimersOptions {
   readonly clock: Clock;
@@ -32,12 +33,12 @@ export class ReplicaTimers {
   }
 
   /** Starts sending `isrCheck` periodically, at half of replica.lag.time.max.ms. */
-  checkIsr(): void {
+  checkIsr(skips: (partition: ReplicaPartition) => boolean): void {
     const { clock, timers, replicaLagTimeMaxMs, take } = this.options;
     if (this.#stopped) return;
     this.#isrCheck = timers.after(replicaLagTimeMaxMs / 2, () => {
-      take({ type: 'isrCheck', now: clock.monotonic() });
-      this.checkIsr();
+      take({ type: 'isrCheck', now: clock.monotonic(), skips });
+      this.checkIsr(skips);
     });
   }
 

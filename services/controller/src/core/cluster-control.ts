@@ -10,7 +10,8 @@
  *   unfenced   → fenced      heartbeat: it asks to be fenced; or no heartbeat for broker.session.timeout.ms
  *   unfenced   → leaving     heartbeat: it asks to shut down; its leaderships move in the same batch
  *   leaving    → fenced      heartbeat, once the other brokers have applied that batch; or its session expires
- * On each heartbeat, an unfenced broker with a full disk hands its leaderships to replicas that have free space.
+ * On each heartbeat, an unfenced broker with a full disk hands its leaderships to replicas that have free space, and
+ * its replicas on a hung disk leave the ISR.
  *
  * Errors: INVALID_REGISTRATION, INVALID_REQUEST, INCONSISTENT_CLUSTER_ID,
  * DUPLICATE_BROKER_REGISTRATION, BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH.
@@ -30,9 +31,11 @@ import { isFirstActivationAfter, isRolledBack, skipAhead } from './metadata-roll
 import { changePartitions, reelect } from './leader-election.js';
 import type { FullReplicas } from './full-disk-replicas.js';
 import type { ControllerSettings } from './settings.js';
+import { StalledDisks } from './stalled-disks.js';
 import { configuredAsRegistered } from './topic-rules.js';
 
 export class ClusterControl {
+  readonly stalledDisks = new StalledDisks();
   readonly #generations = new DiskGenerations();
 
   constructor(
@@ -117,7 +120,8 @@ export class ClusterControl {
     }
     const response = { caughtUp, fenced: false, shouldShutDown: false };
     if (this.#generations.isDueForRecord(broker)) return this.#recordGeneration(image, broker, response);
-    return this.full.isAnyOf(broker.id) ? this.#handOver(image, broker, response) : reply(response);
+    const hasUnusableDisk = this.full.isAnyOf(broker.id) || this.stalledDisks.hungDisksOf(broker.id).length > 0;
+    return hasUnusableDisk ? this.#handOver(image, broker, response) : reply(response);
   }
 
   /** Fences the brokers whose sessions have expired and updates all their partitions. */
@@ -169,7 +173,14 @@ export class ClusterControl {
     response: internal.BrokerHeartbeatResponse,
   ): Decision<internal.BrokerHeartbeatResponse> {
     const plan = new Plan(image);
-    const { full } = this;
+    const { full, stalledDisks } = this;
+    changePartitions(
+      plan,
+      this.settings.defaults,
+      (partitionRef, { brokerStates }) =>
+        stalledDisks.mustLeaveIsr(id, partitionRef, brokerStates) ? { hung: id } : undefined,
+      full,
+    );
     this.#reelect(plan, ({ leader, isr }, { topic, number }) => {
       const isFull = (broker: number): boolean => full.has(broker, topic.id, number);
       return leader === id && isFull(id) && !isr.every(isFull);

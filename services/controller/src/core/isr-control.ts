@@ -12,7 +12,7 @@
  *   INVALID_REQUEST             the sender is not the leader; or the ISR omits the sender, has a duplicate, or
  *                               includes a broker that has no replica
  *   INVALID_UPDATE_VERSION      the partition has changed; the leader must re-evaluate with the returned state
- *   INELIGIBLE_REPLICA          a member is fenced, has re-registered, or is joining while it shuts down
+ *   INELIGIBLE_REPLICA          a member is fenced, has re-registered, or is joining while it shuts down or its disk is hung
  *   NEW_LEADER_ELECTED          the change was applied and started a new leader epoch
  *
  * ReportOfflineReplicas fails with STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED, UNSUPPORTED_VERSION or INVALID_REQUEST
@@ -29,6 +29,7 @@ import { PartitionElections, checkReplicationServed } from './leader-election.js
 import type { PartitionAt } from './leader-election.js';
 import type { PartitionEvent } from './partition-change.js';
 import { checkPartitionCount } from './partition-names.js';
+import type { StalledDisks } from './stalled-disks.js';
 
 /** `broker` is the sender. The caller has checked its epoch. */
 export function alterPartitions(
@@ -36,6 +37,7 @@ export function alterPartitions(
   broker: BrokerImage,
   entries: readonly internal.AlterPartitionEntry[],
   defaults: ConfiguredBroker,
+  disks?: StalledDisks,
 ): Decision<internal.AlterPartitionResult[]> {
   checkReplicationServed(image);
   checkPartitionCount(entries.length);
@@ -50,6 +52,7 @@ export function alterPartitions(
       }
       const partitionRef = requirePartition(image, entry);
       checkEntry(image, broker, entry, partitionRef.partition);
+      checkJoiningDisks(entry, partitionRef.partition, disks);
       const record = elections.change(partitionRef, { isr: entry.isr.map(({ brokerId }) => brokerId) });
       units.push([record ?? epochBumpRecord(partitionRef)]);
       return undefined;
@@ -188,6 +191,16 @@ function checkMembers(sender: BrokerImage, isr: readonly internal.IsrMember[], {
   throw new BarnabasError(
     'INVALID_REQUEST',
     `Broker ${nonReplica.brokerId} in the ISR is not a replica of the partition`,
+  );
+}
+
+/** A replica of an idle partition has all records, so its leader would add it again as soon as it has left. */
+function checkJoiningDisks(entry: internal.AlterPartitionEntry, { isr }: PartitionImage, disks?: StalledDisks): void {
+  const hung = entry.isr.find(({ brokerId }) => !isr.includes(brokerId) && disks?.isHung(brokerId, entry) === true);
+  if (hung === undefined) return;
+  throw new BarnabasError(
+    'INELIGIBLE_REPLICA',
+    `Broker ${hung.brokerId} is not eligible for the ISR because its disk is hung`,
   );
 }
 

@@ -6,7 +6,7 @@
  * The rules, in order:
  *   1  A broker that is down leaves the ISR. So does one that is shutting down, if min.insync.replicas others remain.
  *      Only ISR and ELR members are known to hold all committed records, so the last members stay listed in the ISR
- *      when none of them is running.
+ *      when none of them is running. A replica on a hung disk leaves when stalled-disks.ts says so.
  *   2  A reassignment completes when all target replicas are in sync and one of them can lead.
  *   3  A replica that leaves the ISR joins the ELR if the ISR is then smaller than min.insync.replicas, unless the
  *      replica may be missing committed records. Otherwise the ELR is empty.
@@ -57,6 +57,8 @@ export interface PartitionEvent {
   readonly mayMissRecords?: number;
   /** This broker cannot use its replica. */
   readonly offline?: number;
+  /** This replica's disk is hung. It leaves the ISR, but still has all committed records. */
+  readonly hung?: number;
   /** This replica has lost records. */
   readonly lost?: LostReplicaImage;
   /** A broker that has restarted, so its replica may be retried. */
@@ -237,7 +239,7 @@ class Transition {
   #inSync(assignment: Assignment): readonly number[] {
     const { brokerStates } = this.context;
     return this.#requestedIsr(assignment).filter(
-      (id) => brokerStates.isUp(id) && !this.#suspect.has(id) && !this.#isOffline(id),
+      (id) => brokerStates.isUp(id) && id !== this.event.hung && !this.#suspect.has(id) && !this.#isOffline(id),
     );
   }
 

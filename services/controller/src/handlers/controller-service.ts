@@ -113,7 +113,9 @@ async function brokerHeartbeat(
   runtime.clocks.recordHeartbeat(broker.id, request.timeMs, now);
   runtime.tenants.recordHeartbeat(broker.id, request.tenants?.usages ?? []);
   if (request.disks !== undefined) runtime.healer.history.disks.set(broker.id, request.disks.disks);
-  runtime.full.recordHeartbeat(broker.id, request.fullReplicas?.topics ?? [], request.haveAllDisksFailed);
+  runtime.cluster.stalledDisks.recordHeartbeat(broker.id, request.stalledDisks?.disks ?? [], now);
+  const hasNoDisk = request.haveAllDisksFailed === true || request.stalledDisks?.areAllHung === true;
+  runtime.full.recordHeartbeat(broker.id, request.fullReplicas?.topics ?? [], hasNoDisk);
   if (request.wantShutDown && broker.inControlledShutdown) runtime.sessions.shutsDownAt(broker, image.offset, now);
   const response = await runtime.submit(
     (latest) => runtime.cluster.heartbeat(latest, request, runtime.now()),
@@ -137,7 +139,7 @@ async function alterPartition(
 ): Promise<internal.AlterPartitionResponse> {
   const results = await runtime.submit((image) => {
     const leader = runtime.cluster.registered(image, brokerId, brokerEpoch);
-    return alterPartitions(image, leader, partitions, runtime.settings.defaults);
+    return alterPartitions(image, leader, partitions, runtime.settings.defaults, runtime.cluster.stalledDisks);
   }, timeoutOf(context));
   return { results };
 }

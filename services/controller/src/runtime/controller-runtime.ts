@@ -8,7 +8,7 @@
  *   CR3  a fault (`onFault`) ends the role; no decision is made and no request succeeds after it
  */
 import { deferred } from '@barnabas/common';
-import type { Logger, Random } from '@barnabas/common';
+import type { DiskMonitor, Logger, Random } from '@barnabas/common';
 import { SnapshotLoader, randomUuid } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal, toBarnabasError } from '@barnabas/protocol';
@@ -180,6 +180,11 @@ export class ControllerRuntime implements StateMachine {
     return this.#raft;
   }
 
+  /** The monitor of the metadata log's disk. */
+  get disk(): DiskMonitor | undefined {
+    return this.options.environment.disks?.find(({ role }) => role === 'controller');
+  }
+
   get hasLog(): boolean | undefined {
     return this.#raft === undefined ? this.hadLogAtStart : this.#raft.status.lastIndex > 0;
   }
@@ -315,6 +320,7 @@ export class ControllerRuntime implements StateMachine {
     this.tenants.forget();
     this.clocks.forget();
     this.full.forget();
+    this.cluster.stalledDisks.forget();
     const clusterId = this.#clusterId;
     // The queue is empty, so these run in order and before any client request.
     const first = [

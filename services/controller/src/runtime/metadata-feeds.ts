@@ -124,6 +124,11 @@ export class MetadataFeeds {
   /** Ends all streams cleanly and rejects new ones, so that followers move to another controller. */
   stop(): void {
     this.#isStopped = true;
+    this.endAll();
+  }
+
+  /** Ends the current streams cleanly. Their followers move to the next controller. */
+  endAll(): void {
     for (const { stream } of this.#feeds) stream.end();
     this.#feeds.clear();
   }

@@ -4,11 +4,13 @@
  * POSIX systems sync any descriptor. Windows syncs only a handle that is open for writing, and may not allow one for a
  * directory. Such a directory is skipped, so a new name is only as durable there as the file system makes it.
  */
-import { closeSync, fdatasync, fsync, fsyncSync, open, openSync, statSync } from 'node:fs';
+import { close, closeSync, fdatasync, fsync, fsyncSync, open, openSync, statSync } from 'node:fs';
 import { promisify } from 'node:util';
+import { mayBlockOn, onDisk } from './disk-io.js';
 
 /** With plain descriptors, because creating a FileHandle costs the event loop more than all three calls. */
 const openFile = promisify(open);
+const closeFile = promisify(close);
 const SYNCS = { data: promisify(fdatasync), all: promisify(fsync) };
 
 /** Errors that mean "not supported for a directory". An I/O error is not among them. */
@@ -22,13 +24,18 @@ function isUnsyncableDirectory(path: string, error: unknown): boolean {
 }
 
 /** Syncs a file, or a directory's entries. 'data' omits metadata that is not needed to read a file back. */
-export async function syncPath(path: string, what: 'data' | 'all' = 'all'): Promise<void> {
+export function syncPath(path: string, what: 'data' | 'all' = 'all'): Promise<void> {
+  return onDisk(path, 'plain', () => openAndSync(path, what));
+}
+
+async function openAndSync(path: string, what: 'data' | 'all'): Promise<void> {
   try {
     const descriptor = await openFile(path, syncFlags());
     try {
       await SYNCS[what](descriptor);
     } finally {
-      closeSync(descriptor);
+      if (mayBlockOn(path)) closeSync(descriptor);
+      else await closeFile(descriptor);
     }
   } catch (error) {
     if (!isUnsyncableDirectory(path, error)) throw error;

@@ -168,6 +168,8 @@ export interface NodeDescription {
   readonly address: string;
   /** The release and the commit, such as `1.2.3+0123456789ab`; empty if the node is down or does not report it. */
   readonly version: string;
+  /** The directories whose disks have not responded for barnabas.disk.timeout.ms; absent if there are none. */
+  readonly hungDisks?: readonly { readonly directory: string; readonly stalledMs: number }[];
 }
 
 export interface QuorumDescription {

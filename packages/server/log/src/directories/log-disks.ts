@@ -8,6 +8,7 @@
  * longer rely on any data that this broker had.
  */
 import { DestructionRule } from '@barnabas/common';
+import type { DiskMonitor } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
 import type { DiskSpace } from '@barnabas/store';
@@ -100,7 +101,7 @@ class LogDisks implements LogManager {
     private readonly managersOfLost: Map<string, StoredLogManager>,
     readonly directoryId: string | undefined,
     readonly cleanShutdownEpoch: number,
-    private readonly options: Pick<LogManagerOptions, 'logger' | 'metrics' | 'isCordoned'>,
+    private readonly options: Pick<LogManagerOptions, 'logger' | 'metrics' | 'isCordoned' | 'disks'>,
   ) {
     this.directory = disks.map(({ directory }) => directory).join(',');
     this.rule = new DestructionRule(options);
@@ -201,8 +202,11 @@ class LogDisks implements LogManager {
     return disk.copyAside(partition, fromOffset);
   }
 
-  async storedLogs(): Promise<readonly StoredLog[]> {
-    return (await Promise.all(this.disks.map((disk) => disk.storedLogs()))).flat();
+  async storedLogs({ skipsHungDisks = false } = {}): Promise<readonly StoredLog[]> {
+    const lists = this.disks.map((disk) =>
+      skipsHungDisks ? this.#unlessHung(disk, () => disk.storedLogs()) : disk.storedLogs(),
+    );
+    return (await Promise.all(lists)).flatMap((logs) => logs ?? []);
   }
 
   strays(): readonly string[] {
@@ -210,7 +214,12 @@ class LogDisks implements LogManager {
   }
 
   describe(topicIds?: ReadonlySet<string>): Promise<readonly LogDirectory[]> {
-    return Promise.all(this.disks.map((disk) => disk.describeDirectory(topicIds)));
+    return Promise.all(
+      this.disks.map(
+        async (disk) =>
+          (await this.#unlessHung(disk, () => disk.describeDirectory(topicIds))) ?? describeFromMemory(disk, topicIds),
+      ),
+    );
   }
 
   directoryOf(topicId: string, partition: number): string {
@@ -231,8 +240,9 @@ class LogDisks implements LogManager {
     else this.#chosen.set(idOf(partition), to);
   }
 
-  async checkpoint(): Promise<void> {
-    await Promise.all(this.disks.map((disk) => disk.checkpoint()));
+  async checkpoint(log?: LogId): Promise<void> {
+    const owner = log && this.disks.find((disk) => disk.log(log.topicId, log.partition) !== undefined);
+    await Promise.all((owner ? [owner] : this.disks).map((disk) => disk.checkpoint()));
   }
 
   stats(): LogManagerStats {
@@ -254,6 +264,14 @@ class LogDisks implements LogManager {
     for (const outcome of closed) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
+  #monitorOf({ directory }: StoredLogManager): DiskMonitor | undefined {
+    return this.options.disks?.find((monitor) => monitor.directory === directory);
+  }
+
+  #unlessHung<T>(disk: StoredLogManager, work: () => Promise<T>): Promise<T | undefined> {
+    return this.#monitorOf(disk)?.unlessHung(work) ?? work();
+  }
+
   #setManager(id: string, manager: StoredLogManager | undefined): void {
     this.#count(this.managersByLog.get(id), -1);
     this.#count(manager, 1);
@@ -267,12 +285,27 @@ class LogDisks implements LogManager {
 
   /** A log counts from its first open, so that logs created together are spread across the directories. */
   #leastLoaded(disks: readonly StoredLogManager[]): StoredLogManager {
-    const working = disks.filter(({ checkpoints }) => checkpoints.failure === undefined);
+    const working = disks.filter((disk) => disk.checkpoints.failure === undefined && !this.#monitorOf(disk)?.isHung);
     const open = working.filter(({ directory }) => this.options.isCordoned?.(directory) !== true);
     return ([open, working].find(({ length }) => length > 0) ?? disks).reduce((best, disk) =>
       (this.#counts.get(disk) ?? 0) < (this.#counts.get(best) ?? 0) ? disk : best,
     );
   }
+}
+
+/** Lists the open logs of a directory that cannot be read. */
+function describeFromMemory(manager: StoredLogManager, topicIds: ReadonlySet<string> | undefined): LogDirectory {
+  const logs = manager
+    .logs()
+    .filter(({ topicId }) => topicIds?.has(topicId) !== false)
+    .map(({ topic, topicId, partition, tier, sizeInBytes }) => ({
+      topic,
+      topicId,
+      partition,
+      sizeInBytes: tier?.localSizeInBytes ?? sizeInBytes,
+      isFutureLog: false,
+    }));
+  return { directory: manager.directory, disk: manager.diskNow(manager.directory), logs };
 }
 
 /** Finds the directory of each log, including stray logs. */

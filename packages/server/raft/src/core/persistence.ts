@@ -9,6 +9,9 @@
  *   Immediate:  append, heartbeat, installSnapshot, timeoutNow (the sender's term and vote have been on disk
  *               since its election); pre-votes and their responses (they promise nothing).
  *   Deferred:   vote requests, votes, and all responses to a leader.
+ *
+ * A heartbeat response promises only the term, so it overtakes a write of entries. Otherwise a short stall of the
+ * followers' disks would depose the leader.
  */
 import { assert, unreachable } from '@barnabas/common';
 import type { RaftLog } from './raft-log.js';
@@ -41,12 +44,19 @@ export class Persistence {
       case 'vote':
       case 'voteResponse':
       case 'appendResponse':
-      case 'heartbeatResponse':
         this.#waiting.push(message);
+        return;
+      case 'heartbeatResponse':
+        (this.#isWritingOnlyEntries ? this.#now : this.#waiting).push(message);
         return;
       default:
         unreachable(message);
     }
+  }
+
+  get #isWritingOnlyEntries(): boolean {
+    if (this.#inFlight === undefined || this.snapshotPending) return false;
+    return this.#inFlight.hardState === undefined && this.#hardState === undefined;
   }
 
   hardStateChanged(hardState: HardState): void {

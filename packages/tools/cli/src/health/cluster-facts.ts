@@ -9,10 +9,11 @@ const RESPONSE_TIMEOUT_MS = 8_000;
 
 export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { readonly clusterId: string }> {
   const options = { timeoutMs: RESPONSE_TIMEOUT_MS };
-  const [cluster, topics, quorum] = await Promise.all([
+  const [cluster, topics, quorum, nodes] = await Promise.all([
     admin.describeCluster(options),
     admin.listTopics({ ...options, internal: true }),
     admin.describeQuorum(options).catch((error: unknown) => (error instanceof Error ? error.message : String(error))),
+    admin.describeNodes(options).catch(() => []),
   ]);
   const brokers = cluster.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id);
   const [minIsr, offline, stalled] = await Promise.all([
@@ -22,5 +23,14 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
   ]);
   const response =
     typeof quorum === 'string' ? { quorum: undefined, quorumError: quorum } : { quorum, quorumError: undefined };
-  return { clusterId: cluster.clusterId, brokers: cluster.brokers, topics, minIsr, offline, stalled, ...response };
+  return {
+    clusterId: cluster.clusterId,
+    brokers: cluster.brokers,
+    nodes,
+    topics,
+    minIsr,
+    offline,
+    stalled,
+    ...response,
+  };
 }

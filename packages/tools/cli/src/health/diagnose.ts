@@ -2,6 +2,7 @@
 import { machineOf } from '@barnabas/common';
 import type {
   BrokerDescription,
+  NodeDescription,
   OfflinePartition,
   PartitionDescription,
   QuorumDescription,
@@ -34,6 +35,8 @@ export interface ClusterFacts {
   readonly minIsr: ReadonlyMap<string, number>;
   /** Partitions that their leaders report as offline. Absent if the leaders could not be queried. */
   readonly offline?: readonly OfflinePartition[];
+  /** The nodes with their hung disks. Absent if the controllers could not be queried. */
+  readonly nodes?: readonly NodeDescription[];
   /** Stalled background work. Absent if the brokers could not be queried. */
   readonly stalled?: readonly (StalledCleanup & { readonly brokerId: number })[];
 }
@@ -53,6 +56,7 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
   const leaderless = new Set(named(isOffline));
   const unwritable = (facts.offline ?? []).filter((item) => !leaderless.has(`${item.topic}-${item.partition}`));
   const findings = [
+    ...hungDiskFindings(facts),
     ...quorumFindings(facts),
     ...(brokers.length > 0 ? [] : [noBrokers]),
     ...about([...leaderless], 'partition', {
@@ -138,6 +142,26 @@ function sharesMachine(brokers: readonly BrokerDescription[]): (partition: Parti
     const used = replicas.map((id) => machines.get(id) ?? `broker ${id}`);
     return hasOthers && used.length > 1 && used.every((machine) => machine === used[0]);
   };
+}
+
+function hungDiskFindings({ nodes = [], quorum }: ClusterFacts): readonly Finding[] {
+  const hung = nodes.filter(({ hungDisks = [] }) => hungDisks.length > 0);
+  const disks = hung.flatMap(({ role, id, hungDisks = [] }) => hungDisks.map((disk) => ({ ...disk, role, id })));
+  const isHung = (voterId: number): boolean => hung.some(({ role, id }) => role === 'controller' && id === voterId);
+  const blocksQuorum =
+    quorum !== undefined &&
+    (isHung(quorum.leaderId) || quorum.voters.filter(({ id }) => isHung(id)).length >= quorum.voters.length / 2);
+  const seconds = Math.round(Math.max(...disks.map(({ stalledMs }) => stalledMs)) / 1000);
+  return about(
+    disks.map(({ directory, role, id }) => `${directory} on ${role} ${id}`),
+    'disk',
+    {
+      check: 'hung-disks',
+      severity: blocksQuorum ? 'critical' : 'warning',
+      text: `hung: no response for ${seconds} s${blocksQuorum ? ', so topics and leaders cannot change' : ''}`,
+      advice: 'check the disks and the kernel log; a node recovers automatically when its disk responds',
+    },
+  );
 }
 
 function stallFindings({ stalled = [] }: ClusterFacts): readonly Finding[] {

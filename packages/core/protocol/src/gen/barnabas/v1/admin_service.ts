@@ -827,6 +827,22 @@ export interface NodeVersion {
    * that it follows runs a release that does not report versions.
    */
   version: string;
+  /** The node's disks that have not responded for barnabas.disk.timeout.ms; absent if there are none. */
+  hungDisks?: HungDisks | undefined;
+}
+
+/** Wraps a list so that it can be absent. */
+export interface HungDisks {
+  /** One entry per directory. */
+  disks: HungDisk[];
+}
+
+/** A disk that counts as failed until it responds again. */
+export interface HungDisk {
+  /** The directory's path on its node. */
+  directory: string;
+  /** How long the disk has not responded, in milliseconds. */
+  stalledMs: number;
 }
 
 /** Requests the feature levels. */
@@ -5568,7 +5584,7 @@ export const DescribeNodesResponse = {
 };
 
 function createBaseNodeVersion(): NodeVersion {
-  return { role: 0, id: 0, address: "", version: "" };
+  return { role: 0, id: 0, address: "", version: "", hungDisks: undefined };
 }
 
 export const NodeVersion = {
@@ -5584,6 +5600,9 @@ export const NodeVersion = {
     }
     if (message.version !== "") {
       writer.uint32(34).string(message.version);
+    }
+    if (message.hungDisks !== undefined) {
+      HungDisks.encode(message.hungDisks, writer.uint32(42).fork()).ldelim();
     }
     return writer;
   },
@@ -5623,6 +5642,13 @@ export const NodeVersion = {
 
           message.version = reader.string();
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.hungDisks = HungDisks.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5641,6 +5667,110 @@ export const NodeVersion = {
     message.id = object.id ?? 0;
     message.address = object.address ?? "";
     message.version = object.version ?? "";
+    message.hungDisks = (object.hungDisks !== undefined && object.hungDisks !== null)
+      ? HungDisks.fromPartial(object.hungDisks)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseHungDisks(): HungDisks {
+  return { disks: [] };
+}
+
+export const HungDisks = {
+  encode(message: HungDisks, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.disks) {
+      HungDisk.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HungDisks {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHungDisks();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.disks.push(HungDisk.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<HungDisks>): HungDisks {
+    return HungDisks.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<HungDisks>): HungDisks {
+    const message = createBaseHungDisks();
+    message.disks = object.disks?.map((e) => HungDisk.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseHungDisk(): HungDisk {
+  return { directory: "", stalledMs: 0 };
+}
+
+export const HungDisk = {
+  encode(message: HungDisk, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.directory !== "") {
+      writer.uint32(10).string(message.directory);
+    }
+    if (message.stalledMs !== 0) {
+      writer.uint32(16).int64(message.stalledMs);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HungDisk {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHungDisk();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.directory = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.stalledMs = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<HungDisk>): HungDisk {
+    return HungDisk.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<HungDisk>): HungDisk {
+    const message = createBaseHungDisk();
+    message.directory = object.directory ?? "";
+    message.stalledMs = object.stalledMs ?? 0;
     return message;
   },
 };

@@ -157,7 +157,31 @@ export interface BrokerHeartbeatRequest {
     | DiskReports
     | undefined;
   /** The broker's system time in milliseconds since the Unix epoch. Absent from earlier releases. */
-  timeMs?: number | undefined;
+  timeMs?:
+    | number
+    | undefined;
+  /** The disks that are not responsive. Absent if there are none, or if the broker does not report this. */
+  stalledDisks?: StalledDisks | undefined;
+}
+
+/** The disks of a broker that are not responsive. */
+export interface StalledDisks {
+  /** One entry per directory. */
+  disks: StalledDisk[];
+  /** All log directories are hung, so new replicas avoid the broker. */
+  areAllHung: boolean;
+}
+
+/** A disk that is late, or has just ended a long stall. */
+export interface StalledDisk {
+  /** The directory's path on its node. */
+  directory: string;
+  /** The disk has not responded for barnabas.disk.timeout.ms. */
+  isHung: boolean;
+  /** How long it has not responded, in milliseconds. */
+  stalledMs: number;
+  /** Its replicas of partitions that have other replicas. */
+  topics: FullTopic[];
 }
 
 /** Wraps a list so that it can be absent. */
@@ -514,6 +538,8 @@ export interface NodeVersions {
   controllerVersion: string;
   /** The nodes that follow the metadata log from this controller. */
   followers: NodeVersion[];
+  /** The controller's own disk; absent if it is responsive. */
+  stalledDisk?: StalledDisk | undefined;
 }
 
 /** A voter. */
@@ -1179,6 +1205,7 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     recoveryEpoch: undefined,
     disks: undefined,
     timeMs: undefined,
+    stalledDisks: undefined,
   };
 }
 
@@ -1219,6 +1246,9 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.timeMs !== undefined) {
       writer.uint32(320).int64(message.timeMs);
+    }
+    if (message.stalledDisks !== undefined) {
+      StalledDisks.encode(message.stalledDisks, writer.uint32(402).fork()).ldelim();
     }
     return writer;
   },
@@ -1314,6 +1344,13 @@ export const BrokerHeartbeatRequest = {
 
           message.timeMs = longToNumber(reader.int64() as Long);
           continue;
+        case 50:
+          if (tag !== 402) {
+            break;
+          }
+
+          message.stalledDisks = StalledDisks.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1346,6 +1383,143 @@ export const BrokerHeartbeatRequest = {
       ? DiskReports.fromPartial(object.disks)
       : undefined;
     message.timeMs = object.timeMs ?? undefined;
+    message.stalledDisks = (object.stalledDisks !== undefined && object.stalledDisks !== null)
+      ? StalledDisks.fromPartial(object.stalledDisks)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseStalledDisks(): StalledDisks {
+  return { disks: [], areAllHung: false };
+}
+
+export const StalledDisks = {
+  encode(message: StalledDisks, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.disks) {
+      StalledDisk.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.areAllHung !== false) {
+      writer.uint32(16).bool(message.areAllHung);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StalledDisks {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStalledDisks();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.disks.push(StalledDisk.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.areAllHung = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StalledDisks>): StalledDisks {
+    return StalledDisks.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StalledDisks>): StalledDisks {
+    const message = createBaseStalledDisks();
+    message.disks = object.disks?.map((e) => StalledDisk.fromPartial(e)) || [];
+    message.areAllHung = object.areAllHung ?? false;
+    return message;
+  },
+};
+
+function createBaseStalledDisk(): StalledDisk {
+  return { directory: "", isHung: false, stalledMs: 0, topics: [] };
+}
+
+export const StalledDisk = {
+  encode(message: StalledDisk, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.directory !== "") {
+      writer.uint32(10).string(message.directory);
+    }
+    if (message.isHung !== false) {
+      writer.uint32(16).bool(message.isHung);
+    }
+    if (message.stalledMs !== 0) {
+      writer.uint32(24).int64(message.stalledMs);
+    }
+    for (const v of message.topics) {
+      FullTopic.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StalledDisk {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStalledDisk();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.directory = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.isHung = reader.bool();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.stalledMs = longToNumber(reader.int64() as Long);
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.topics.push(FullTopic.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StalledDisk>): StalledDisk {
+    return StalledDisk.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StalledDisk>): StalledDisk {
+    const message = createBaseStalledDisk();
+    message.directory = object.directory ?? "";
+    message.isHung = object.isHung ?? false;
+    message.stalledMs = object.stalledMs ?? 0;
+    message.topics = object.topics?.map((e) => FullTopic.fromPartial(e)) || [];
     return message;
   },
 };
@@ -3470,7 +3644,7 @@ export const DescribeQuorumResponse = {
 };
 
 function createBaseNodeVersions(): NodeVersions {
-  return { controllerVersion: "", followers: [] };
+  return { controllerVersion: "", followers: [], stalledDisk: undefined };
 }
 
 export const NodeVersions = {
@@ -3480,6 +3654,9 @@ export const NodeVersions = {
     }
     for (const v of message.followers) {
       NodeVersion.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.stalledDisk !== undefined) {
+      StalledDisk.encode(message.stalledDisk, writer.uint32(26).fork()).ldelim();
     }
     return writer;
   },
@@ -3505,6 +3682,13 @@ export const NodeVersions = {
 
           message.followers.push(NodeVersion.decode(reader, reader.uint32()));
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.stalledDisk = StalledDisk.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3521,6 +3705,9 @@ export const NodeVersions = {
     const message = createBaseNodeVersions();
     message.controllerVersion = object.controllerVersion ?? "";
     message.followers = object.followers?.map((e) => NodeVersion.fromPartial(e)) || [];
+    message.stalledDisk = (object.stalledDisk !== undefined && object.stalledDisk !== null)
+      ? StalledDisk.fromPartial(object.stalledDisk)
+      : undefined;
     return message;
   },
 };

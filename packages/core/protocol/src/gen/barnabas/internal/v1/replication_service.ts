@@ -143,7 +143,10 @@ export interface Acknowledgement {
   stableEndOffset: number;
   /** The follower's log start offset. */
   logStartOffset: number;
-  /** The follower's disk is full. If it is missing records, it leaves the ISR immediately. Absent: false. */
+  /**
+   * The follower's disk is full. If it is missing records, it leaves the ISR immediately. A follower outside
+   * the ISR also sets this while its disk is hung, so that it is not added. Absent: false.
+   */
   full?: boolean | undefined;
 }
 
