@@ -2,8 +2,8 @@
  * Creates a directory and its missing parents durably: a new name is on disk only once its parent is synced.
  * Node's recursive mkdir syncs nothing, and reports a full disk as a missing directory.
  */
-import { mkdir } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { mkdir } from '@barnabas/common/disk-io';
 import { codeOf } from './level-errors.js';
 import { syncFile } from './write-ahead-files.js';
 

@@ -2,8 +2,8 @@
  * Keeps bytes that recovery cannot use, before it removes them from their file. LevelDB ignores the
  * names of these copies, and nothing deletes them, except together with their directory.
  */
-import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { onDisk, open } from '@barnabas/common/disk-io';
 import { crc32c } from '@barnabas/protocol';
 import { syncFile } from './write-ahead-files.js';
 
@@ -20,8 +20,8 @@ export async function setAside(path: string, bytes: Buffer): Promise<string> {
 export async function writeSynced(path: string, bytes: Buffer): Promise<void> {
   const file = await open(path, 'w', 0o600);
   try {
-    await file.writeFile(bytes);
-    await file.sync();
+    await onDisk(path, 'plain', () => file.writeFile(bytes));
+    await onDisk(path, 'sync', () => file.sync());
   } finally {
     await file.close();
   }

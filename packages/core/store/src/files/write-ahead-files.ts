@@ -4,8 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import { constants, readdirSync, statSync } from 'node:fs';
-import { copyFile, link, readdir, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
+import { copyFile, link, mayBlockOn, readdir, rm, stat, utimes } from '@barnabas/common/disk-io';
 import { syncPath } from '@barnabas/common/file-sync';
 import { codeOf } from './level-errors.js';
 import { isValueFile } from '../layers/3-value-files/names.js';
@@ -77,9 +77,10 @@ const MAX_BLOCKING_STATS = 8;
 
 /** Digests the name, size and modification time of each file. See StoreFactory.fingerprintOf. */
 export async function fingerprintOfDatabase(location: string, isCached: boolean): Promise<string | undefined> {
+  const mayBlock = isCached && mayBlockOn(location);
   let all: string[];
   try {
-    all = isCached ? readdirSync(location) : await readdir(location);
+    all = mayBlock ? readdirSync(location) : await readdir(location);
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined;
     throw error;
@@ -88,7 +89,7 @@ export async function fingerprintOfDatabase(location: string, isCached: boolean)
   const names = all.filter((name) => !isOwn(name)).sort();
   const paths = names.map((name) => join(location, name));
   const files =
-    isCached && paths.length <= MAX_BLOCKING_STATS
+    mayBlock && paths.length <= MAX_BLOCKING_STATS
       ? paths.map((path) => statSync(path, { bigint: true }))
       : await Promise.all(paths.map((path) => stat(path, { bigint: true })));
   const lines = files.map(({ size, mtimeNs }, index) => `${names[index]} ${size} ${mtimeNs}`);

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs/promises';
 import path from 'node:path';
+import { onDisk } from '@barnabas/common/disk-io';
 import { syncPath } from '@barnabas/common/file-sync';
 import { makeDirectory } from '../files/make-directory.js';
 import { ObjectStoreError } from './types.js';
@@ -19,7 +20,7 @@ export class FolderObjects implements ObjectStore {
     const unfinished = path.join(parent, `${UNFINISHED}${randomUUID()}`);
     try {
       await makeDirectory(parent);
-      await fs.writeFile(unfinished, body, { flush: true });
+      await onDisk(file, 'sync', () => fs.writeFile(unfinished, body, { flush: true }));
       await fs.rename(unfinished, file);
       await syncPath(parent);
     } catch (error) {

@@ -3,11 +3,11 @@
  * then change neither the file's length nor its blocks, and the file system does not have to commit its own journal.
  */
 import { constants, write } from 'node:fs';
-import { open, readdir, readFile, rm } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { onDisk, open, readdir, readFile, rm } from '@barnabas/common/disk-io';
 import { codeOf, toStoreError } from '../../files/level-errors.js';
 import { makeDirectory } from '../../files/make-directory.js';
 import { setAside } from '../../files/quarantine-files.js';
@@ -50,7 +50,10 @@ export class DiskJournalFiles implements JournalFiles {
         throw error;
       }
       const file = new GrowingFile(handle);
-      return { append: (bytes) => this.#guard(() => file.append(bytes)), close: () => this.#guard(() => file.close()) };
+      return {
+        append: (bytes) => this.#guard(() => onDisk(this.directory, 'journal', () => file.append(bytes))),
+        close: () => this.#guard(() => file.close()),
+      };
     });
   }
 

@@ -1,9 +1,9 @@
 /** Value files on disk, in their database's directory. LevelDB ignores files whose names it does not recognize. */
-import { closeSync, constants, fdatasync, open as openDescriptor, openSync, readSync, writev } from 'node:fs';
-import { open, readdir, rm } from 'node:fs/promises';
+import { close, closeSync, constants, fdatasync, open as openDescriptor, openSync, readSync, writev } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { mayBlockOn, onDisk, open, readdir, rm } from '@barnabas/common/disk-io';
 import { syncPath } from '@barnabas/common/file-sync';
 import { codeOf, toStoreError } from '../../files/level-errors.js';
 import { setAside } from '../../files/quarantine-files.js';
@@ -16,7 +16,7 @@ import type { Pointer } from './pointers.js';
 const HAS_DSYNC = process.platform === 'linux';
 const [SYNCED, PLAIN] = [constants.O_RDWR | (HAS_DSYNC ? constants.O_DSYNC : 0), constants.O_RDWR];
 
-const [datasync, openFile] = [promisify(fdatasync), promisify(openDescriptor)];
+const [datasync, openFile, closeFile] = [promisify(fdatasync), promisify(openDescriptor), promisify(close)];
 
 export class DiskValueFiles implements ValueFiles {
   constructor(private readonly location: string) {}
@@ -51,19 +51,10 @@ export class DiskValueFiles implements ValueFiles {
     }
   }
 
-  /** Waking a thread of the pool costs a busy event loop more than opening or closing a file that is in use. */
   async writeOnce(name: string, bytes: readonly Uint8Array[], position: number, isNew: boolean): Promise<void> {
     const path = join(this.location, name);
     try {
-      const fd = isNew
-        ? await openFile(path, SYNCED | constants.O_CREAT | constants.O_EXCL, 0o600)
-        : openSync(path, SYNCED);
-      try {
-        await writeAll(fd, bytes, position);
-        if (!HAS_DSYNC) await datasync(fd);
-      } finally {
-        closeSync(fd);
-      }
+      await onDisk(path, 'sync', () => openAndWrite(path, bytes, position, isNew));
       if (isNew) await syncPath(this.location);
     } catch (error) {
       throw toStoreError(error, path);
@@ -123,18 +114,20 @@ class DiskValueFile implements ValueFile {
   }
 
   size(): Promise<number> {
-    return this.#guard(async () => (await this.file.stat()).size);
+    return this.#guard(async () => (await onDisk(this.path, 'plain', () => this.file.stat())).size);
   }
 
   write(bytes: readonly Uint8Array[], position: number, { sync }: { readonly sync: boolean }): Promise<void> {
     return this.#guard(async () => {
       if (sync && HAS_DSYNC && !this.#hasUnsynced) {
         const handle = this.#idle.pop() ?? (await this.#openAgain(SYNCED));
-        return writeAll(handle.fd, bytes, position).finally(() => this.#idle.push(handle));
+        return onDisk(this.path, 'sync', () => writeAll(handle.fd, bytes, position)).finally(() =>
+          this.#idle.push(handle),
+        );
       }
       this.#hasUnsynced = true;
       const handle = HAS_DSYNC ? (this.#plain ??= await this.#openAgain(PLAIN)) : this.file;
-      await writeAll(handle.fd, bytes, position);
+      await onDisk(this.path, 'plain', () => writeAll(handle.fd, bytes, position));
       if (sync) await this.sync();
     });
   }
@@ -142,14 +135,14 @@ class DiskValueFile implements ValueFile {
   sync(): Promise<void> {
     return this.#guard(async () => {
       if (!this.#hasUnsynced) return;
-      await datasync(this.file.fd);
+      await onDisk(this.path, 'sync', () => datasync(this.file.fd));
       this.#hasUnsynced = false;
     });
   }
 
   truncate(size: number): Promise<void> {
     this.#hasUnsynced = true;
-    return this.#guard(() => this.file.truncate(size));
+    return this.#guard(() => onDisk(this.path, 'plain', () => this.file.truncate(size)));
   }
 
   read(position: number, length: number): Promise<Buffer> {
@@ -157,7 +150,9 @@ class DiskValueFile implements ValueFile {
       const bytes = Buffer.allocUnsafeSlow(length);
       let done = 0;
       while (done < length) {
-        const { bytesRead } = await this.file.read(bytes, done, length - done, position + done);
+        const { bytesRead } = await onDisk(this.path, 'plain', () =>
+          this.file.read(bytes, done, length - done, position + done),
+        );
         if (bytesRead === 0) break;
         done += bytesRead;
       }
@@ -177,14 +172,16 @@ class DiskValueFile implements ValueFile {
       filled += length;
       end = position + length;
     }
-    const { bytesRead } = await this.#guard(() => this.file.readv(targets, start));
+    const { bytesRead } = await this.#guard(() => onDisk(this.path, 'plain', () => this.file.readv(targets, start)));
     if (bytesRead === end - start) return bytes;
     // The file is too short, or the system limits the number of buffers per call.
     return Buffer.concat(await Promise.all(runs.map(({ position, length }) => this.read(position, length))));
   }
 
   close(): Promise<void> {
-    return this.#guard(async () => void (await Promise.all(this.#all.map((handle) => handle.close()))));
+    return this.#guard(
+      async () => void (await Promise.all(this.#all.map((handle) => onDisk(this.path, 'plain', () => handle.close())))),
+    );
   }
 
   async #openAgain(flags: number): Promise<FileHandle> {
@@ -213,6 +210,24 @@ function runsOf(parts: readonly Part[]): readonly Part[] {
     else runs.push({ position, length });
   }
   return runs;
+}
+
+/** Waking a thread of the pool costs a busy event loop more than opening or closing a file that is in use. */
+async function openAndWrite(
+  path: string,
+  bytes: readonly Uint8Array[],
+  position: number,
+  isNew: boolean,
+): Promise<void> {
+  const flags = isNew ? SYNCED | constants.O_CREAT | constants.O_EXCL : SYNCED;
+  const fd = !isNew && mayBlockOn(path) ? openSync(path, flags) : await openFile(path, flags, 0o600);
+  try {
+    await writeAll(fd, bytes, position);
+    if (!HAS_DSYNC) await datasync(fd);
+  } finally {
+    if (mayBlockOn(path)) closeSync(fd);
+    else await closeFile(fd);
+  }
 }
 
 function writeAll(fd: number, bytes: readonly Uint8Array[], position: number): Promise<void> {

@@ -6,8 +6,8 @@
  * only on request. The torn or lost writes of a machine crash do not count as corruption
  * (write-ahead-log.ts), but a copy of them is kept. salvage.ts repairs a database that fails this check.
  */
-import { readdir, readFile, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readdir, readFile, rm, stat, truncate } from '@barnabas/common/disk-io';
 import { recoverableRecords } from './damaged-writes.js';
 import { StoreError } from '../../errors.js';
 import type { Neighbours } from '../../errors.js';

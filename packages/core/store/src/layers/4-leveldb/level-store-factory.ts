@@ -1,8 +1,8 @@
 /** Opens LevelDB databases by directory. */
-import { readFileSync, statfsSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, statfs } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { mkdir, mkdtemp, onDisk, readdir, readFile, rename, rm, spaceOf, stat, statfs } from '@barnabas/common/disk-io';
 import { Level } from './leveldb-class.js';
 import { awaitsDatabase, undoTornManifest, verifyIntegrity } from './corruption-check.js';
 import { StoreError } from '../../errors.js';
@@ -89,7 +89,7 @@ export const levelStoreFactory: Disk = {
   async destroy(location: string): Promise<void> {
     try {
       // Level.destroy checks the lock. The rest of the directory is removed afterwards.
-      await Level.destroy(location);
+      await onDisk(location, 'long', () => Level.destroy(location));
       await rm(location, { recursive: true, force: true });
       await syncFile(dirname(location), 'all');
     } catch (error) {
@@ -153,12 +153,8 @@ export const levelStoreFactory: Disk = {
   },
 
   diskNow(directory: string): DiskSpace | undefined {
-    try {
-      const { bavail, blocks, bsize } = statfsSync(directory);
-      return { totalBytes: blocks * bsize, usableBytes: bavail * bsize };
-    } catch {
-      return undefined;
-    }
+    const space = spaceOf(directory);
+    return space && { totalBytes: space.blocks * space.bsize, usableBytes: space.bavail * space.bsize };
   },
 
   openFilesLimit(): number | undefined {
@@ -207,7 +203,8 @@ async function openDatabase(location: string, requested: OpenOptions): Promise<L
   }
 }
 
-async function openLevel(location: string, options: OpenOptions): Promise<Level> {
+/** A database starts to open when it is constructed. */
+async function newLevel(location: string, options: OpenOptions): Promise<Level> {
   const database: Level = new Level<Uint8Array, Uint8Array>(location, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
@@ -218,8 +215,13 @@ async function openLevel(location: string, options: OpenOptions): Promise<Level>
     blockSize: BLOCK_BYTES,
     maxOpenFiles: MAX_OPEN_FILES,
   });
+  await database.open();
+  return database;
+}
+
+async function openLevel(location: string, options: OpenOptions): Promise<Level> {
+  const database = await onDisk(location, 'plain', () => newLevel(location, options));
   try {
-    await database.open();
     // LevelDB renames a new CURRENT into place at each open, and does not sync the directory afterwards.
     await syncFile(location, 'all');
   } catch (error) {

@@ -7,6 +7,7 @@
  * Invariant: #unsynced is true whenever a write may not be on disk (KV4 of types.ts depends on this).
  */
 import { statSync } from 'node:fs';
+import { isDiskBusy, mayBlockOn, onDisk, stat } from '@barnabas/common/disk-io';
 import type { BatchOperation } from 'classic-level';
 import { StoreError } from '../../errors.js';
 import { FailureLatch } from '../../failure-latch.js';
@@ -66,7 +67,10 @@ export class LevelStore implements KeyValueStore {
 
   get(key: Uint8Array): Promise<Buffer | undefined> {
     return this.#guard(async () => {
-      const value = this.isCached ? this.database.getSync(key) : await this.database.get(key);
+      const value =
+        this.isCached && mayBlockOn(this.location)
+          ? this.database.getSync(key)
+          : await onDisk(this.location, 'plain', () => this.database.get(key));
       return value === undefined ? undefined : asBuffer(value);
     });
   }
@@ -82,14 +86,16 @@ export class LevelStore implements KeyValueStore {
   }
 
   readChunk(options: ReadOptions): Promise<{ entries: readonly Entry[]; done: boolean }> {
-    return this.#guard(() => readChunk(this.database, options));
+    return this.#guard(() => onDisk(this.location, 'plain', () => readChunk(this.database, options)));
   }
 
   async *read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined> {
     const snapshot = await this.#guard(async () => this.database.snapshot());
     try {
       for (let left = options; ; ) {
-        const { entries, done } = await this.#guard(() => readChunk(this.database, left, snapshot));
+        const { entries, done } = await this.#guard(() =>
+          onDisk(this.location, 'plain', () => readChunk(this.database, left, snapshot)),
+        );
         if (!done) left = remainder(left, entries);
         if (entries.length > 0) yield entries;
         if (done) return;
@@ -120,7 +126,9 @@ export class LevelStore implements KeyValueStore {
   }
 
   clear(range: KeyRange): Promise<void> {
-    return this.#guard(() => this.#change(false, () => this.database.clear(bounds(range))));
+    return this.#guard(() =>
+      this.#change(false, () => onDisk(this.location, 'long', () => this.database.clear(bounds(range)))),
+    );
   }
 
   compactRange(range: KeyRange): Promise<void> {
@@ -132,7 +140,7 @@ export class LevelStore implements KeyValueStore {
       const ends = [from, to].map((key): StoreOperation => ({ type: 'del', key }));
       await this.#change(false, () => this.#batch(ends, false));
       await this.#flushMemtable();
-      await this.database.compactRange(range.gte ?? LOWEST, to);
+      await onDisk(this.location, 'long', () => this.database.compactRange(range.gte ?? LOWEST, to));
     });
     const ended = compaction.catch(() => undefined).then(() => void this.#compactions.delete(ended));
     this.#compactions.add(ended);
@@ -140,7 +148,9 @@ export class LevelStore implements KeyValueStore {
   }
 
   approximateSize(range: KeyRange): Promise<number> {
-    return this.#guard(() => this.database.approximateSize(range.gte ?? LOWEST, range.lt ?? HIGHEST));
+    return this.#guard(() =>
+      onDisk(this.location, 'plain', () => this.database.approximateSize(range.gte ?? LOWEST, range.lt ?? HIGHEST)),
+    );
   }
 
   close(): Promise<void> {
@@ -151,7 +161,7 @@ export class LevelStore implements KeyValueStore {
   async #close(): Promise<void> {
     try {
       await Promise.all(this.#compactions);
-      await this.database.close();
+      await onDisk(this.location, 'long', () => this.database.close());
     } catch (error) {
       throw toStoreError(error, this.location);
     }
@@ -159,14 +169,16 @@ export class LevelStore implements KeyValueStore {
   }
 
   #batch(operations: readonly StoreOperation[], sync: boolean): Promise<void> {
-    if (operations.length < LARGE_BATCH_OPERATIONS)
-      return this.database.batch(operations as LevelOperation[], { sync });
+    const kind = sync ? 'sync' : 'plain';
+    // A chained batch copies the keys and values now, even if its write has to wait.
+    if (operations.length < LARGE_BATCH_OPERATIONS && !isDiskBusy(this.location))
+      return onDisk(this.location, kind, () => this.database.batch(operations as LevelOperation[], { sync }));
     const batch = this.database.batch();
     for (const operation of operations) {
       if (operation.type === 'put') batch.put(operation.key, operation.value);
       else batch.del(operation.key);
     }
-    return batch.write({ sync });
+    return onDisk(this.location, kind, () => batch.write({ sync }));
   }
 
   async #change(usesDsync: boolean, change: () => Promise<void>): Promise<void> {
@@ -187,10 +199,10 @@ export class LevelStore implements KeyValueStore {
   async #flushMemtable(): Promise<void> {
     const before = await newestLogFile(this.location);
     while (true) {
-      await this.database.compactRange(HIGHEST, HIGHEST);
+      await onDisk(this.location, 'long', () => this.database.compactRange(HIGHEST, HIGHEST));
       if ((await newestLogFile(this.location)) !== before) return;
       // This write fails if the database is no longer writable, which a compaction would not report.
-      await this.#change(false, () => this.database.del(HIGHEST));
+      await this.#change(false, () => onDisk(this.location, 'plain', () => this.database.del(HIGHEST)));
     }
   }
 
@@ -210,7 +222,7 @@ export class LevelStore implements KeyValueStore {
 
   /** LevelDB starts a new log file when its write buffer is full, and syncs writes to it without syncing its name. */
   async #syncNewNames(): Promise<void> {
-    const { mtimeMs } = statSync(this.location);
+    const { mtimeMs } = mayBlockOn(this.location) ? statSync(this.location) : await stat(this.location);
     if (mtimeMs === this.#namesSyncedAt) return;
     const isSettled = Math.abs(Date.now() - mtimeMs) > FILE_TIME_TICK_MS;
     await syncFile(this.location, 'all');

@@ -1,6 +1,6 @@
 /** Repairs a closed database that has failed its integrity check (corruption-check.ts). Every changed file is kept as it was. */
-import { readdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { onDisk, readdir, readFile, rename } from '@barnabas/common/disk-io';
 import { awaitsDatabase, isDamaged, isTable, isWriteAheadFile, verifyIntegrity } from './corruption-check.js';
 import { recoverableRecords } from './damaged-writes.js';
 import { withoutFlips } from '../../files/crc-bit-repair.js';
@@ -27,12 +27,12 @@ export async function salvage(location: string, { correctsWrites = false }: Salv
   try {
     await verifyIntegrity(location);
     const database = new Level(location, { createIfMissing: false, compression: false });
-    await database.open();
+    await onDisk(location, 'long', () => database.open());
     await database.close();
   } catch (error) {
     if (toStoreError(error, location).kind !== 'corrupt') throw error;
     // Rebuilds the database from its tables and write-ahead files, and moves what it cannot use to `lost`.
-    await Level.repair(location);
+    await onDisk(location, 'long', () => Level.repair(location));
     await syncFile(location, 'all');
   }
 }
