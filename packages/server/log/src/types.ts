@@ -451,7 +451,7 @@ export interface LogManager {
    * Writes high watermarks and log start offsets that changed, in the directory of `log` or else in all. Also done every
    * checkpointIntervalMs and at close.
    */
-  checkpoint(log?: LogId): Promise<void>;
+  checkpoint(log?: TopicPartition): Promise<void>;
   stats(): LogManagerStats;
   /**
    * The broker epoch passed to the last clean `close`, or -1 if a process has opened the directory since. Only one

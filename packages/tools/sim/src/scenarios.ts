@@ -8,6 +8,7 @@ import { healingScenario } from './healing/scenario.js';
 import type { Scenario } from './kernel/report.js';
 import { queuesScenario } from './queues/scenario.js';
 import { raftScenario } from './raft/scenario.js';
+import { stallsScenario } from './stalls/scenario.js';
 import { transactionsScenario } from './transactions/scenario.js';
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -19,5 +20,6 @@ export const SCENARIOS: readonly Scenario[] = [
   queuesScenario,
   cleanupScenario,
   healingScenario,
+  stallsScenario,
   carelessScenario,
 ];

@@ -102,3 +102,16 @@ test('the health check reports each stalled background task once, with the reaso
     { check: 'compaction-stalled', severity: 'warning' },
   ]);
 });
+
+test('a hung disk is named, and is critical if the metadata cannot change', () => {
+  const hungDisks = [{ directory: '/data', stalledMs: 7_000 }];
+  const hung = (role: 'broker' | 'controller', ...ids: number[]) => ({
+    nodes: ids.map((id) => ({ role, id, address: '', version: '', hungDisks })),
+  });
+  expect(diagnose(clusterFacts(hung('broker', 1)))).toMatchObject([
+    { severity: 'warning', text: '1 disk (/data on broker 1) hung: no response for 7 s' },
+  ]);
+  expect(checks(hung('controller', 2))).toEqual(['warning hung-disks']);
+  expect(checks(hung('controller', 1))).toEqual(['critical hung-disks']);
+  expect(checks(hung('controller', 2, 3))).toEqual(['critical hung-disks']);
+});

@@ -58,6 +58,8 @@ export interface ClusterPlan {
   readonly faults: readonly ClusterFault[];
   readonly faultEveryMs: number;
   readonly latency: DiskLatency;
+  /** barnabas.disk.timeout.ms. If absent, disks are not monitored. */
+  readonly diskTimeoutMs?: number;
   /** The maximum drift of a machine's clock, as a fraction. */
   readonly maxDrift: number;
   readonly network: NetworkPlan;

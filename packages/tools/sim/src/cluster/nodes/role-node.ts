@@ -2,7 +2,7 @@
  * A machine that runs one role. Its disk and host name persist across process restarts. It does only the work of a
  * composition root: serve, start, watch `failed`, and stop.
  */
-import { noMetrics } from '@barnabas/common';
+import { DiskMonitor, noMetrics } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector, Environment, Role } from '@barnabas/rpc';
@@ -155,6 +155,7 @@ export abstract class RoleNode {
         random: env.rng,
         logger,
         metrics: noMetrics,
+        disks: this.#monitorDisk(scope, { timers, logger }),
       },
       connector: createConnector({
         clientId: this.name,
@@ -164,6 +165,20 @@ export abstract class RoleNode {
       }),
       files: new MountedFactory(this.disk, scope),
     };
+  }
+
+  /** The monitor sees only its probes, as on an idle node, where it notices a hang latest. */
+  #monitorDisk(scope: Scope, environment: Pick<Environment, 'timers' | 'logger'>): DiskMonitor[] | undefined {
+    const { diskTimeoutMs: timeoutMs, brokerConfig, controllerConfig } = this.env.plan;
+    if (timeoutMs === undefined) return undefined;
+    const directory = this.kind === 'broker' ? brokerConfig['log.dir'] : controllerConfig['metadata.log.dir'];
+    const probe = (): Promise<void> => scope.delay(this.disk.syncMs(), 'disk probe');
+    const monitor = new DiskMonitor({ ...environment, role: this.kind, directory, timeoutMs, probe });
+    monitor.watch((hasChanged) => {
+      if (hasChanged && monitor.isHung) this.env.counters.count('disks that hung');
+    });
+    monitor.start();
+    return [monitor];
   }
 
   #onEnded(process: NodeProcess, error: unknown): void {
