@@ -2,7 +2,7 @@ export { EncryptedObjects } from './objects/encrypted-objects.js';
 export { EncryptedStores } from './layers/1-encryption/encrypted-stores.js';
 export { MasterKeys } from './layers/1-encryption/master-keys.js';
 export * from './errors.js';
-export { useOwnCompactionThread } from './compaction-threads.js';
+export { useOwnCompactionThread } from './layers/4-leveldb/compaction-threads.js';
 export { FailureLatch } from './failure-latch.js';
 export { makeDirectory } from './files/make-directory.js';
 export { levelStoreFactory } from './layers/4-leveldb/level-store-factory.js';
