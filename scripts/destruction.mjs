@@ -11,7 +11,7 @@ const DESTRUCTIVE = new RegExp(
   [
     /\b(?:rm|unlink|ftruncate)(?:Sync)?\(|\btruncateSync\(|(?:await |fs\.)truncate\(/,
     /\.(?:deleteLog|truncateTo|truncateFullyAndStartAt|deleteRecordsBefore|deleteAll|salvage)\b/,
-    /await (?:deleteFrom|restartAt)\(|\.(?:destroy|clear)\((?!\)|error\b|new )|type: 'del'/,
+    /\bstorage\.(?:truncate|restartAt|rewrite)\(|\.(?:destroy|clear)\((?!\)|error\b|new )|type: 'del'/,
     /\b(?:objects|files|remote|store|storage)\??\.(?:delete|remove)\(/,
   ]
     .map(({ source }) => source)
@@ -25,16 +25,18 @@ const LOG = 'packages/server/log/src';
 const NODE = 'packages/server/node/src';
 const RAFT = 'packages/server/raft/src';
 const EXEMPT = {
-  [`${LOG}/compaction/segment-merger.ts`]: [1, 'segment summaries, not records'],
+  [`${LOG}/compaction/segment-merger.ts`]: [2, 'segment summaries, not records'],
   [`${LOG}/compaction/segment-rewriter.ts`]: [1, 'carries out the decisions of compaction and retention'],
+  [`${LOG}/compaction/transaction-markers.ts`]: [1, 'segment ends, not records'],
   [`${LOG}/directories/checkpoint-repair.ts`]: [1, 'checkpoints, not records'],
-  [`${LOG}/directories/checkpoints.ts`]: [6, 'checkpoints, not records'],
+  [`${LOG}/directories/checkpoints.ts`]: [3, 'checkpoints, not records'],
   [`${LOG}/directories/log-disks.ts`]: [1, 'forwards the call to a directory'],
-  [`${LOG}/directories/log-opener.ts`]: [1, 'salvage keeps copies of the damaged files'],
   [`${LOG}/directories/set-aside-logs.ts`]: [2, 'its own unfinished copy'],
   [`${LOG}/key-index/key-index.ts`]: [2, 'rebuilt from the log'],
-  [`${LOG}/recovery/recovery.ts`]: [4, 'an unsynced tail, and the implementation of truncation'],
+  [`${LOG}/recovery/log-opener.ts`]: [2, 'an unsynced tail; salvage keeps copies of the damaged files'],
   [`${LOG}/recovery/repair-log.ts`]: [1, 'unreadable batches whose loss was accepted'],
+  [`${LOG}/storage/directory-storage.ts`]: [1, 'a key index, which is rebuilt from the log'],
+  [`${LOG}/storage/partition-storage.ts`]: [4, 'implements the calls of LogStorage'],
   [`${LOG}/stored-partition-log.ts`]: [4, 'the implementation of truncation'],
   [`${NODE}/data-directory.ts`]: [1, 'a temporary file'],
   [`${NODE}/metadata-copies.ts`]: [1, 'temporary files'],

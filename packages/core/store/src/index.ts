@@ -12,7 +12,7 @@ export type { FoundJournal, JournalReport } from './layers/2-journal/find-journa
 export type { JournaledStores, JournalEnvironment } from './layers/2-journal/journaled-stores.js';
 export type { JournalOptions } from './layers/2-journal/journal-policy.js';
 export type { NewSeal, Seal } from './layers/2-journal/database-fingerprints.js';
-export type { DatabasePool } from './layers/2-journal/write-back-database.js';
+
 export * from './memory/memory-store.js';
 export * from './memory/memory-store-factory.js';
 export * from './types.js';

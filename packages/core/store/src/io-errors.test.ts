@@ -29,10 +29,9 @@ async function keysOf(store: KeyValueStore): Promise<number[]> {
 
 /** Intercepts the value files of a memory factory, which also opens those that it creates. */
 function intercepting(factory: Disk, wrap: (file: ValueFile, name: string) => ValueFile): Disk {
-  const valueFiles = factory.valueFiles?.bind(factory);
+  const valueFiles = factory.valueFiles.bind(factory);
   factory.valueFiles = (location) => {
     const found = valueFiles(location);
-    if (found === undefined) return undefined;
     const openFile = found.open.bind(found);
     found.open = async (name) => wrap(await openFile(name), name);
     return found;

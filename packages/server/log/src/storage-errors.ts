@@ -26,12 +26,7 @@ export function damagedBatchOffline(error: BarnabasError): string {
 }
 
 /** The data on disk differs from what was written. */
-export function corruptLog(
-  log: TopicPartition,
-  offset: number,
-  reason: string,
-  cause?: { readonly isAtEnd?: boolean },
-): BarnabasError {
+export function corruptLog(log: TopicPartition, offset: number, reason: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
     `${nameOf(log)} is corrupt at offset ${offset}: ${reason}. ${remedyFor(log)}`,
@@ -42,7 +37,6 @@ export function corruptLog(
       offset,
       corrupt: true,
       lostFrom: offset,
-      ...(cause?.isAtEnd === true && { isEndLost: true }),
     },
     { cause },
   );
@@ -119,6 +113,13 @@ export function failedStorage(log: TopicPartition, error: unknown): BarnabasErro
     { topic: log.topic, partition: log.partition, topicId: log.topicId, kind },
     { cause: error },
   );
+}
+
+/** A rejection handler that applies failedStorage. */
+export function rethrowFor(log: TopicPartition): (error: unknown) => never {
+  return (error) => {
+    throw failedStorage(log, error);
+  };
 }
 
 /** The log was closed or deleted while it was used. */

@@ -13,19 +13,16 @@
 import { assert, EventQueue } from '@barnabas/common';
 import type { Clock, DestructionRule, Logger, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import type { KeyValueStore, NewSeal } from '@barnabas/store';
+import type { NewSeal } from '@barnabas/store';
 import { planFollowerAppend, planLeaderAppend } from './append/append-plan.js';
 import type { PlannedBatch } from './append/append-plan.js';
 import type { ProducerMemory } from './append/producer-memory.js';
-import { NEVER_CLEANED, truncatedTo } from './compaction/cleaner-checkpoint.js';
-import type { CleanerCheckpoint } from './compaction/cleaner-checkpoint.js';
 import { LogCompaction } from './compaction/log-compaction.js';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
 import type { ConditionView } from './key-index/append-condition.js';
 import { LogKeys } from './key-index/log-keys.js';
 import type { KeyIndexStore } from './key-index/key-index.js';
 import type { KeyReadRequest, KeyReadResult } from './key-index/types.js';
-import { keyAt } from './segments/keys.js';
 import { rollingConfig } from './log-config.js';
 import type { LogConfig } from './log-config.js';
 import type { LogMetrics } from './log-metrics.js';
@@ -36,17 +33,13 @@ import { LogStart } from './retention/log-start.js';
 import type { LogState } from './log-state.js';
 import { outcomeOf } from './append/log-transactions.js';
 import { LogWriter } from './append/log-writer.js';
-import type { StoreHandle } from './directories/open-stores.js';
-import { deleteFrom, recover, restartAt } from './recovery/recovery.js';
-import type { Recovered } from './recovery/recovery.js';
-import { reportRecovery } from './recovery/report-recovery.js';
-import type { Checkpointed } from './recovery/report-recovery.js';
+import { recover } from './recovery/recovery.js';
 import { encodeStateCheckpoint } from './recovery/state-checkpoint.js';
 import { isDueToClose } from './retention/retention.js';
 import type { RetentionInput } from './retention/retention.js';
-import { SUMMARIES, encodeSegmentEnd } from './segments/segment-end.js';
-import { corruptLog, failedStorage, nameOf } from './storage-errors.js';
-import { batchStart, CorruptEntry } from './read/stored-batches.js';
+import { encodeSegmentEnd, SUMMARIES } from './segments/segment-end.js';
+import { nameOf } from './storage-errors.js';
+import { batchStart } from './read/stored-batches.js';
 import type { LogTail } from './read/tail-cache.js';
 import { StoredLogTier } from './tier/log-tier.js';
 import { decodeRemotePart } from './tier/tiered-log-state.js';
@@ -74,6 +67,8 @@ import type {
   TopicPartition,
   VerifyReport,
 } from './types.js';
+import type { LogStorage } from './storage/log-storage.js';
+import type { LogCheckpoint } from './directories/checkpoints.js';
 
 export interface LogEnvironment {
   readonly clock: Clock;
@@ -82,27 +77,23 @@ export interface LogEnvironment {
   readonly metrics: LogMetrics;
   readonly rule: DestructionRule;
   readonly limits: LogLimits;
-  readonly store: StoreHandle;
+  readonly storage: LogStorage;
   readonly tail: LogTail;
   readonly producerMemory?: ProducerMemory | undefined;
   readonly keyIndex: KeyIndexStore;
-  /** Persists the log start offset, so that deleted records do not reappear. */
-  readonly persistLogStart: () => Promise<void>;
-  /** Persists the compaction progress. */
-  readonly persistCleaner: (checkpoint: CleanerCheckpoint) => Promise<void>;
-  readonly persistLosses: (losses: readonly AcceptedLoss[]) => Promise<void>;
   /** The remote storage for older segments, or undefined if the broker has none. */
   readonly remote: RemoteSegments | undefined;
-  /** Persists the local log start offset. */
-  readonly persistLocalStart: (offset: number) => Promise<void>;
-  /** Durably removes the checkpoint of the log's state. */
-  readonly forgetState: () => Promise<void>;
+  readonly mayUseStateCheckpoints: () => boolean;
   readonly mayUseValueFiles: () => boolean;
   readonly onOffline: (log: PartitionLog, error: BarnabasError) => void;
 }
 
-/** The first entry of an emptied log. It has no segments, epochs or producers. */
-const EMPTY_SEGMENT_END = encodeSegmentEnd({ segments: [], timeIndex: [], epochs: [], producers: [] });
+/** A log as recovery hands it over. */
+export interface OpenedLog extends Omit<LogCheckpoint, 'state' | 'doubt'> {
+  readonly state: LogState;
+  /** The disk space below the log start is known to have been reclaimed. */
+  readonly isReclaimed: boolean;
+}
 
 export class StoredPartitionLog implements PartitionLog {
   readonly topic: string;
@@ -128,26 +119,24 @@ export class StoredPartitionLog implements PartitionLog {
   /** Whether the last append was as leader. Only a leader keeps the tail in memory. */
   #isLeading = false;
 
-  private constructor(
+  constructor(
     partition: TopicPartition,
     private currentConfig: LogConfig,
     private readonly environment: LogEnvironment,
-    recovered: Recovered,
-    checkpointed: Checkpointed,
-    cleaner: CleanerCheckpoint,
+    opened: OpenedLog,
   ) {
     this.topic = partition.topic;
     this.topicId = partition.topicId;
     this.partition = partition.partition;
     this.#rollConfig = this.#rollConfigOf(currentConfig);
-    this.#state = recovered.state;
+    this.#state = opened.state;
     this.#state.segments.estimateAppendTimes(environment.clock.now());
-    this.#losses = checkpointed.losses ?? [];
-    this.checkpointedHighWatermark = checkpointed.highWatermark;
-    this.#highWatermark = Math.min(checkpointed.highWatermark, this.logEndOffset);
+    this.#losses = opened.losses;
+    this.checkpointedHighWatermark = opened.highWatermark;
+    this.#highWatermark = Math.min(opened.highWatermark, this.logEndOffset);
     this.#writer = new LogWriter(
       {
-        store: environment.store,
+        storage: environment.storage,
         clock: environment.clock,
         timers: environment.timers,
         metrics: environment.metrics,
@@ -172,7 +161,7 @@ export class StoredPartitionLog implements PartitionLog {
       log: this,
       health: this.#health,
       metrics: environment.metrics,
-      store: environment.store,
+      storage: environment.storage,
       tail: environment.tail,
       state: () => this.#state,
       tier: () => this.tier,
@@ -186,21 +175,19 @@ export class StoredPartitionLog implements PartitionLog {
         checkpointedStart: () => this.#start.checkpointed,
         log: partition,
         remote: environment.remote,
-        store: environment.store,
+        storage: environment.storage,
         state: () => this.#state,
         config: () => this.currentConfig,
         read: (request) => this.#reader.read(request),
         abortedIn: (from, to) => this.#reader.abortedIn(from, to),
         runSerialized: (job) => this.#maintain(job),
-        persist: (offset) => environment.persistLocalStart(offset),
-        emptySegmentEnd: EMPTY_SEGMENT_END,
       },
-      Math.min(checkpointed.localStartOffset ?? 0, this.logEndOffset),
+      opened.localStartOffset,
     );
     this.#compaction = new LogCompaction(
       {
         destruction,
-        store: environment.store,
+        storage: environment.storage,
         state: () => this.#state,
         config: () => this.currentConfig,
         localStartOffset: () => this.tier.localStartOffset,
@@ -210,7 +197,6 @@ export class StoredPartitionLog implements PartitionLog {
         restartReads: () => this.#reader.restartReads(),
         invalidateCache: (endOffset) => environment.tail.evictBelow(endOffset),
         abortedIn: (from, to) => this.#reader.abortedIn(from, to),
-        persist: (checkpoint) => environment.persistCleaner(checkpoint),
         removed: (key, offset) => this.#keys?.removed(key, offset),
         undecodable: (baseOffset, error) =>
           environment.logger.warn('Log cleanup retained a batch whose records cannot be decoded', {
@@ -220,7 +206,7 @@ export class StoredPartitionLog implements PartitionLog {
             error,
           }),
       },
-      cleaner,
+      opened.cleaner,
     );
     this.#waiting = new DelayedRecords({
       state: () => this.#state,
@@ -230,60 +216,26 @@ export class StoredPartitionLog implements PartitionLog {
     this.#start = new LogStart(
       {
         destruction,
-        store: environment.store,
+        storage: environment.storage,
         state: () => this.#state,
         config: () => this.#rollConfig,
         flush: () => this.#writer.flush(),
         closeSegment: () => this.#closeSegment(),
         runSerialized: (job) => this.#maintain(job),
-        persist: () => environment.persistLogStart(),
+        persist: () => environment.storage.checkpoint({ offsets: this }),
         producerIdExpirationMs: environment.limits.producerIdExpirationMs,
         contentOf: (segment) => this.#waiting.in(segment),
       },
-      Math.min(checkpointed.logStartOffset, this.logStartOffset),
-      recovered.isReclaimed === true,
+      Math.min(opened.logStartOffset, this.logStartOffset),
+      opened.isReclaimed,
     );
   }
 
-  /**
-   * Recovers the log from its database, unless its state has been `resumed`. Throws KAFKA_STORAGE_ERROR, with the
-   * location, if the database is corrupt.
-   */
-  static async open(
-    partition: TopicPartition,
-    config: LogConfig,
-    environment: LogEnvironment,
-    checkpointed: Checkpointed,
-    cleaner: CleanerCheckpoint = NEVER_CLEANED,
-    resumed?: Recovered,
-  ): Promise<StoredPartitionLog> {
-    const started = environment.clock.monotonic();
-    try {
-      const recovered =
-        resumed ??
-        (await environment.store.use(async (store) => {
-          const found = await recover(store, {
-            logStartOffset: checkpointed.logStartOffset,
-            syncedTo: checkpointed.syncedTo,
-            now: environment.clock.now(),
-          });
-          await store.sync();
-          return found;
-        }));
-      reportRecovery(partition, recovered, checkpointed, environment, started);
-      const truncatedCleaner = truncatedTo(cleaner, recovered.state.logEndOffset);
-      if (truncatedCleaner !== cleaner) await environment.persistCleaner(truncatedCleaner);
-      const { logEndOffset } = recovered.state;
-      // An interrupted truncation: later appends must not be taken for batches in tiered storage.
-      if ((checkpointed.localStartOffset ?? 0) > logEndOffset) await environment.persistLocalStart(logEndOffset);
-      const log = new StoredPartitionLog(partition, config, environment, recovered, checkpointed, truncatedCleaner);
-      if (config.keyIndexEnable === true) await log.#openKeyIndex();
-      else await environment.keyIndex.destroy();
-      return log;
-    } catch (error) {
-      if (error instanceof CorruptEntry) throw corruptLog(partition, error.offset, error.message, error);
-      throw failedStorage(partition, error);
-    }
+  /** Call it once, before the log is used. */
+  async openKeyIndex(): Promise<void> {
+    if (this.currentConfig.keyIndexEnable !== true) return this.environment.keyIndex.destroy();
+    this.#keys = this.#newKeys();
+    await this.#keys.open();
   }
 
   get config(): LogConfig {
@@ -337,7 +289,7 @@ export class StoredPartitionLog implements PartitionLog {
   setLosses(losses: readonly AcceptedLoss[]): Promise<void> {
     return this.#maintain(async () => {
       await this.#writer.flush();
-      await this.environment.persistLosses(losses);
+      await this.environment.storage.checkpoint({ losses });
       this.#losses = losses;
     });
   }
@@ -538,23 +490,22 @@ export class StoredPartitionLog implements PartitionLog {
   truncateTo(offset: number): Promise<void> {
     if (offset < this.logStartOffset) return this.truncateFullyAndStartAt(offset);
     if (offset >= this.logEndOffset) return Promise.resolve();
-    return this.#modifyAndRecover(async (store) => {
-      const from = await this.#truncateAt(store, offset);
+    return this.#modifyAndRecover(async (storage) => {
+      const from = await this.#truncateAt(storage, offset);
       await this.#compaction.truncating(from);
       await this.#keys?.hold(from);
       // If the batch starts below the log start, the log becomes empty and keeps its start offset.
-      if (from < this.logStartOffset) await restartAt(store, this.logStartOffset, EMPTY_SEGMENT_END);
-      else await deleteFrom(store, from);
+      if (from < this.logStartOffset) await storage.restartAt(this.logStartOffset);
+      else await storage.truncate(from);
       // Truncation within the active segment is the usual case after a failover. It must be fast and frees little
       // space.
-      if (from < this.#state.segments.active.baseOffset)
-        await store.compactRange({ gte: keyAt(Math.max(0, from - 1)) });
+      if (from < this.#state.segments.active.baseOffset) await storage.reclaim({ from: Math.max(0, from - 1) });
     });
   }
 
   /** The start of the batch that contains the offset, or of its segment if that is only in remote storage. */
-  #truncateAt(store: KeyValueStore, offset: number): Promise<number> {
-    if (offset >= this.tier.localStartOffset) return batchStart(store, offset);
+  #truncateAt(storage: LogStorage, offset: number): Promise<number> {
+    if (offset >= this.tier.localStartOffset) return batchStart(storage, offset);
     const segment = this.#state.segments.closed.find(({ endOffset }) => endOffset > offset);
     return Promise.resolve(segment?.baseOffset ?? this.logStartOffset);
   }
@@ -563,19 +514,19 @@ export class StoredPartitionLog implements PartitionLog {
     const offered = source?.remotePart && decodeRemotePart(source.remotePart);
     const part = offered !== undefined && (await this.#canAdopt(offered)) ? offered : undefined;
     const baseOffset = offered?.segments[0]?.baseOffset ?? offset;
-    await this.#modifyAndRecover(async (store) => {
+    await this.#modifyAndRecover(async (storage) => {
       if (baseOffset < this.#highWatermark) {
         // First, or a crash would leave a log that ends below its checkpointed high watermark and counts as lost.
         this.#highWatermark = baseOffset;
-        await this.environment.persistLogStart();
+        await this.environment.storage.checkpoint({ offsets: this });
       }
       const hadBatches = this.sizeInBytes > 0;
       await this.#compaction.truncating(0);
       await this.#keys?.hold(0);
-      await restartAt(store, baseOffset, EMPTY_SEGMENT_END);
-      if (hadBatches) await store.compactRange({});
+      await storage.restartAt(baseOffset);
+      if (hadBatches) await storage.reclaim({});
       await this.#compaction.copiesLogCompactedTo(source?.compactedTo ?? 0);
-      if (part !== undefined) await this.tier.adopt(store, part);
+      if (part !== undefined) await this.tier.adopt(part);
     }, part?.logStartOffset ?? baseOffset);
   }
 
@@ -673,22 +624,24 @@ export class StoredPartitionLog implements PartitionLog {
     return encodeStateCheckpoint(seal, this.#state, this.#start.isReclaimed);
   }
 
-  /** Flushes the log and writes a final segment end, so that no recovery is needed. The database can then be closed. */
+  /** Flushes the log and writes a final segment end, so that no recovery is needed. */
   async close(): Promise<void> {
-    if (this.offline === undefined && !this.#health.isClosed) {
+    try {
+      if (this.#health.isClosed) return;
       await this.#maintain(async () => {
         await this.#writer.flush();
         if (this.#state.segments.active.isEmpty) return;
         await this.#writer.finish(this.logEndOffset, this.#encodedSegmentEnd(this.environment.clock.now()));
-      }).catch((error: unknown) => {
-        // If the log is offline, the cause has already been reported.
-        if (this.offline === undefined) throw error;
       });
+    } catch (error) {
+      // If the log is offline, the cause has already been reported.
+      if (this.offline === undefined) throw error;
+    } finally {
+      await this.abandon();
     }
-    await this.abandon();
   }
 
-  /** Stops without flushing, for example before a deletion. The database is not used afterwards. */
+  /** Stops without flushing, for example before a deletion. Closes the storage. */
   async abandon(): Promise<void> {
     this.#writer.stop(this.#health.close());
     this.environment.tail.forget();
@@ -696,6 +649,7 @@ export class StoredPartitionLog implements PartitionLog {
     await this.#writer.whenIdle();
     await this.#keys?.stop();
     await this.#keysChanging;
+    await this.environment.storage.close();
   }
 
   #append(batches: readonly PlannedBatch[], now: number, asLeader: boolean): AppendResult {
@@ -736,18 +690,18 @@ export class StoredPartitionLog implements PartitionLog {
   }
 
   /** Modifies the database and then recovers the state from it, so that no stale state can survive. */
-  #modifyAndRecover(change: (store: KeyValueStore) => Promise<void>, newStart?: number): Promise<void> {
+  #modifyAndRecover(change: (storage: LogStorage) => Promise<void>, newStart?: number): Promise<void> {
     return this.#maintain(async () => {
-      await this.environment.forgetState();
+      const { storage, clock, mayUseStateCheckpoints } = this.environment;
+      // Even without a journal: an earlier run may have had one.
+      if (mayUseStateCheckpoints()) await storage.checkpoint({ state: undefined });
       await this.#writer.whileIdle(async () => {
         this.#health.checkUsable();
         const endBefore = this.logEndOffset;
         await this.#reader.changing(async () => {
-          const recovered = await this.environment.store.use(async (store) => {
-            await change(store);
-            const now = this.environment.clock.now();
-            return recover(store, { logStartOffset: newStart ?? this.logStartOffset, now });
-          });
+          await change(storage);
+          const recovered = await recover(storage, newStart ?? this.logStartOffset, clock.now());
+          if (recovered.defect !== undefined) throw recovered.defect.error;
           assert(this.logEndOffset === endBefore, 'nothing may be appended during truncation');
           this.#state = recovered.state;
           this.#state.segments.estimateAppendTimes(this.environment.clock.now());
@@ -773,11 +727,6 @@ export class StoredPartitionLog implements PartitionLog {
       'INVALID_REQUEST',
       `Topic ${this.topic} has no key index. Set key.index.enable=true on the topic.`,
     );
-  }
-
-  async #openKeyIndex(): Promise<void> {
-    this.#keys = this.#newKeys();
-    await this.#keys.open();
   }
 
   #newKeys(): LogKeys {

@@ -2,12 +2,12 @@
 import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
-import type { KeyValueStore } from '@barnabas/store';
 import { UNLIMITED } from '../index.js';
 import type { PartitionLog } from '../index.js';
 import type { LogMetrics } from '../log-metrics.js';
 import { LogWriter } from './log-writer.js';
 import { batchOf, readAll, turn, World } from '../test-support.js';
+import type { LogStorage } from '../storage/log-storage.js';
 
 const MiB = 1024 * 1024;
 
@@ -27,7 +27,7 @@ describe('the flush policy', () => {
     const writes = countWrites();
     release();
     await Promise.all([slow.stable, ...coalesced]);
-    expect(writes()).toEqual([{ operations: 8, sync: true }]);
+    expect(writes()).toEqual([{ operations: 8, sync: 'this' }]);
     expect(log.recoveryPoint).toBe(10);
   });
 
@@ -174,7 +174,7 @@ test('stopping the log writer fails the second of two in-flight writes, and the 
   const error = new Error('the log is offline');
   const writer: LogWriter = new LogWriter(
     {
-      store: { use: (work) => work({ write } as unknown as KeyValueStore) },
+      storage: { append: write } as unknown as LogStorage,
       clock: world.time,
       timers: world.time,
       metrics: { written: () => undefined } as unknown as LogMetrics,

@@ -12,12 +12,9 @@
  */
 import { assert, deferred } from '@barnabas/common';
 import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
-import { checksumIn } from '@barnabas/protocol';
-import type { StoreOperation } from '@barnabas/store';
 import type { PlannedBatch } from './append-plan.js';
-import { encodeKey } from '../segments/keys.js';
 import type { LogMetrics } from '../log-metrics.js';
-import type { StoreHandle } from '../directories/open-stores.js';
+import type { LogEntry, LogStorage } from '../storage/log-storage.js';
 
 /** One database write. */
 interface Group {
@@ -46,7 +43,7 @@ export interface FlushPolicy {
 }
 
 export interface LogWriterOptions {
-  readonly store: StoreHandle;
+  readonly storage: LogStorage;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly metrics: LogMetrics;
@@ -288,8 +285,7 @@ export class LogWriter {
 
   #store(group: Group, sync: boolean): Promise<void> {
     group.beganMs = this.options.clock.monotonic();
-    const options = { sync, appends: true, beginsStretch: group.segmentEnd !== undefined, isLast: this.#isFinishing };
-    return this.options.store.use((store) => store.write(this.#operations(group), options));
+    return this.options.storage.append(this.#entries(group), { sync, isLast: this.#isFinishing });
   }
 
   #written(group: Group, synced: boolean): void {
@@ -311,13 +307,12 @@ export class LogWriter {
     }
   }
 
-  #operations(group: Group): StoreOperation[] {
-    const puts = group.batches.map(({ header, bytes }): StoreOperation => {
-      const kind = header.baseOffset === this.#recoveryPoint ? 'batchAfterSync' : 'batch';
-      return { type: 'put', key: encodeKey(header.baseOffset, kind), value: bytes, known: checksumIn(bytes) };
+  #entries({ batches, baseOffset, segmentEnd }: Group): LogEntry[] {
+    const entries = batches.map(({ header: { baseOffset: offset }, bytes: value }): LogEntry => {
+      return { offset, kind: offset === this.#recoveryPoint ? 'batchAfterSync' : 'batch', value };
     });
-    if (group.segmentEnd === undefined) return puts;
-    return [{ type: 'put', key: encodeKey(group.baseOffset, 'segmentEnd'), value: group.segmentEnd }, ...puts];
+    if (segmentEnd !== undefined) entries.unshift({ offset: baseOffset, kind: 'segmentEnd', value: segmentEnd });
+    return entries;
   }
 
   async #flushDue(): Promise<void> {
@@ -330,7 +325,7 @@ export class LogWriter {
   async #syncWritten(): Promise<void> {
     if (this.#recoveryPoint === this.#stableEndOffset) return;
     const started = this.options.clock.monotonic();
-    await this.options.store.use((store) => store.sync());
+    await this.options.storage.sync();
     this.options.metrics.written(0, true, this.options.clock.monotonic() - started);
     this.#synced();
   }

@@ -16,18 +16,15 @@
  */
 import { isCoordinatorsMarker, keptUntilMs } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
-import type { KeyValueStore } from '@barnabas/store';
 import { tryDecodeRecords } from '../read/safe-decoding.js';
-import { keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
 import type { LogConfig } from '../log-config.js';
 import type { LogDestruction } from '../log-destruction.js';
 import type { LogState } from '../log-state.js';
 import { abortedBatches } from '../append/log-transactions.js';
 import type { AbortedTransaction, TransactionLists } from '../append/log-transactions.js';
-import type { StoreHandle } from '../directories/open-stores.js';
 import { MAX_SEGMENT_BYTES } from '../segments/segments.js';
 import type { SegmentSummary } from '../segments/segments.js';
-import { CorruptEntry, batchOf, batchStart, keyOf } from '../read/stored-batches.js';
+import { CorruptEntry, batchOf, batchStart } from '../read/stored-batches.js';
 import { afterPass, tombstonesEndAt, truncatedTo } from './cleaner-checkpoint.js';
 import type { CleanerCheckpoint } from './cleaner-checkpoint.js';
 import { planCompaction } from './compaction-plan.js';
@@ -38,10 +35,11 @@ import type { RecordFilter } from './segment-rewriter.js';
 import { SegmentMarkers, storeTransactionLists } from './transaction-markers.js';
 import type { MarkerExpiry } from './transaction-markers.js';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './types.js';
+import type { LogStorage } from '../storage/log-storage.js';
 
 export interface CompactionParts {
   readonly destruction: LogDestruction;
-  readonly store: StoreHandle;
+  readonly storage: LogStorage;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
   /** Batches below are only in tiered storage, and cannot be rewritten. */
@@ -58,7 +56,6 @@ export interface CompactionParts {
   readonly invalidateCache: (endOffset: number) => void;
   /** Aborted transactions with records in the range. */
   readonly abortedIn: (from: number, to: number) => Promise<readonly AbortedTransaction[]>;
-  readonly persist: (checkpoint: CleanerCheckpoint) => Promise<void>;
   readonly removed: (key: Uint8Array, offset: number) => void;
   /** Called once for each batch whose records cannot be decoded. */
   readonly undecodable: (baseOffset: number, error: Error) => void;
@@ -208,9 +205,9 @@ export class LogCompaction {
     }
     await this.parts.runSerialized(async () => {
       if (job.isOver()) return;
-      const { store, state, config, localStartOffset } = this.parts;
+      const { storage, state, config, localStartOffset } = this.parts;
       const range = { from: localStartOffset(), to: this.cleanedTo };
-      await store.use((database) => mergeSmallSegments(database, state().segments, range, config()));
+      await mergeSmallSegments(storage, state().segments, range, config());
     });
   }
 
@@ -228,7 +225,7 @@ export class LogCompaction {
     while (at < range.to && !keys.isFull) {
       const read = await this.parts.runSerialized(async () => {
         if (!isPresent()) return undefined;
-        return this.parts.store.use((store) => readStep(store, { from: at, to: range.to, keys, isAborted }));
+        return readStep(this.parts.storage, { from: at, to: range.to, keys, isAborted });
       });
       if (read === undefined) return undefined;
       at = read.nextOffset;
@@ -356,27 +353,25 @@ export class LogCompaction {
     return this.parts.runSerialized(async () => {
       if (isOver()) return false;
       if (lists.size > 0) await this.#shortenLists(lists);
-      await this.parts.store.use(async (store) => {
-        await storeSummaries(store, this.parts.state().segments.closed, changed);
-        await store.sync();
-      });
+      await storeSummaries(this.parts.storage, this.parts.state().segments.closed, changed);
+      await this.parts.storage.sync();
       return true;
     });
   }
 
   async #shortenLists(lists: ReadonlyMap<number, TransactionLists>): Promise<void> {
-    const { state, store, flush, restartReads } = this.parts;
+    const { state, storage, flush, restartReads } = this.parts;
     restartReads();
     state().transactions.shortenLists(lists);
     await flush();
-    await store.use((database) => storeTransactionLists(database, state().segments.closed, lists));
+    await storeTransactionLists(storage, state().segments.closed, lists);
   }
 
   async #beforeWrite(): Promise<void> {
     if (this.#isUnsaved) await this.#remember(this.checkpoint);
     if (this.#markerRemoval !== 'pending') return;
     // TXM1: the pass that emptied the transaction may have been abandoned before its sync.
-    await this.parts.store.use((store) => store.sync());
+    await this.parts.storage.sync();
     this.parts.invalidateCache(this.cleanedTo);
     this.parts.restartReads();
     this.#markerRemoval = 'prepared';
@@ -392,10 +387,7 @@ export class LogCompaction {
     const isAborted = await this.#abortedIn({ from: segment.baseOffset, to: segment.endOffset }, isPresent);
     if (isAborted === undefined) return undefined;
     const markers =
-      expiry &&
-      (await this.parts.runSerialized(() =>
-        this.parts.store.use((store) => SegmentMarkers.load(store, segment, expiry)),
-      ));
+      expiry && (await this.parts.runSerialized(() => SegmentMarkers.load(this.parts.storage, segment, expiry)));
     const filter: RecordFilter = {
       retains,
       isAborted,
@@ -409,7 +401,7 @@ export class LogCompaction {
       const before = rewriter.bytesRead + rewriter.bytesWritten;
       const hasStepped = await this.parts.runSerialized(async () => {
         if (!isPresent()) return false;
-        await this.parts.rewriting(() => this.parts.store.use((store) => rewriter.step(store)));
+        await this.parts.rewriting(() => rewriter.step(this.parts.storage));
         return true;
       });
       if (!hasStepped) break;
@@ -442,8 +434,7 @@ export class LogCompaction {
     if (first === undefined || last === undefined) return;
     await this.parts.runSerialized(async () => {
       if (isOver()) return;
-      const range = { gte: keyAt(first.before.baseOffset), lt: keyAt(last.before.endOffset) };
-      await this.parts.store.use((store) => store.compactRange(range));
+      await this.parts.storage.reclaim({ from: first.before.baseOffset, to: last.before.endOffset });
       for (const { before, after } of segments) this.parts.state().segments.replace(before, after);
     });
   }
@@ -464,7 +455,7 @@ export class LogCompaction {
 
   async #remember(checkpoint: CleanerCheckpoint): Promise<void> {
     this.checkpoint = checkpoint;
-    await this.parts.persist(checkpoint);
+    await this.parts.storage.checkpoint({ cleaner: checkpoint });
     this.#isUnsaved = false;
   }
 }
@@ -478,15 +469,13 @@ interface ReadStep {
 
 /** Reads keys starting at the offset, for one chunk or until the map is full. */
 async function readStep(
-  store: KeyValueStore,
+  storage: LogStorage,
   { from, to, keys, isAborted }: ReadStep,
 ): Promise<{ readonly nextOffset: number; readonly bytes: number }> {
   let bytes = 0;
-  let nextOffset = await batchStart(store, from);
-  const range = { gte: keyAfterSegmentEnd(nextOffset), lt: keyAt(to) };
-  const { entries } = await store.readChunk({ ...range, chunkBytes: READ_STEP_BYTES });
-  for (const entry of entries) {
-    const { kind, offset: at } = keyOf(entry);
+  let nextOffset = await batchStart(storage, from);
+  for (const entry of await storage.read({ from: nextOffset, to, chunkBytes: READ_STEP_BYTES })) {
+    const { kind, offset: at } = entry;
     if (kind === 'segmentEnd') continue;
     if (at !== nextOffset)
       throw new CorruptEntry(nextOffset, `the batch is missing, and the next stored batch is at offset ${at}`);

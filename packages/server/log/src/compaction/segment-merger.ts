@@ -5,19 +5,18 @@
  * Invariant: no stored segment end lists a segment that has been merged. So the ends that list a segment are first rewritten
  * to list only their own, and ends that are appended meanwhile do the same (LogCompaction.mayMergeSegments).
  */
-import type { KeyValueStore } from '@barnabas/store';
-import { keyAt } from '../segments/keys.js';
 import type { LogConfig } from '../log-config.js';
-import { SUMMARIES, decodeSegmentEnd, encodeSegmentEnd } from '../segments/segment-end.js';
+import { encodeSegmentEnd, segmentEndEntry, SUMMARIES } from '../segments/segment-end.js';
 import type { SegmentEnd } from '../segments/segment-end.js';
 import type { SegmentSummary, Segments } from '../segments/segments.js';
+import type { LogStorage } from '../storage/log-storage.js';
 
 /** A segment of this size needs no time index, and its segment end is negligible by comparison. */
 const MAX_MERGED_BYTES = 1024 * 1024;
 
 /** Rewrites every segment end that may list one of the `changed` segments. Does not sync. */
 export async function storeSummaries(
-  store: KeyValueStore,
+  storage: LogStorage,
   closed: readonly SegmentSummary[],
   changed: readonly SegmentSummary[],
 ): Promise<void> {
@@ -26,40 +25,37 @@ export async function storeSummaries(
   for (const [index, segment] of [...closed].entries()) {
     if (changedEnds.has(segment.endOffset)) lastChanged = index;
     if (index - lastChanged >= SUMMARIES) continue;
-    const key = keyAt(segment.endOffset);
-    const stored = await store.get(key);
-    const end = stored && decodeSegmentEnd(stored);
+    const end = await storage.readSegmentEnd(segment.endOffset);
     // A damaged end is derived from batches, and one that is still in flight lists only its own segment.
-    if (stored === undefined || end === undefined) continue;
-    const value = encodeSegmentEnd({ ...end, segments: [segment] });
-    if (!stored.equals(value)) await store.write([{ type: 'put', key, value }], { sync: false });
+    if (end === undefined) continue;
+    const entry = segmentEndEntry(segment.endOffset, { ...end, segments: [segment] });
+    if (!encodeSegmentEnd(end).equals(entry.value)) await storage.rewrite([entry]);
   }
 }
 
 /** Merges runs of small segments that end in the range, on disk and in `segments`. */
 export async function mergeSmallSegments(
-  store: KeyValueStore,
+  storage: LogStorage,
   segments: Segments,
   { from, to }: { readonly from: number; readonly to: number },
   config: LogConfig,
 ): Promise<void> {
   const clean = segments.closed.filter(({ endOffset }) => endOffset > from && endOffset <= to);
-  const groups = await groupsOf(store, clean, config);
+  const groups = await groupsOf(storage, clean, config);
   if (groups.length === 0) return;
   await storeSummaries(
-    store,
+    storage,
     segments.closed,
     groups.flatMap(({ members }) => members),
   );
-  await store.sync();
+  await storage.sync();
   for (const { members, merged, end } of groups) {
-    const value = encodeSegmentEnd({ ...end, segments: [merged], timeIndex: [] });
-    const inner = members.slice(0, -1).map(({ endOffset }) => ({ type: 'del', key: keyAt(endOffset) }) as const);
-    await store.write([{ type: 'put', key: keyAt(merged.endOffset), value }, ...inner], { sync: false });
+    const inner = members.slice(0, -1).map(({ endOffset }) => ({ offset: endOffset, kind: 'segmentEnd' }) as const);
+    await storage.rewrite([segmentEndEntry(merged.endOffset, { ...end, segments: [merged], timeIndex: [] })], inner);
     segments.merge(merged);
   }
   // Sync before the next pass writes a batch that spans a deleted segment end.
-  await store.sync();
+  await storage.sync();
 }
 
 interface Group {
@@ -69,7 +65,7 @@ interface Group {
   end: SegmentEnd;
 }
 
-async function groupsOf(store: KeyValueStore, clean: readonly SegmentSummary[], config: LogConfig): Promise<Group[]> {
+async function groupsOf(storage: LogStorage, clean: readonly SegmentSummary[], config: LogConfig): Promise<Group[]> {
   const maxBytes = Math.min(config.segmentBytes, MAX_MERGED_BYTES);
   const fits = (first: SegmentSummary, second: SegmentSummary | undefined): boolean =>
     second !== undefined &&
@@ -81,8 +77,7 @@ async function groupsOf(store: KeyValueStore, clean: readonly SegmentSummary[], 
   for (const [index, segment] of clean.entries()) {
     if (open !== undefined && !fits(open.merged, segment)) open = undefined;
     if (open === undefined && !fits(segment, clean[index + 1])) continue;
-    const stored = await store.get(keyAt(segment.endOffset));
-    const end = stored && decodeSegmentEnd(stored);
+    const end = await storage.readSegmentEnd(segment.endOffset);
     if (end === undefined) open = undefined;
     else if (open === undefined) groups.push((open = { members: [segment], merged: segment, end }));
     else {

@@ -17,13 +17,14 @@ import {
   retainRecords,
 } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
-import type { KeyValueStore, StoreOperation } from '@barnabas/store';
 import { isDecodeError } from '../read/safe-decoding.js';
-import { keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
+import { KEY_BYTES } from '../segments/keys.js';
 import { ActiveSegment } from '../segments/segments.js';
 import type { SegmentSummary } from '../segments/segments.js';
-import { CorruptEntry, batchOf, keyOf } from '../read/stored-batches.js';
+import { CorruptEntry, batchOf } from '../read/stored-batches.js';
 import type { SegmentMarkers } from './transaction-markers.js';
+import type { LogEntry, LogStorage } from '../storage/log-storage.js';
+import type { LogKey } from '../segments/keys.js';
 
 /** Decides which records to keep. */
 export interface RecordFilter {
@@ -46,12 +47,12 @@ const CHUNK_BYTES = 512 * 1024;
 const WRITE_BYTES = 1024 * 1024;
 
 interface Run {
-  readonly key: Buffer;
+  readonly key: LogKey;
   readonly partitionLeaderEpoch: number;
   readonly baseOffset: number;
   lastOffset: number;
   /** The keys of the batches after the first. */
-  readonly others: Buffer[];
+  readonly others: LogKey[];
   /** Whether the run is a single existing filler batch, which needs no write. */
   isUnchanged: boolean;
 }
@@ -85,19 +86,18 @@ export class SegmentRewriter {
   }
 
   /** Rewrites the next chunk. No other structural change to the log may run concurrently. */
-  async step(store: KeyValueStore): Promise<void> {
+  async step(storage: LogStorage): Promise<void> {
     // A chunk has at least one entry of any size. It must be a batch, not the end of the previous segment.
     const start = this.#position;
-    const range = { gte: keyAfterSegmentEnd(start), lt: keyAt(this.segment.endOffset) };
-    const { entries } = await store.readChunk({ ...range, chunkBytes: CHUNK_BYTES });
-    const writes = new Writes(store, this.recordFilter);
+    const entries = await storage.read({ from: start, to: this.segment.endOffset, chunkBytes: CHUNK_BYTES });
+    const writes = new Writes(storage, this.recordFilter);
     let run: Run | undefined;
     const endRun = async (): Promise<void> => {
       if (run !== undefined) await this.#endRun(run, writes);
       run = undefined;
     };
     for (const entry of entries) {
-      const { kind, offset } = keyOf(entry);
+      const { kind, offset } = entry;
       if (kind === 'segmentEnd') continue;
       if (offset !== this.#position)
         throw new CorruptEntry(
@@ -111,12 +111,12 @@ export class SegmentRewriter {
       if (rest !== undefined) {
         await endRun();
         this.#count(rest);
-        if (rest !== bytes) await writes.add([{ type: 'put', key: entry.key, value: rest }]);
+        if (rest !== bytes) await writes.add({ ...entry, value: rest }, []);
         continue;
       }
       if (run !== undefined && !continues(run, header)) await endRun();
-      if (run === undefined) run = runOf(entry.key, header);
-      else extend(run, entry.key, header);
+      if (run === undefined) run = runOf(entry, header);
+      else extend(run, entry, header);
     }
     await endRun();
     await writes.flush();
@@ -174,8 +174,7 @@ export class SegmentRewriter {
     const filler = fillerBatch(run);
     this.#count(filler);
     if (run.isUnchanged) return;
-    const deletions = run.others.map((key) => ({ type: 'del', key }) as const);
-    await writes.add([{ type: 'put', key: run.key, value: filler }, ...deletions]);
+    await writes.add({ ...run.key, value: filler }, run.others);
   }
 
   #count(batch: Buffer): void {
@@ -183,7 +182,7 @@ export class SegmentRewriter {
   }
 }
 
-function runOf(key: Buffer, header: BatchHeader): Run {
+function runOf(key: LogKey, header: BatchHeader): Run {
   const { partitionLeaderEpoch, baseOffset, lastOffset } = header;
   return { key, partitionLeaderEpoch, baseOffset, lastOffset, others: [], isUnchanged: isFiller(header) };
 }
@@ -195,7 +194,7 @@ function continues(run: Run, header: BatchHeader): boolean {
   );
 }
 
-function extend(run: Run, key: Buffer, header: BatchHeader): void {
+function extend(run: Run, key: LogKey, header: BatchHeader): void {
   run.lastOffset = header.lastOffset;
   run.others.push(key);
   run.isUnchanged = false;
@@ -203,29 +202,28 @@ function extend(run: Run, key: Buffer, header: BatchHeader): void {
 
 /** Collects operations into writes, without splitting operations that were added together. */
 class Writes {
-  #operations: StoreOperation[] = [];
+  readonly #entries: LogEntry[] = [];
+  readonly #removed: LogKey[] = [];
   #pending = 0;
   bytes = 0;
 
   constructor(
-    private readonly store: KeyValueStore,
+    private readonly storage: LogStorage,
     private readonly recordFilter: Pick<RecordFilter, 'beforeWrite'>,
   ) {}
 
-  async add(operations: readonly StoreOperation[]): Promise<void> {
-    for (const operation of operations) {
-      this.#operations.push(operation);
-      this.#pending += operation.key.length + (operation.type === 'put' ? operation.value.length : 0);
-    }
+  async add(entry: LogEntry, removed: readonly LogKey[]): Promise<void> {
+    this.#entries.push(entry);
+    for (const key of removed) this.#removed.push(key);
+    this.#pending += entry.value.length + (1 + removed.length) * KEY_BYTES;
     if (this.#pending >= WRITE_BYTES) await this.flush();
   }
 
   async flush(): Promise<void> {
-    if (this.#operations.length === 0) return;
+    if (this.#entries.length === 0) return;
     await this.recordFilter.beforeWrite();
-    await this.store.write(this.#operations, { sync: false });
+    await this.storage.rewrite(this.#entries.splice(0), this.#removed.splice(0));
     this.bytes += this.#pending;
-    this.#operations = [];
     this.#pending = 0;
   }
 }

@@ -9,12 +9,10 @@
  * Protocol: docs/protocols/partition-log.md, section 8.
  */
 import type { BatchHeader } from '@barnabas/protocol';
-import type { KeyValueStore } from '@barnabas/store';
 import type { TransactionLists, TransactionsAtEnd } from '../append/log-transactions.js';
-import { keyAt } from '../segments/keys.js';
-import { segmentEndAt } from '../segments/segment-chain.js';
 import { encodeSegmentEnd } from '../segments/segment-end.js';
 import type { SegmentSummary } from '../segments/segments.js';
+import type { LogStorage } from '../storage/log-storage.js';
 
 export interface MarkerExpiry {
   /** Markers at or above this offset have not expired. */
@@ -40,9 +38,9 @@ export class SegmentMarkers {
     for (const { producerId } of before ?? []) this.#transactions.set(producerId, 'retained');
   }
 
-  static async load(store: KeyValueStore, segment: SegmentSummary, expiry: MarkerExpiry): Promise<SegmentMarkers> {
-    const previous = await segmentEndAt(store, segment.baseOffset);
-    const own = await segmentEndAt(store, segment.endOffset);
+  static async load(storage: LogStorage, segment: SegmentSummary, expiry: MarkerExpiry): Promise<SegmentMarkers> {
+    const previous = await storage.readSegmentEnd(segment.baseOffset);
+    const own = await storage.readSegmentEnd(segment.endOffset);
     const before = previous === undefined && segment.baseOffset > 0 ? undefined : (previous?.transactions?.open ?? []);
     return new SegmentMarkers(expiry, before, own?.transactions ?? { open: [], aborted: [] });
   }
@@ -85,7 +83,7 @@ export class SegmentMarkers {
 
 /** Stores shortened lists, given by end offset. No segment end that refers to an emptied list may be in flight. The caller syncs. */
 export async function storeTransactionLists(
-  store: KeyValueStore,
+  storage: LogStorage,
   closed: readonly SegmentSummary[],
   lists: ReadonlyMap<number, TransactionLists>,
 ): Promise<void> {
@@ -93,22 +91,23 @@ export async function storeTransactionLists(
     lists.get(endOffset)?.aborted.length === 0;
   const first = closed.findIndex(isEmptied);
   for (const { endOffset } of first < 0 ? [] : closed.slice(first)) {
-    await update(store, endOffset, (stored) => ({
+    await update(storage, endOffset, (stored) => ({
       ...stored,
       segments: stored.segments.filter((one) => !isEmptied(one)),
     }));
   }
-  await store.sync(); // TXM1 and TXM3
-  for (const [endOffset, shortened] of lists) await update(store, endOffset, (stored) => ({ ...stored, ...shortened }));
+  await storage.sync(); // TXM1 and TXM3
+  for (const [endOffset, shortened] of lists)
+    await update(storage, endOffset, (stored) => ({ ...stored, ...shortened }));
 }
 
 async function update(
-  store: KeyValueStore,
+  storage: LogStorage,
   endOffset: number,
   change: (stored: TransactionsAtEnd) => TransactionsAtEnd,
 ): Promise<void> {
-  const end = await segmentEndAt(store, endOffset);
+  const end = await storage.readSegmentEnd(endOffset);
   if (end?.transactions === undefined) return;
   const value = encodeSegmentEnd({ ...end, transactions: change(end.transactions) });
-  await store.write([{ type: 'put', key: keyAt(endOffset), value }], { sync: false });
+  await storage.rewrite([{ offset: endOffset, kind: 'segmentEnd', value }]);
 }

@@ -15,6 +15,7 @@ import { parseDirectoryName } from './log-directory.js';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
+import { ConcurrencyLimit, partitionDataId } from '@barnabas/common';
 
 /** An unclean election. From `offset` on, the elected log may differ from a replica that has not followed it since. */
 export interface AcceptedLoss {
@@ -70,6 +71,20 @@ export interface Arrival {
 export type Doubt = (typeof DOUBTS)[number];
 const DOUBTS = ['journal', 'gap', 'end', 'disk'] as const;
 
+/** Everything that the directory records about a log, outside the log's own files. */
+export interface LogCheckpoint extends Checkpoint {
+  /** Batches below this offset exist only in remote storage. */
+  readonly localStartOffset: number;
+  readonly cleaner: CleanerCheckpoint;
+  readonly losses: readonly AcceptedLoss[];
+  readonly doubt: Doubt | undefined;
+  /** See recovery/state-checkpoint.ts. */
+  readonly state: Buffer | undefined;
+}
+
+/** A field that is set to undefined is removed. */
+export type CheckpointChange = Partial<Omit<LogCheckpoint, keyof Checkpoint>>;
+
 export interface CheckpointsOptions {
   readonly clusterId: string;
   readonly nodeId: number;
@@ -91,6 +106,8 @@ const CLEAN_SHUTDOWN_KEY = Buffer.from('clean-shutdown');
 const DIRECTORY_ID_KEY = Buffer.from('directory-id');
 const DIRECTORY_SET_KEY = Buffer.from('directory-set');
 const MARK_KEY = Buffer.from('mark');
+/** The key prefixes of a LogCheckpoint. */
+const LOG_GROUPS = ['log', 'tier', 'cleaner', 'losses', 'doubt', 'state'] as const;
 const WHOLE = 'whole';
 const OWNER_VERSION = 1;
 const VALUE_BYTES = 20;
@@ -98,6 +115,8 @@ const VALUE_BYTES = 20;
 export class Checkpoints {
   /** The values on disk, so that only changes are written. */
   readonly #written = new Map<string, Checkpoint>();
+  /** Older offsets must never overwrite newer ones. */
+  readonly #offsetWrites = new ConcurrencyLimit(1);
 
   private constructor(
     private readonly database: CheckpointDatabase,
@@ -143,7 +162,8 @@ export class Checkpoints {
     try {
       const isNew = await checkOwner(store, directory, options, isRepaired);
       const directoryId = await directoryIdOf(store, options.newDirectoryId);
-      const mark = decodeMark(await store.get(MARK_KEY));
+      // A corrupt mark is treated as missing, so the directory counts as an older copy.
+      const mark = decodeChecked(await store.get(MARK_KEY)) as DiskMark | undefined;
       const shutdown = await takeCleanShutdown(store, isRepaired);
       return new Checkpoints(
         new CheckpointDatabase(store, open, directory),
@@ -175,83 +195,52 @@ export class Checkpoints {
     return this.cleanShutdown.syncedLogs;
   }
 
-  async read(topicId: string, partition: number): Promise<Checkpoint> {
-    const key = keyFor(topicId, partition);
-    const value = await this.database.get(Buffer.from(key));
-    const checkpoint = value === undefined ? undefined : decode(value);
-    if (checkpoint !== undefined) this.#written.set(key, checkpoint);
-    return checkpoint ?? NOTHING;
+  async readLog(log: LogId): Promise<LogCheckpoint> {
+    const values = await Promise.all(LOG_GROUPS.map((group) => this.database.get(keyOf(group, log))));
+    const [encodedOffsets, tier, cleaner, losses, doubt, state] = values;
+    const offsets = encodedOffsets && decode(encodedOffsets);
+    if (offsets !== undefined) this.#written.set(partitionDataId(log), offsets);
+    return {
+      ...(offsets ?? NOTHING),
+      localStartOffset: /^\d+$/.test(tier?.toString() ?? '') ? Number(tier?.toString()) : 0,
+      cleaner: decodeCleanerCheckpoint(cleaner),
+      // A damaged list counts as empty, so the replica is copied again from the first loss that its leader knows.
+      losses: (decodeChecked(losses) as AcceptedLoss[] | undefined) ?? [],
+      doubt: DOUBTS.find((each) => each === doubt?.toString()),
+      // A repaired database may have lost the removal of a state, so it has none that can be trusted.
+      state: this.isRepaired ? undefined : state,
+    };
   }
 
-  /** Writes the checkpoints that changed, in one write. */
-  async write(
-    entries: Iterable<{ readonly topicId: string; readonly partition: number; readonly checkpoint: Checkpoint }>,
-    options: { readonly sync: boolean },
-  ): Promise<void> {
+  /** The change is ordered before every later write, even if the caller does not wait for it. */
+  update(log: LogId, change: CheckpointChange, options = { sync: true }): Promise<void> {
+    const { localStartOffset, cleaner } = change;
+    const losses = change.losses?.map(({ leaderEpoch, offset }) => ({ leaderEpoch, offset }));
     const operations: StoreOperation[] = [];
-    const changed = new Map<string, Checkpoint>();
-    for (const { topicId, partition, checkpoint } of entries) {
-      const key = keyFor(topicId, partition);
-      const before = this.#written.get(key) ?? NOTHING;
-      const isSame =
-        before.highWatermark === checkpoint.highWatermark && before.logStartOffset === checkpoint.logStartOffset;
-      if (isSame) continue;
-      operations.push({ type: 'put', key: Buffer.from(key), value: encode(checkpoint) });
-      changed.set(key, checkpoint);
-    }
-    if (operations.length === 0 && !options.sync) return;
-    await this.database.write(operations, options);
-    for (const [key, checkpoint] of changed) this.#written.set(key, checkpoint);
+    if (localStartOffset !== undefined) operations.push(changeOf(keyOf('tier', log), `${localStartOffset}`));
+    if (cleaner !== undefined) operations.push(changeOf(keyOf('cleaner', log), encodeCleanerCheckpoint(cleaner)));
+    if (losses !== undefined) operations.push(changeOf(keyOf('losses', log), encodeChecked(losses)));
+    if ('doubt' in change) operations.push(changeOf(keyOf('doubt', log), change.doubt));
+    if ('state' in change) operations.push(changeOf(keyOf('state', log), change.state));
+    return this.database.write(operations, options);
   }
 
-  async readCleaner(topicId: string, partition: number): Promise<CleanerCheckpoint> {
-    return decodeCleanerCheckpoint(await this.database.get(cleanerKeyFor(topicId, partition)));
-  }
-
-  /** Synced, because subsequent steps depend on it. */
-  async writeCleaner(topicId: string, partition: number, checkpoint: CleanerCheckpoint): Promise<void> {
-    const value = encodeCleanerCheckpoint(checkpoint);
-    await this.database.write([{ type: 'put', key: cleanerKeyFor(topicId, partition), value }], { sync: true });
-  }
-
-  /** The local log start offset. Earlier batches are in remote storage. */
-  async readLocalStart(topicId: string, partition: number): Promise<number> {
-    const value = await this.database.get(tierKeyFor(topicId, partition));
-    return /^\d+$/.test(value?.toString() ?? '') ? Number(value?.toString()) : 0;
-  }
-
-  /** Synced, because the batches below the offset are deleted next. */
-  async writeLocalStart(topicId: string, partition: number, offset: number): Promise<void> {
-    const operation = { type: 'put', key: tierKeyFor(topicId, partition), value: Buffer.from(`${offset}`) } as const;
-    await this.database.write([operation], { sync: true });
-  }
-
-  /** A damaged list counts as empty, so the replica is copied again from the first loss that its leader knows. */
-  async readLosses({ topicId, partition }: LogId): Promise<readonly AcceptedLoss[]> {
-    return (
-      (decodeChecked(await this.database.get(lossesKeyFor(topicId, partition))) as AcceptedLoss[] | undefined) ?? []
-    );
-  }
-
-  /** Synced, because the log is repaired or continued next. */
-  async writeLosses({ topicId, partition }: LogId, losses: readonly AcceptedLoss[]): Promise<void> {
-    const value = encodeChecked(losses.map(({ leaderEpoch, offset }) => ({ leaderEpoch, offset })));
-    await this.database.write([{ type: 'put', key: lossesKeyFor(topicId, partition), value }], { sync: true });
-  }
-
-  /** See recovery/state-checkpoint.ts. */
-  readState({ topicId, partition }: LogId): Promise<Buffer | undefined> {
-    return this.database.get(stateKeyFor(topicId, partition));
-  }
-
-  /** Not synced. It is ordered before every later write, even if the caller does not wait for it. */
-  writeState({ topicId, partition }: LogId, value: Buffer): Promise<void> {
-    return this.database.write([{ type: 'put', key: stateKeyFor(topicId, partition), value }], { sync: false });
-  }
-
-  /** Synced, because the log is truncated next. */
-  forgetState({ topicId, partition }: LogId): Promise<void> {
-    return this.database.write([{ type: 'del', key: stateKeyFor(topicId, partition) }], { sync: true });
+  /** Writes the offsets that have changed, as they are at the time of the call, in one write. */
+  writeOffsets(logs: readonly (LogId & Checkpoint)[], options = { sync: true }): Promise<void> {
+    const entries = logs.map((log) => ({
+      id: partitionDataId(log),
+      highWatermark: log.highWatermark,
+      logStartOffset: log.logStartOffset,
+    }));
+    return this.#offsetWrites.run(async () => {
+      const changed = entries.filter(({ id, highWatermark, logStartOffset }) => {
+        const before = this.#written.get(id) ?? NOTHING;
+        return before.highWatermark !== highWatermark || before.logStartOffset !== logStartOffset;
+      });
+      const operations = changed.map((entry) => changeOf(Buffer.from(`log/${entry.id}`), encode(entry)));
+      if (operations.length > 0 || options.sync) await this.database.write(operations, options);
+      for (const entry of changed) this.#written.set(entry.id, entry);
+    });
   }
 
   sync(): Promise<void> {
@@ -291,21 +280,6 @@ export class Checkpoints {
     return (await this.database.readGroup('log')).keys();
   }
 
-  async readDoubt(topicId: string, partition: number): Promise<Doubt | undefined> {
-    const value = (await this.database.get(doubtKeyFor(topicId, partition)))?.toString();
-    return DOUBTS.find((doubt) => doubt === value);
-  }
-
-  /** Synced. Undefined removes a log's doubt. */
-  async writeDoubts(
-    logs: readonly { readonly topicId: string; readonly partition: number; readonly doubt: Doubt | undefined }[],
-  ): Promise<void> {
-    await this.database.write(
-      logs.map(({ topicId, partition, doubt }) => changeOf(doubtKeyFor(topicId, partition), doubt)),
-      { sync: true },
-    );
-  }
-
   readJournalLedger(): Promise<LedgerEntries> {
     return this.database.readGroup('journal');
   }
@@ -332,35 +306,31 @@ export class Checkpoints {
   }
 
   /** Synced. Marks the local copy as invalid until `commitIncomingMove` is called. */
-  async beginIncomingMove(topicId: string, partition: number): Promise<void> {
+  async beginIncomingMove(log: LogId): Promise<void> {
     const value = Buffer.from('begun');
-    await this.database.write([{ type: 'put', key: incomingMoveKeyFor(topicId, partition), value }], { sync: true });
+    await this.database.write([{ type: 'put', key: keyOf('arrival', log), value }], { sync: true });
   }
 
   /**
    * Marks the copy as complete and imports the log's checkpoints, in one synced write. The source copy is now stale.
    */
-  async commitIncomingMove(topicId: string, partition: number, from: Checkpoints): Promise<void> {
-    const operations: StoreOperation[] = [
-      { type: 'put', key: incomingMoveKeyFor(topicId, partition), value: Buffer.from(WHOLE) },
-    ];
-    for (const key of keysOf(topicId, partition)) {
-      const value = await from.database.get(key);
-      operations.push(value === undefined ? { type: 'del', key } : { type: 'put', key, value });
-    }
+  async commitIncomingMove(log: LogId, from: Checkpoints): Promise<void> {
+    const operations = [changeOf(keyOf('arrival', log), WHOLE)];
+    for (const key of LOG_GROUPS.map((group) => keyOf(group, log)))
+      operations.push(changeOf(key, await from.database.get(key)));
     await this.database.write(operations, { sync: true });
-    await this.read(topicId, partition);
+    await this.readLog(log);
   }
 
   /** Ends a move, once either the source copy or the incomplete local copy has been removed. */
-  async endIncomingMove(topicId: string, partition: number): Promise<void> {
-    await this.database.write([{ type: 'del', key: incomingMoveKeyFor(topicId, partition) }], { sync: true });
+  async endIncomingMove(log: LogId): Promise<void> {
+    await this.database.write([{ type: 'del', key: keyOf('arrival', log) }], { sync: true });
   }
 
-  async forget(topicId: string, partition: number): Promise<void> {
-    this.#written.delete(keyFor(topicId, partition));
+  async forget(log: LogId): Promise<void> {
+    this.#written.delete(partitionDataId(log));
     await this.database.write(
-      keysOf(topicId, partition).map((key) => ({ type: 'del', key })),
+      LOG_GROUPS.map((group) => changeOf(keyOf(group, log), undefined)),
       { sync: false },
     );
   }
@@ -379,9 +349,7 @@ export class Checkpoints {
     const doubted = await this.database.readGroup('doubt');
     // A young log has no checkpoint yet.
     const stored = (await this.listDirectory()).flatMap((name) => parseDirectoryName(name) ?? []);
-    const live = stored
-      .filter(({ isDeleted }) => !isDeleted)
-      .map(({ topicId, partition }) => `${topicId}/${partition}`);
+    const live = stored.filter(({ isDeleted }) => !isDeleted).map(partitionDataId);
     const ids = [...new Set([...(await this.readLogIds()), ...live])].filter((id) => doubted.get(id) !== 'journal');
     await this.database.write(
       ids.map((id) => changeOf(Buffer.from(`doubt/${id}`), 'disk' satisfies Doubt)),
@@ -417,11 +385,6 @@ async function takeCleanShutdown(store: KeyValueStore, mayBeOutdated: boolean): 
   }
 }
 
-/** A corrupt mark is treated as missing, so the directory counts as an older copy. */
-function decodeMark(value: Buffer | undefined): DiskMark | undefined {
-  return decodeChecked(value) as DiskMark | undefined;
-}
-
 /** A CRC32C, followed by JSON. */
 function encodeChecked(content: object): Buffer {
   const text = Buffer.from(JSON.stringify(content));
@@ -435,31 +398,11 @@ function decodeChecked(value: Buffer | undefined): unknown {
   return JSON.parse(value.subarray(4).toString());
 }
 
-function keyFor(topicId: string, partition: number): string {
-  return `log/${topicId}/${partition}`;
+function keyOf(group: (typeof LOG_GROUPS)[number] | 'arrival', log: LogId): Buffer {
+  return Buffer.from(`${group}/${partitionDataId(log)}`);
 }
 
-function cleanerKeyFor(topicId: string, partition: number): Buffer {
-  return Buffer.from(`cleaner/${topicId}/${partition}`);
-}
-
-function tierKeyFor(topicId: string, partition: number): Buffer {
-  return Buffer.from(`tier/${topicId}/${partition}`);
-}
-
-function stateKeyFor(topicId: string, partition: number): Buffer {
-  return Buffer.from(`state/${topicId}/${partition}`);
-}
-
-function lossesKeyFor(topicId: string, partition: number): Buffer {
-  return Buffer.from(`losses/${topicId}/${partition}`);
-}
-
-function doubtKeyFor(topicId: string, partition: number): Buffer {
-  return Buffer.from(`doubt/${topicId}/${partition}`);
-}
-
-function changeOf(key: Buffer, value: string | undefined): StoreOperation {
+function changeOf(key: Buffer, value: Buffer | string | undefined): StoreOperation {
   return value === undefined ? { type: 'del', key } : { type: 'put', key, value: Buffer.from(value) };
 }
 
@@ -470,22 +413,6 @@ function parsed(value: Buffer | undefined): unknown {
   } catch {
     return undefined;
   }
-}
-
-/** All keys that belong to a log. */
-function keysOf(topicId: string, partition: number): readonly Buffer[] {
-  return [
-    Buffer.from(keyFor(topicId, partition)),
-    cleanerKeyFor(topicId, partition),
-    tierKeyFor(topicId, partition),
-    doubtKeyFor(topicId, partition),
-    stateKeyFor(topicId, partition),
-    lossesKeyFor(topicId, partition),
-  ];
-}
-
-function incomingMoveKeyFor(topicId: string, partition: number): Buffer {
-  return Buffer.from(`arrival/${topicId}/${partition}`);
 }
 
 function encode({ highWatermark, logStartOffset }: Checkpoint): Buffer {

@@ -1,26 +1,26 @@
 /**
- * Removes the files of a directory's deleted logs after their delay. A stray log is one that the metadata no longer
+ * Takes a directory's logs out of use, and removes their files later. A stray log is one that the metadata no longer
  * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. The damaged
  * copies of a log are kept until its topic is deleted.
  */
-import { ConcurrencyLimit, expiryNow } from '@barnabas/common';
-import type { Clock, DestructionReason, DestructionRule, Logger, Timer, Timers } from '@barnabas/common';
-import type { StoreFactory } from '@barnabas/store';
-import { failedStorage, nameOf } from '../storage-errors.js';
-import type { LogId, TopicPartition } from '../types.js';
-
-export interface DeletedLogsOptions {
-  readonly factory: Pick<StoreFactory, 'destroy' | 'rename'>;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
-  readonly rule: DestructionRule;
-  /** Runs the job after the log's pending open, close or delete. */
-  readonly runSerialized: (log: LogId, job: () => Promise<void>) => Promise<void>;
-  /** Whether the directory has a log of the partition that is neither deleted nor stray. */
-  readonly isStored: (log: LogId) => Promise<boolean>;
-  readonly forgetCheckpoint: (log: LogId) => Promise<void>;
-}
+import { ConcurrencyLimit, expiryNow, partitionDataId } from '@barnabas/common';
+import type { DestructionDecision, DestructionReason, DestructionRule, Timer } from '@barnabas/common';
+import { nameOf, rethrowFor } from '../storage-errors.js';
+import type { DeleteLogOptions, LogId, PartitionLog, StoredLog, TopicPartition } from '../types.js';
+import type { DirectoryStorage } from '../storage/directory-storage.js';
+import { destructionTarget } from '../log-destruction.js';
+import { SetAsideLogs } from './set-aside-logs.js';
+import {
+  damagedName,
+  deletedName,
+  directoryName,
+  isUnfinishedCopy,
+  keyIndexName,
+  logOfDamagedCopy,
+  logOfKeyIndex,
+  parseDirectoryName,
+  strayName,
+} from './log-directory.js';
 
 export interface StrayLog extends LogId {
   readonly location: string;
@@ -34,6 +34,7 @@ const RECHECK_MS = 1000;
 const REVIEW_MS = 60_000;
 
 export class DeletedLogs {
+  readonly setAside: SetAsideLogs;
   readonly #timers = new Set<Timer>();
   /** Removing all partitions of a topic at once would take the threads and the disk that appends need. */
   readonly #removals = new ConcurrencyLimit(1);
@@ -43,17 +44,133 @@ export class DeletedLogs {
   /** The locations of damaged copies, by log. */
   readonly #damaged = new Map<string, string[]>();
 
-  constructor(private readonly options: DeletedLogsOptions) {}
+  constructor(
+    private readonly files: DirectoryStorage,
+    private readonly rule: DestructionRule,
+  ) {
+    this.setAside = new SetAsideLogs({ ...files.options, factory: files.unjournaled });
+  }
 
-  addDamaged(log: LogId, location: string): void {
-    this.#damaged.set(idOf(log), [...(this.#damaged.get(idOf(log)) ?? []), location]);
+  /** `closed` is the log if it was open until now. `stored` is undefined if it has no directory. */
+  async delete(
+    id: LogId,
+    closed: PartitionLog | undefined,
+    stored: StoredLog | undefined,
+    options: DeleteLogOptions,
+  ): Promise<void> {
+    const { keepMs, isDamaged = false, keepsDamagedCopies = false } = options;
+    const [{ files }, log] = [this, closed ?? stored];
+    if (keepMs === undefined && !isDamaged && !keepsDamagedCopies) await this.destroyDamaged(id);
+    if (log === undefined) {
+      // The checkpoint of a log whose directory is lost would keep it from being created again.
+      if (keepMs === undefined && !this.strays().includes(partitionDataId(id))) await files.checkpoints.forget(id);
+      return;
+    }
+    await files.destroyKeyIndex(log);
+    if (isDamaged && stored !== undefined) await this.#keepJournaled(stored);
+    if (keepMs === undefined) {
+      // Replaying the journal's records is unnecessary, and impossible if the log is corrupt.
+      await files.journal.discard(files.locationOf(log)).catch(rethrowFor(log));
+      await files.checkpoints.forget(id);
+    }
+    if (stored === undefined) return;
+    if (isDamaged) return this.#moveAside(stored);
+    const until = files.options.clock.now() + (keepMs ?? 0);
+    const location = await this.#rename(stored, keepMs === undefined ? deletedName(log) : strayName(log, until));
+    if (keepMs !== undefined) return this.#addStray({ ...id, location, until }, options.laterReason);
+    const remove = async (): Promise<void> => (this.#isClosed ? undefined : this.#destroy(location));
+    this.#after(closed?.config.fileDeleteDelayMs ?? 0, () => void this.#removals.run(remove));
+  }
+
+  /** Moves this directory's copy of a log aside if it has no entries, and returns whether it did. */
+  moveAsideIfEmpty(log: StoredLog): Promise<boolean> {
+    return this.files.runSerialized(log, async () => {
+      if ((await this.files.checkpoints.readLog(log)).highWatermark > 0) return false;
+      const read = this.files.withDatabase(log, (store) =>
+        store.readChunk({ keysOnly: true, limit: 1, chunkBytes: 1 }),
+      );
+      const isEmpty = (await read.catch(() => undefined))?.entries.length === 0;
+      if (isEmpty) await this.#moveAside(log);
+      return isEmpty;
+    });
+  }
+
+  async #rename(log: StoredLog, name: string): Promise<string> {
+    await this.files.stores.rename(log.directory, this.files.at(name)).catch(rethrowFor(log));
+    this.setAside.note(name);
+    return this.files.at(name);
+  }
+
+  async #moveAside(log: StoredLog): Promise<void> {
+    const location = await this.#rename(log, damagedName(log, this.files.options.clock.now()));
+    this.#addDamaged(log, location);
+    const detail = 'the log is damaged, so it cannot be compared with the copy that replaces it';
+    const decision = this.rule.decide(destructionTarget('replica', log), { kind: 'unknown', detail });
+    const action =
+      'keep it until the partition is in sync and has the records that you expect; then it only takes space';
+    if (decision.verdict === 'set-aside') this.rule.reportSetAside(decision, location, action);
+  }
+
+  /**
+   * Moves the journal's records into a damaged log that is about to be set aside. If the database cannot take them even
+   * after a salvage, they are left to the in-sync leader from which the replica is copied.
+   */
+  async #keepJournaled(log: StoredLog): Promise<void> {
+    const location = log.directory;
+    if (this.files.journal.pendingKeyBounds(location).length === 0) return;
+    try {
+      await this.files.stores.salvage(location);
+      await this.files.withDatabase(log, (store) => store.sync());
+    } catch (error) {
+      this.files.options.logger.warn("Failed to add the journal's records to a damaged log before moving it aside", {
+        location,
+        error,
+        action: "check the disk; the partition's leader has these records",
+      });
+    }
+  }
+
+  /** Destroys this directory's unused copy of a log, or sets it aside. */
+  async removeCopy(log: TopicPartition, decision: DestructionDecision): Promise<void> {
+    if (decision.verdict === 'set-aside') {
+      const location = await this.setAside.move(log, this.files.locationOf(log), this.files.stores);
+      this.rule.reportSetAside(decision, location);
+    }
+    for (const name of [directoryName(log), keyIndexName(log)]) {
+      this.files.keyIndexes.delete(this.files.at(name));
+      await this.files.stores.destroy(this.files.at(name));
+    }
+    await this.files.checkpoints.forget(log);
+  }
+
+  /** Removes the files of logs deleted before the last shutdown, and schedules the removal of stray logs. */
+  async sweep(): Promise<void> {
+    const names = await this.files.names();
+    for (const name of names) {
+      const parsed = parseDirectoryName(name);
+      const location = this.files.at(name);
+      const indexed = logOfKeyIndex(name);
+      if (indexed !== undefined) {
+        if (names.includes(indexed)) this.files.keyIndexes.add(location);
+        else await this.#destroy(location);
+      }
+      const original = logOfDamagedCopy(name);
+      if (original !== undefined) this.#addDamaged(original, location);
+      this.setAside.note(name);
+      if (parsed?.isDeleted === true || isUnfinishedCopy(name)) await this.#destroy(location);
+      if (parsed?.strayUntil !== undefined) this.#addStray({ ...parsed, location, until: parsed.strayUntil });
+    }
+  }
+
+  #addDamaged(log: LogId, location: string): void {
+    this.#damaged.set(partitionDataId(log), [...(this.#damaged.get(partitionDataId(log)) ?? []), location]);
   }
 
   /** Never rejects. */
   async destroyDamaged(log: LogId): Promise<void> {
-    const locations = this.#damaged.get(idOf(log)) ?? [];
-    this.#damaged.delete(idOf(log));
-    for (const location of locations) await this.destroy(location);
+    const locations = this.#damaged.get(partitionDataId(log)) ?? [];
+    this.#damaged.delete(partitionDataId(log));
+    for (const location of locations) await this.#destroy(location);
   }
 
   /** The stray logs, by topic id and partition. */
@@ -62,11 +179,11 @@ export class DeletedLogs {
   }
 
   /** Never rejects. */
-  async destroy(location: string): Promise<void> {
+  async #destroy(location: string): Promise<void> {
     try {
-      await this.options.factory.destroy(location);
+      await this.files.stores.destroy(location);
     } catch (error) {
-      this.options.logger.warn('Failed to remove the files of a deleted log', {
+      this.files.options.logger.warn('Failed to remove the files of a deleted log', {
         location,
         error,
         action: 'remove the directory manually, or wait for the retry at the next startup',
@@ -74,23 +191,16 @@ export class DeletedLogs {
     }
   }
 
-  destroyAfter(location: string, delayMs: number): void {
-    this.#after(
-      delayMs,
-      () => void this.#removals.run(async () => (this.#isClosed ? undefined : this.destroy(location))),
-    );
-  }
-
-  addStray(stray: StrayLog, laterReason?: () => DestructionReason): void {
-    const locations = this.#strays.get(idOf(stray)) ?? new Set<string>();
-    this.#strays.set(idOf(stray), locations.add(stray.location));
+  #addStray(stray: StrayLog, laterReason?: () => DestructionReason): void {
+    const locations = this.#strays.get(partitionDataId(stray)) ?? new Set<string>();
+    this.#strays.set(partitionDataId(stray), locations.add(stray.location));
     this.#expire(stray, 0);
     if (laterReason !== undefined) this.#after(REVIEW_MS, () => this.#tryRemove(stray, laterReason()));
   }
 
   /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
   #expire(stray: StrayLog, minDelayMs: number): void {
-    const { clock } = this.options;
+    const { clock } = this.files.options;
     const leftMs = Math.max(minDelayMs, stray.until - clock.now());
     this.#after(Math.min(leftMs, DAY_MS), () => {
       const policy = 'barnabas.log.stray.delete.delay.ms';
@@ -101,35 +211,36 @@ export class DeletedLogs {
 
   /** Returns false if the stray log remains. */
   #tryRemove(stray: StrayLog, reason: DestructionReason): boolean {
-    const { logger, rule, runSerialized, isStored, forgetCheckpoint } = this.options;
-    const locations = this.#strays.get(idOf(stray));
+    const { files, rule } = this;
+    const locations = this.#strays.get(partitionDataId(stray));
     if (locations?.has(stray.location) !== true) return true;
-    const { verdict } = rule.decide({ kind: 'replica', name: stray.location, id: idOf(stray) }, reason);
+    const { verdict } = rule.decide({ kind: 'replica', name: stray.location, id: partitionDataId(stray) }, reason);
     if (verdict !== 'destroy') return false;
     locations.delete(stray.location);
-    runSerialized(stray, async () => {
-      await this.destroy(stray.location);
-      if (!(await isStored(stray)) && locations.size === 0) await forgetCheckpoint(stray);
-    }).catch((error: unknown) =>
-      logger.warn('Failed to remove the checkpoint of a stray log', {
-        location: stray.location,
-        error,
-        action: 'check the disk',
-      }),
-    );
+    files
+      .runSerialized(stray, async () => {
+        await this.#destroy(stray.location);
+        if ((await files.find(stray)) === undefined && locations.size === 0) await files.checkpoints.forget(stray);
+      })
+      .catch((error: unknown) =>
+        files.options.logger.warn('Failed to remove the checkpoint of a stray log', {
+          location: stray.location,
+          error,
+          action: 'check the disk',
+        }),
+      );
     return true;
   }
 
   /** Moves the partition's newest stray log to `location`, unless the partition has a log already. */
   async restoreStray(partition: TopicPartition, location: string): Promise<void> {
-    const { factory, logger, isStored } = this.options;
-    const locations = this.#strays.get(idOf(partition));
-    if (locations === undefined || (await isStored(partition))) return;
+    const { logger } = this.files.options;
+    const locations = this.#strays.get(partitionDataId(partition));
+    if (locations === undefined || (await this.files.find(partition).catch(rethrowFor(partition))) !== undefined)
+      return;
     const newest = [...locations].sort().at(-1);
     if (newest === undefined) return;
-    await factory.rename(newest, location).catch((error: unknown) => {
-      throw failedStorage(partition, error);
-    });
+    await this.files.stores.rename(newest, location).catch(rethrowFor(partition));
     locations.delete(newest);
     logger.warn('Restored a stray partition log because its partition was assigned to this broker again', {
       partition: nameOf(partition),
@@ -145,14 +256,10 @@ export class DeletedLogs {
   }
 
   #after(delayMs: number, run: () => void): void {
-    const timer = this.options.timers.after(delayMs, () => {
+    const timer = this.files.options.timers.after(delayMs, () => {
       this.#timers.delete(timer);
       run();
     });
     this.#timers.add(timer);
   }
-}
-
-function idOf({ topicId, partition }: LogId): string {
-  return `${topicId}/${partition}`;
 }

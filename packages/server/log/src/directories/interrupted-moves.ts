@@ -3,34 +3,26 @@
  * replaced since, so the record of a move does not prove that the other copy exists: the copies are compared.
  */
 import { partitionDataId } from '@barnabas/common';
-import type { DestructionDecision, DestructionRule } from '@barnabas/common';
+import type { DestructionRule } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
 import { destructionTarget } from '../log-destruction.js';
 import { keyOf } from '../read/stored-batches.js';
 import type { LogId, StoredLog } from '../types.js';
-import type { Checkpoints } from './checkpoints.js';
+import type { StoredLogManager } from './stored-log-manager.js';
 
-export interface StoredEnd {
+interface StoredEnd {
   readonly endOffset: number;
   /** Undefined if the log does not end with a batch. */
   readonly leaderEpoch: number | undefined;
 }
 
-/** A log directory. */
-export interface MoveDisk {
-  readonly checkpoints: Checkpoints;
-  storedLogs(): Promise<readonly StoredLog[]>;
-  endOf(log: StoredLog): Promise<StoredEnd | undefined>;
-  removeCopy(log: StoredLog, decision: DestructionDecision): Promise<void>;
-}
-
 interface Copy {
-  readonly disk: MoveDisk;
+  readonly disk: StoredLogManager;
   readonly log: StoredLog;
 }
 
-export async function endInterruptedMoves(disks: readonly MoveDisk[], rule: DestructionRule): Promise<void> {
+export async function endInterruptedMoves(disks: readonly StoredLogManager[], rule: DestructionRule): Promise<void> {
   // Incomplete copies go first, so that none is taken for the source of another move.
   for (const isWhole of [false, true]) {
     for (const disk of disks) {
@@ -42,15 +34,15 @@ export async function endInterruptedMoves(disks: readonly MoveDisk[], rule: Dest
         if (!isWhole && target !== undefined) await dropIncomplete(target, source, rule);
         else if (target !== undefined && source !== undefined) await keepNewer(target, source, rule);
         else if (target !== undefined) {
-          for (const other of disks) if (other !== disk) await other.checkpoints.forget(move.topicId, move.partition);
+          for (const other of disks) if (other !== disk) await other.checkpoints.forget(move);
         }
-        await disk.checkpoints.endIncomingMove(move.topicId, move.partition);
+        await disk.checkpoints.endIncomingMove(move);
       }
     }
   }
 }
 
-async function copiesOf(id: LogId, disks: readonly MoveDisk[]): Promise<Copy[]> {
+async function copiesOf(id: LogId, disks: readonly StoredLogManager[]): Promise<Copy[]> {
   const copies: Copy[] = [];
   for (const disk of disks) {
     const log = (await disk.storedLogs()).find((each) => partitionDataId(each) === partitionDataId(id));
@@ -61,21 +53,24 @@ async function copiesOf(id: LogId, disks: readonly MoveDisk[]): Promise<Copy[]> 
 
 async function dropIncomplete({ disk, log }: Copy, source: Copy | undefined, rule: DestructionRule): Promise<void> {
   const copies = source === undefined ? [] : [{ holder: source.log.directory, id: partitionDataId(source.log) }];
-  await disk.removeCopy(log, rule.decide(destructionTarget('replica', log), { kind: 'held-elsewhere', copies }));
+  await disk.deleted.removeCopy(
+    log,
+    rule.decide(destructionTarget('replica', log), { kind: 'held-elsewhere', copies }),
+  );
 }
 
 /** The source is the newer copy if the broker has run without the target's disk in the meantime. */
 async function keepNewer(target: Copy, source: Copy, rule: DestructionRule): Promise<void> {
-  const [targetEnd, sourceEnd] = [await target.disk.endOf(target.log), await source.disk.endOf(source.log)];
+  const [targetEnd, sourceEnd] = [await endOf(target), await endOf(source)];
   const isSourceNewer = sourceEnd !== undefined && targetEnd !== undefined && isLater(sourceEnd, targetEnd);
   const [kept, keptEnd, old, oldEnd] = isSourceNewer
     ? [source, sourceEnd, target, targetEnd]
     : [target, targetEnd, source, sourceEnd];
   // A source whose removal was interrupted cannot be read.
-  const { highWatermark } = await old.disk.checkpoints.read(old.log.topicId, old.log.partition);
+  const { highWatermark } = await old.disk.checkpoints.readLog(old.log);
   const data = destructionTarget('replica', old.log, { endOffset: oldEnd?.endOffset ?? highWatermark });
   const copy = { holder: kept.log.directory, id: partitionDataId(kept.log), endOffset: keptEnd?.endOffset ?? 0 };
-  await old.disk.removeCopy(old.log, rule.decide(data, { kind: 'held-elsewhere', copies: [copy] }));
+  await old.disk.deleted.removeCopy(old.log, rule.decide(data, { kind: 'held-elsewhere', copies: [copy] }));
 }
 
 function isLater(one: StoredEnd, other: StoredEnd): boolean {
@@ -84,8 +79,13 @@ function isLater(one: StoredEnd, other: StoredEnd): boolean {
   return one.leaderEpoch > other.leaderEpoch;
 }
 
+/** Undefined if the copy cannot be read. */
+function endOf({ disk: { files }, log }: Copy): Promise<StoredEnd | undefined> {
+  return files.runSerialized(log, () => files.withDatabase(log, readStoredEnd)).catch(() => undefined);
+}
+
 /** Reads where a log ends without recovering it. */
-export async function readStoredEnd(store: KeyValueStore): Promise<StoredEnd> {
+async function readStoredEnd(store: KeyValueStore): Promise<StoredEnd> {
   let endOffset = 0;
   for await (const entries of store.read({ reverse: true, limit: 2, chunkBytes: 1 })) {
     for (const entry of entries) {

@@ -44,7 +44,10 @@ const OPEN_FILES_SHARE = 0.6;
 
 const DISK_ERRORS: ReadonlySet<unknown> = new Set(['io', 'no-space', 'not-found', 'not-a-directory', 'locked']);
 
-/** Opens the logs of a broker in `directory` and `moreDirectories`. Throws as openLogManager does. */
+/**
+ * Opens the logs of a broker in `directory` and `moreDirectories`. Throws INCONSISTENT_CLUSTER_ID if one belongs to
+ * another node, and KAFKA_STORAGE_ERROR if another process is using it or its disk fails.
+ */
 export async function openLogDisks(options: LogManagerOptions): Promise<LogManager> {
   const { directory, moreDirectories = [], newDirectoryId } = options;
   const directories = [directory, ...moreDirectories];
@@ -72,7 +75,7 @@ export async function openLogDisks(options: LogManagerOptions): Promise<LogManag
       cleanShutdownEpochOf(disks),
       options,
     );
-    if (opened.length > 1) sampleLogs(options.metrics, () => manager.stats());
+    sampleLogs(options.metrics, () => manager.stats());
     return manager;
   } catch (error) {
     await Promise.allSettled(opened.map((one) => one.close()));
@@ -138,11 +141,11 @@ class LogDisks implements LogManager {
     return known === undefined ? this.#create(partition, manager, this.disks, open) : open(manager);
   }
 
-  async inspectLog(partition: TopicPartition, config: LogConfig, leaderEpoch: number): Promise<LogSummary> {
+  async inspectLog(partition: TopicPartition, _config: LogConfig, leaderEpoch: number): Promise<LogSummary> {
     const id = idOf(partition);
     await this.#changing.get(id);
     const disk = this.managersByLog.get(id) ?? this.managersOfLost.get(id) ?? this.#leastLoaded(this.disks);
-    return disk.inspectLog(partition, config, leaderEpoch);
+    return disk.inspectLog(partition, leaderEpoch);
   }
 
   /** A disk may have failed without anybody noticing, so a new log that it rejects goes to another one. */
@@ -171,7 +174,7 @@ class LogDisks implements LogManager {
   }
 
   log(topicId: string, partition: number): PartitionLog | undefined {
-    return this.managersByLog.get(idOf({ topicId, partition }))?.log(topicId, partition);
+    return this.managersByLog.get(idOf({ topicId, partition }))?.log({ topicId, partition });
   }
 
   logs(): readonly PartitionLog[] {
@@ -180,7 +183,7 @@ class LogDisks implements LogManager {
 
   async closeLog(topicId: string, partition: number): Promise<void> {
     await this.#changing.get(idOf({ topicId, partition }));
-    await this.managersByLog.get(idOf({ topicId, partition }))?.closeLog(topicId, partition);
+    await this.managersByLog.get(idOf({ topicId, partition }))?.closeLog({ topicId, partition });
   }
 
   async deleteLog(topicId: string, partition: number, options: DeleteLogOptions = {}): Promise<void> {
@@ -188,11 +191,11 @@ class LogDisks implements LogManager {
     if (this.#changing.has(id)) await this.#changing.get(id);
     // A stray log is restored in the directory where it is kept, so keep its assignment.
     if (options.keepMs === undefined && options.isDamaged !== true) this.#leaving.add(id);
-    await this.managersByLog.get(id)?.deleteLog(topicId, partition, options);
+    await this.managersByLog.get(id)?.deleteLog({ topicId, partition }, options);
     if (!this.#leaving.delete(id)) return;
     this.#setManager(id, undefined);
     if (options.keepsDamagedCopies === true) return;
-    await Promise.all(this.disks.map((disk) => disk.destroyDamagedCopies({ topicId, partition })));
+    await Promise.all(this.disks.map((disk) => disk.deleted.destroyDamaged({ topicId, partition })));
   }
 
   async copyAside(partition: TopicPartition, fromOffset?: number): Promise<string> {
@@ -210,7 +213,7 @@ class LogDisks implements LogManager {
   }
 
   strays(): readonly string[] {
-    return this.disks.flatMap((disk) => disk.strays());
+    return this.disks.flatMap((disk) => disk.deleted.strays());
   }
 
   describe(topicIds?: ReadonlySet<string>): Promise<readonly LogDirectory[]> {
@@ -311,7 +314,7 @@ function describeFromMemory(manager: StoredLogManager, topicIds: ReadonlySet<str
 /** Finds the directory of each log, including stray logs. */
 async function locateLogs(disks: readonly StoredLogManager[]): Promise<Map<string, StoredLogManager>> {
   const managersByLog = new Map<string, StoredLogManager>();
-  for (const disk of disks) for (const stray of disk.strays()) managersByLog.set(stray, disk);
+  for (const disk of disks) for (const stray of disk.deleted.strays()) managersByLog.set(stray, disk);
   const stored = new Map<string, readonly [StoredLogManager, StoredLog]>();
   for (const disk of disks) {
     for (const log of await disk.storedLogs()) {
@@ -319,8 +322,9 @@ async function locateLogs(disks: readonly StoredLogManager[]): Promise<Map<strin
       const [otherDisk, other] = stored.get(id) ?? [];
       // A log whose creation failed on one disk can have left an empty directory there.
       if (otherDisk !== undefined && other !== undefined) {
-        if (await disk.moveAsideIfEmpty(log)) continue;
-        if (!(await otherDisk.moveAsideIfEmpty(other))) throw duplicateLogError(log, other.directory, log.directory);
+        if (await disk.deleted.moveAsideIfEmpty(log)) continue;
+        if (!(await otherDisk.deleted.moveAsideIfEmpty(other)))
+          throw duplicateLogError(log, other.directory, log.directory);
       }
       stored.set(id, [disk, log]);
       managersByLog.set(id, disk);

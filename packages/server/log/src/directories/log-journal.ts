@@ -1,5 +1,4 @@
 /** Connects a log directory to its journal (store/src/layers/2-journal): sizes, the pool of databases, and log lines. */
-import { assert } from '@barnabas/common';
 import { findJournal, logStoreFactory, withJournal } from '@barnabas/store';
 import type {
   FoundJournal,
@@ -10,18 +9,12 @@ import type {
   ValueFileStores,
 } from '@barnabas/store';
 import { CHECKPOINTS } from './checkpoints.js';
-import type { Checkpoints, Doubt } from './checkpoints.js';
+import type { Checkpoints } from './checkpoints.js';
 import { parseDirectoryName } from './log-directory.js';
 import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
-import { OpenStores } from './open-stores.js';
 import { nameOf } from '../storage-errors.js';
 import type { LogManagerOptions } from '../types.js';
-
-export interface LogJournal {
-  readonly stores: JournaledStores;
-  /** The databases behind the journal that are open. */
-  readonly databases: OpenStores;
-}
+import { reportFailedClose } from '../storage/store-handle.js';
 
 /** Partition databases as offline tools read them, including the records that are only in the journal. */
 export const offlineLogStores: StoreFactory = withJournal(logStoreFactory, CHECKPOINTS);
@@ -33,13 +26,14 @@ const MAX_BUDGET_SHARE = 0.5;
 /** A disk that keeps failing is reported this often. */
 const REPORT_INTERVAL_MS = 10_000;
 const MAX_LOGGED_PARTITIONS = 20;
+const AFTER_TORN_WRITE =
+  'none if the machine lost power, the process was killed or the disk was full; otherwise check the disk';
 
-/** Returns undefined if each log syncs for itself. */
 export function findJournalOf(
   directory: string,
   factory: ValueFileStores,
   { limits, memory, moreDirectories = [] }: LogManagerOptions,
-): Promise<FoundJournal | undefined> {
+): Promise<FoundJournal> {
   const { journalBytes, maxJournaledBytes, minJournaledWrites } = { ...DEFAULT_LOG_LIMITS, ...limits };
   const { totalBytes = Infinity } = factory.below.diskNow(directory) ?? {};
   const budgetBytes = ((memory?.limitBytes ?? Infinity) * MAX_BUDGET_SHARE) / (1 + moreDirectories.length);
@@ -62,12 +56,12 @@ async function recordLosses(
   const { isOutdated, isUnattributed, correctedBits, setAside } = report;
   const logsOf = (names: readonly string[]) => names.flatMap((name) => parseDirectoryName(name) ?? []);
   const suspects = logsOf(report.suspects);
-  const doubts = suspects.map(({ topicId, partition }) => ({ topicId, partition, doubt: 'journal' as Doubt }));
-  for (const { topicId, partition } of logsOf(report.interrupted)) {
-    if ((await checkpoints.readDoubt(topicId, partition)) === undefined)
-      doubts.push({ topicId, partition, doubt: 'gap' });
-  }
-  if (doubts.length > 0) await checkpoints.writeDoubts(doubts);
+  await Promise.all([
+    ...suspects.map((log) => checkpoints.update(log, { doubt: 'journal' })),
+    ...logsOf(report.interrupted).map(async (log) => {
+      if ((await checkpoints.readLog(log)).doubt === undefined) await checkpoints.update(log, { doubt: 'gap' });
+    }),
+  ]);
   if (isUnattributed && newDirectoryId !== undefined) await checkpoints.replaceDirectoryId(newDirectoryId);
   const facts = { directory, keptAs: setAside };
   const affected = { partitions: isUnattributed ? 'all' : suspects.slice(0, MAX_LOGGED_PARTITIONS).map(nameOf) };
@@ -95,9 +89,7 @@ async function recordLosses(
       action: 'check the disk; no records are lost',
     });
   } else if (setAside.length > 0) {
-    const action =
-      'none if the machine lost power, the process was killed or the disk was full; otherwise check the disk';
-    logger.warn('Set aside an incomplete write of the journal', { ...facts, action });
+    logger.warn('Set aside an incomplete write of the journal', { ...facts, action: AFTER_TORN_WRITE });
   }
 }
 
@@ -105,23 +97,22 @@ export async function beginJournal(
   journal: FoundJournal,
   checkpoints: Checkpoints,
   options: LogManagerOptions,
-  owner: Required<Pick<JournalEnvironment, 'onFlushFailed' | 'onChanged' | 'beforeReplay' | 'maySeal'>>,
-): Promise<LogJournal> {
+  owner: Pick<JournalEnvironment, 'onFlushFailed' | 'onChanged' | 'beforeReplay'>,
+): Promise<JournaledStores> {
   const { directory, logger, clock, mayUseValueFiles = () => true, mayUseJournalLedger = () => true } = options;
-  const { maxOpenDatabases } = { ...DEFAULT_LOG_LIMITS, ...options.limits };
-  const pools: OpenStores[] = [];
+  const limits = { ...DEFAULT_LOG_LIMITS, ...options.limits };
   let reportedAtMs = -Infinity;
   const ledger = {
     entries: await checkpoints.readJournalLedger(),
     isAllowed: mayUseJournalLedger,
     write: checkpoints.writeJournalLedger.bind(checkpoints),
   };
+  const onCloseError = (location: string, error: unknown): void => reportFailedClose(logger, location, error);
   const environment: JournalEnvironment = {
-    createPool: (factory, onClosed) => {
-      const pool = openStoresOf(factory, options, maxOpenDatabases, onClosed);
-      pools.push(pool);
-      return pool;
-    },
+    pool: { ...limits, maxOpen: limits.maxOpenDatabases, clock, timers: options.timers, onCloseError },
+    onSetAside: (path) =>
+      logger.warn('Set aside an incomplete write of a partition log', { path, action: AFTER_TORN_WRITE }),
+    maySeal: options.mayUseStateCheckpoints ?? (() => true),
     // Every release that reads value files also replays the journal.
     isAllowed: mayUseValueFiles,
     ...owner,
@@ -136,42 +127,5 @@ export async function beginJournal(
       });
     },
   };
-  const stores = await journal.begin(environment, ledger, (report) => recordLosses(report, checkpoints, options));
-  const [databases] = pools;
-  assert(databases !== undefined, 'the journal must have created its database pool');
-  return { stores, databases };
-}
-
-export function openStoresOf(
-  factory: Pick<StoreFactory, 'open'>,
-  { clock, timers, logger, limits, memory }: LogManagerOptions,
-  maxOpen: number,
-  onClosed?: (location: string) => void,
-): OpenStores {
-  const { eagerDatabases, idleCloseMs, writeBufferBytes, totalWriteBufferBytes } = { ...DEFAULT_LOG_LIMITS, ...limits };
-  const onCloseError = (location: string, error: unknown): void =>
-    logger.error('Failed to close a partition database', {
-      location,
-      error,
-      action: 'check the disk; the log is recovered when it is next used',
-    });
-  const onSetAside = (path: string): void =>
-    logger.warn('Set aside an incomplete write of a partition log', {
-      path,
-      action: 'none if the machine lost power, the process was killed or the disk was full; otherwise check the disk',
-    });
-  return new OpenStores({
-    factory: { open: (location, options) => factory.open(location, { ...options, onSetAside }) },
-    clock,
-    timers,
-    maxOpen,
-    eagerDatabases,
-    idleCloseMs,
-    writeBufferBytes,
-    totalWriteBufferBytes,
-    // An unlimited pool holds journaled stores, whose databases are in the journal's pool.
-    memory: maxOpen < Infinity ? memory : undefined,
-    onClosed,
-    onCloseError,
-  });
+  return journal.begin(environment, ledger, (report) => recordLosses(report, checkpoints, options));
 }

@@ -11,6 +11,7 @@ import { destructionTarget } from '../log-destruction.js';
 import { nameOf } from '../storage-errors.js';
 import type { StoredLogManager } from './stored-log-manager.js';
 import type { TopicPartition } from '../types.js';
+import { directoryName, keyIndexName } from './log-directory.js';
 
 /** The approximate amount of data that is copied while the log's users wait. */
 const FINAL_COPY_BYTES = 16 * 1024 * 1024;
@@ -75,15 +76,18 @@ export class LogMoves {
   async #move(move: LogMove): Promise<void> {
     const { log, from, to } = move;
     const { signal } = this.#stopping;
-    await to.beginIncomingMove(log);
+    to.files.arriving.add(partitionDataId(log));
+    await to.checkpoints.beginIncomingMove(log);
     try {
       for (let round = 0; round < MAX_ROUNDS; round++) {
-        if ((await from.copyTo(to, log, signal)) <= FINAL_COPY_BYTES) break;
+        if ((await copyFiles(move, signal)) <= FINAL_COPY_BYTES) break;
       }
-      await this.options.handOver(move, () => from.handOver(log, to, signal));
+      await this.options.handOver(move, () => from.files.runSerialized(log, () => handOver(move, signal)));
     } catch (error) {
-      if (from.isUndecided(log)) throw error;
-      await to.dropIncomingMove(log, heldIn(from, log));
+      if (from.files.undecided.has(partitionDataId(log))) throw error;
+      await to.deleted.removeCopy(log, heldIn(from, log));
+      await to.checkpoints.endIncomingMove(log);
+      to.files.arriving.delete(partitionDataId(log));
       // The log was deleted in the meantime.
       if (this.options.managerOf(log) !== from) return;
       throw error;
@@ -91,8 +95,8 @@ export class LogMoves {
     const facts = { partition: nameOf(log), from: from.directory, to: to.directory };
     this.options.logger.info('Moved a partition log to another directory', facts);
     try {
-      await from.removeCopy(log, heldIn(to, log));
-      await to.checkpoints.endIncomingMove(log.topicId, log.partition);
+      await from.deleted.removeCopy(log, heldIn(to, log));
+      await to.checkpoints.endIncomingMove(log);
     } catch (error) {
       const action = 'check the disk; removal is retried at the next startup';
       this.options.logger.warn('Failed to remove the old copy of a moved partition log', {
@@ -102,4 +106,44 @@ export class LogMoves {
       });
     }
   }
+}
+
+/** Copies the parts of a log that the target lacks, and returns the number of bytes copied. */
+async function copyFiles(
+  { log, from: { files: from }, to: { files: to } }: LogMove,
+  signal: AbortSignal,
+): Promise<number> {
+  const names = [directoryName(log), keyIndexName(log)];
+  let copied = 0;
+  for (const name of await from.names()) {
+    if (name === names[1]) to.keyIndexes.add(to.at(name));
+    if (names.includes(name)) copied += await from.stores.copy(from.at(name), to.at(name), signal);
+  }
+  return copied;
+}
+
+/** Copies the rest while reads and writes of the log wait. An open log stays open, in the other directory. */
+async function handOver(move: LogMove, signal: AbortSignal): Promise<void> {
+  const { log, from, to } = move;
+  const id = partitionDataId(log);
+  const open = from.openLogs.get(id);
+  const commit = async (): Promise<void> => {
+    await copyFiles(move, signal);
+    if (open !== undefined) await from.checkpoints.writeOffsets([open.log]);
+    // If the write fails, it may have reached the disk nevertheless.
+    from.files.undecided.add(id);
+    await to.checkpoints.commitIncomingMove(log, from.checkpoints);
+    from.files.undecided.delete(id);
+    to.files.arriving.delete(id);
+    if (open !== undefined) to.openLogs.set(id, open);
+    from.openLogs.delete(id);
+  };
+  if (open === undefined) return commit();
+  let moved: Promise<void> | undefined;
+  await open.log.runExclusive(() => {
+    moved = open.storage.moveTo(to.files, commit);
+    // A failed job takes the log offline. After a failure before the commit, the log remains usable.
+    return moved.catch(() => (from.files.undecided.has(id) ? moved : undefined));
+  });
+  return moved;
 }

@@ -25,8 +25,8 @@ export interface StateCheckpointerOptions {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly directory: string;
-  readonly checkpoints: Pick<Checkpoints, 'writeState' | 'sync'>;
-  readonly stores: Pick<JournaledStores, 'seal'>;
+  readonly checkpoints: Pick<Checkpoints, 'update' | 'sync'>;
+  readonly stores: Pick<JournaledStores, 'seal' | 'maySeal'>;
   /** The open log whose database is at a location. */
   readonly logAt: (location: string) => OpenLog | undefined;
   /** How long a log's files must be unchanged. */
@@ -51,6 +51,7 @@ export class StateCheckpointer {
   constructor(private readonly options: StateCheckpointerOptions) {}
 
   changed(location: string): void {
+    if (!this.options.stores.maySeal) return;
     this.#outdated.set(location, true);
     this.#schedule();
   }
@@ -75,7 +76,7 @@ export class StateCheckpointer {
       if (bytes === undefined) return this.changed(location);
       const pauseMs = bytes.length / MAX_BYTES_PER_MS;
       if (pauseMs > quietMs) this.#notBeforeMs.set(location, clock.monotonic() + pauseMs);
-      checkpoints.writeState(log, bytes).catch(this.#report);
+      checkpoints.update(log, { state: bytes }, { sync: false }).catch(this.#report);
       this.#hasUnsynced = true;
     };
     if (log.mayCheckpoint) await this.#seals.run(() => stores.seal(location, capture));

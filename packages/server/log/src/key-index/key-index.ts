@@ -12,8 +12,7 @@
  *   - All entries below the mark are synced, because a machine crash can lose an older write and keep a newer one.
  */
 import { BarnabasError, RecordReader } from '@barnabas/protocol';
-import type { StoreOperation } from '@barnabas/store';
-import type { StoreHandle } from '../directories/open-stores.js';
+import type { KeyValueStore, StoreOperation } from '@barnabas/store';
 import type { ReadRequest, ReadResult } from '../types.js';
 import {
   MARK_KEY,
@@ -30,7 +29,8 @@ import {
 } from './index-entries.js';
 
 /** The database of an index. */
-export interface KeyIndexStore extends StoreHandle {
+export interface KeyIndexStore {
+  use<T>(work: (store: KeyValueStore) => Promise<T>): Promise<T>;
   /** Removes the database, and can be retried after a failure. The next use recreates it. */
   destroy(): Promise<void>;
 }

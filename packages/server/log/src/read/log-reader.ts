@@ -6,16 +6,12 @@
  * OFFSET_OUT_OF_RANGE rather than corruption, and `changing` distinguishes the two.
  */
 import { BarnabasError, emptyBatch, readBatchHeader } from '@barnabas/protocol';
-import type { KeyValueStore } from '@barnabas/store';
-import { keyAt } from '../segments/keys.js';
 import type { LogHealth } from '../log-health.js';
 import type { LogMetrics } from '../log-metrics.js';
 import type { LogState } from '../log-state.js';
 import { abortedBatches } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
-import type { StoreHandle } from '../directories/open-stores.js';
 import { loadAborted } from '../segments/segment-chain.js';
-import { decodeSegmentEnd } from '../segments/segment-end.js';
 import { nameOf } from '../storage-errors.js';
 import { contiguousBatches, CorruptEntry, readBatches } from './stored-batches.js';
 import type { LogTail } from './tail-cache.js';
@@ -23,12 +19,13 @@ import type { StoredLogTier } from '../tier/log-tier.js';
 import { findAtOrAfter, findMaxTimestamp, findTimestamp } from './timestamp-lookup.js';
 import type { LookupSource } from './timestamp-lookup.js';
 import type { ReadRequest, ReadResult, TimestampAndOffset, TopicPartition, VerifyReport } from '../types.js';
+import type { LogStorage } from '../storage/log-storage.js';
 
 export interface LogReaderOptions {
   readonly log: TopicPartition;
   readonly health: LogHealth;
   readonly metrics: LogMetrics;
-  readonly store: StoreHandle;
+  readonly storage: LogStorage;
   readonly tail: LogTail;
   readonly state: () => LogState;
   readonly tier: () => Pick<StoredLogTier, 'localStartOffset' | 'read'>;
@@ -132,7 +129,7 @@ export class LogReader {
     const tier = this.options.tier();
     if (offset >= tier.localStartOffset) {
       try {
-        const read = await this.#fromDisk(offset, (store) => readBatches(store, stored));
+        const read = await this.#fromDisk(offset, (storage) => readBatches(storage, stored));
         return await this.#committed(request, this.#counted(read, 'disk'));
       } catch (error) {
         if (!(error instanceof MovedToRemoteError)) throw error;
@@ -167,7 +164,7 @@ export class LogReader {
     const { logStartOffset } = this.options.state();
     // The segment was deleted after its batches were read.
     if (endOffset <= logStartOffset) throw this.outOfRange(endOffset - 1);
-    const aborted = await this.#fromDisk(endOffset, (store) => loadAborted(store, endOffset, logStartOffset));
+    const aborted = await this.#fromDisk(endOffset, (storage) => loadAborted(storage, endOffset, logStartOffset));
     this.#listed = { endOffset, aborted };
     return aborted;
   }
@@ -201,8 +198,8 @@ export class LogReader {
     const counts = { batches: 0, records: 0, bytes: 0 };
     const [from, to] = [this.options.tier().localStartOffset, writtenTo()];
     try {
-      await this.#fromDisk(from, async (store) => {
-        for await (const { header } of contiguousBatches(store, from, to)) {
+      await this.#fromDisk(from, async (storage) => {
+        for await (const { header } of contiguousBatches(storage, from, to)) {
           counts.batches++;
           counts.records += header.recordCount;
           counts.bytes += header.sizeInBytes;
@@ -223,11 +220,11 @@ export class LogReader {
     );
   }
 
-  async #fromDisk<T>(offset: number, work: (store: KeyValueStore) => Promise<T>): Promise<T> {
+  async #fromDisk<T>(offset: number, work: (storage: LogStorage) => Promise<T>): Promise<T> {
     const changes = this.#changes;
     const rewrites = this.#rewrites;
     try {
-      return await this.options.store.use(work);
+      return await work(this.options.storage);
     } catch (error) {
       if (error instanceof CorruptEntry && (rewrites % 2 === 1 || rewrites !== this.#rewrites)) {
         await this.#rewriting;
@@ -250,9 +247,9 @@ export class LogReader {
       timeIndexOf: async (segment) => {
         const { active } = this.options.state().segments;
         if (segment.baseOffset === active.baseOffset) return active.timeIndex.entries;
-        const bytes = await this.#fromDisk(segment.baseOffset, (store) => store.get(keyAt(segment.endOffset)));
+        const end = await this.#fromDisk(segment.baseOffset, (storage) => storage.readSegmentEnd(segment.endOffset));
         // A corrupt or missing time index only makes the search slower.
-        return (bytes === undefined ? undefined : decodeSegmentEnd(bytes))?.timeIndex ?? [];
+        return end?.timeIndex ?? [];
       },
     };
   }

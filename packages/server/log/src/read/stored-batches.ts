@@ -5,19 +5,18 @@
 import { assert } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
-import type { Entry, KeyValueStore } from '@barnabas/store';
-import { decodeKey, keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
-import type { EntryKind, LogKey } from '../segments/keys.js';
+import type { Entry } from '@barnabas/store';
+import { decodeKey } from '../segments/keys.js';
+import type { LogKey } from '../segments/keys.js';
 import { damagedBatch } from '../storage-errors.js';
 import type { ReadRequest, ReadResult } from '../types.js';
+import type { LogStorage } from '../storage/log-storage.js';
 
 const SCAN_CHUNK_BYTES = 4 * 1024 * 1024;
 
 /** The data on disk differs from what was written. */
 export class CorruptEntry extends Error {
   override readonly name = 'CorruptEntry';
-  /** No intact entry follows, and no checkpoint shows where the log ended. */
-  isAtEnd = false;
 
   constructor(
     readonly offset: number,
@@ -42,7 +41,7 @@ export function keyOf(entry: Entry): LogKey {
 }
 
 /** The batch of an entry, verified. */
-export function batchOf(entry: Entry, offset: number): StoredBatch {
+export function batchOf(entry: Pick<Entry, 'value'>, offset: number): StoredBatch {
   const header = verified(entry.value, offset);
   if (header.sizeInBytes !== entry.value.length) {
     throw new CorruptEntry(
@@ -65,25 +64,11 @@ function verified(value: Buffer, offset: number): BatchHeader {
   }
 }
 
-/** Yields the stored entries of the range in order: batches and segment ends. */
-export async function* storedEntries(
-  store: KeyValueStore,
-  range: { readonly from: number; readonly to?: number; readonly chunkBytes: number },
-): AsyncGenerator<{ readonly kind: EntryKind; readonly offset: number; readonly entry: Entry }, void, undefined> {
-  const bounds = { gte: keyAt(range.from), ...(range.to === undefined ? {} : { lt: keyAt(range.to) }) };
-  for await (const entries of store.read({ ...bounds, chunkBytes: range.chunkBytes })) {
-    for (const entry of entries) yield { ...keyOf(entry), entry };
-  }
-}
-
 /** The batch that contains the offset but starts before it. */
-async function batchAround(store: KeyValueStore, offset: number): Promise<StoredBatch | undefined> {
-  const { entries } = await store.readChunk({ lt: keyAt(offset), reverse: true, limit: 1, chunkBytes: 1 });
-  const [entry] = entries;
-  if (entry === undefined) return undefined;
-  const key = keyOf(entry);
-  if (key.kind === 'segmentEnd') return undefined;
-  const batch = batchOf(entry, key.offset);
+async function batchAround(storage: LogStorage, offset: number): Promise<StoredBatch | undefined> {
+  const [entry] = await storage.read({ to: offset, reverse: true, limit: 1, chunkBytes: 1 });
+  if (entry === undefined || entry.kind === 'segmentEnd') return undefined;
+  const batch = batchOf(entry, entry.offset);
   return batch.header.lastOffset >= offset ? batch : undefined;
 }
 
@@ -91,20 +76,19 @@ async function batchAround(store: KeyValueStore, offset: number): Promise<Stored
  * Reads batches starting with the one that contains the offset. The caller knows that the offset is in the log, so a
  * missing batch is corruption too.
  */
-export async function readBatches(store: KeyValueStore, request: ReadRequest): Promise<ReadResult> {
+export async function readBatches(storage: LogStorage, request: ReadRequest): Promise<ReadResult> {
   const { offset, maxBytes, maxOffset } = request;
   const chunkBytes = Math.max(1, maxBytes);
-  const { entries } = await store.readChunk({ gte: keyAfterSegmentEnd(offset), lt: keyAt(maxOffset), chunkBytes });
+  const entries = await storage.read({ from: offset, to: maxOffset, chunkBytes });
   const selection = new Selection(request);
   const [first] = entries;
-  if (first === undefined || keyOf(first).offset !== offset) {
-    const around = await batchAround(store, offset);
+  if (first === undefined || first.offset !== offset) {
+    const around = await batchAround(storage, offset);
     if (around === undefined) throw new CorruptEntry(offset, 'no stored batch contains this offset');
     if (!selection.take(around)) return selection.result();
   }
   for (const entry of entries) {
-    const key = keyOf(entry);
-    if (key.kind !== 'segmentEnd' && !selection.take(batchOf(entry, key.offset))) break;
+    if (entry.kind !== 'segmentEnd' && !selection.take(batchOf(entry, entry.offset))) break;
   }
   return selection.result();
 }
@@ -142,29 +126,31 @@ class Selection {
 }
 
 /** Returns the base offset of the batch that contains the offset. */
-export async function batchStart(store: KeyValueStore, offset: number): Promise<number> {
+export async function batchStart(storage: LogStorage, offset: number): Promise<number> {
   const request = { offset, maxBytes: 1, maxOffset: Number.MAX_SAFE_INTEGER, minOneBatch: true };
-  const [batch] = (await readBatches(store, request)).batches;
+  const [batch] = (await readBatches(storage, request)).batches;
   assert(batch !== undefined, 'every batch below the log end offset must be stored');
   return readBatchHeader(batch).baseOffset;
 }
 
 /** Every batch from the one that holds `from` up to `to`, verified, with no gap. */
 export async function* contiguousBatches(
-  store: KeyValueStore,
+  storage: LogStorage,
   from: number,
   to: number,
 ): AsyncGenerator<StoredBatch, void, undefined> {
   if (from >= to) return;
-  let expected = await batchStart(store, from);
-  const range = { from: expected, to, chunkBytes: SCAN_CHUNK_BYTES };
-  for await (const { kind, offset, entry } of storedEntries(store, range)) {
-    if (kind === 'segmentEnd') continue;
-    if (offset !== expected)
-      throw new CorruptEntry(expected, `the batch is missing, and the next stored batch is at offset ${offset}`);
-    const batch = batchOf(entry, offset);
-    expected = batch.header.lastOffset + 1;
-    yield batch;
+  let expected = await batchStart(storage, from);
+  for await (const entries of storage.scan({ from: expected, to, chunkBytes: SCAN_CHUNK_BYTES })) {
+    for (const entry of entries) {
+      const { kind, offset } = entry;
+      if (kind === 'segmentEnd') continue;
+      if (offset !== expected)
+        throw new CorruptEntry(expected, `the batch is missing, and the next stored batch is at offset ${offset}`);
+      const batch = batchOf(entry, offset);
+      expected = batch.header.lastOffset + 1;
+      yield batch;
+    }
   }
   if (expected < to) throw new CorruptEntry(expected, `the batch is missing, although the log ends at offset ${to}`);
 }

@@ -9,12 +9,8 @@ import { sealedOffsetOf } from './state-checkpoint.js';
  * `journalKeys` are the first and last key that only the journal has, because the database could not take them. The last
  * of those batches counts as one record.
  */
-export function summaryOf(
-  { checkpoint, doubt, state }: Expected,
-  scan: LogScan,
-  journalKeys: readonly Uint8Array[],
-): LogSummary {
-  const { logStartOffset, highWatermark, localStartOffset } = checkpoint;
+export function summaryOf(checkpoint: Expected, scan: LogScan, journalKeys: readonly Uint8Array[]): LogSummary {
+  const { logStartOffset, highWatermark, localStartOffset, doubt, state } = checkpoint;
   const [first, last] = journalKeys.map((key) => decodeKey(Buffer.from(key)));
   const storedEnd = Math.max(scan.endOffset, logStartOffset, localStartOffset);
   const journalEnd = last === undefined ? 0 : last.offset + (last.kind === 'segmentEnd' ? 0 : 1);

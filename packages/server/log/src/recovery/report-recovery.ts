@@ -1,60 +1,71 @@
-/** Logs the results of recovery for the operator. */
-import type { Clock, Logger } from '@barnabas/common';
+/** Describes the outcomes of recovery to the operator. */
+import type { Logger } from '@barnabas/common';
+import type { BarnabasError } from '@barnabas/protocol';
+import { CorruptEntry } from '../read/stored-batches.js';
+import { corruptLog, failedStorage, lostEnd, nameOf } from '../storage-errors.js';
+import type { TopicPartition } from '../types.js';
+import { requiredEndOf } from './decide-recovery.js';
+import type { OfflineOutcome, RecoveryFacts } from './decide-recovery.js';
 import type { Recovered } from './recovery.js';
-import { nameOf } from '../storage-errors.js';
-import type { AcceptedLoss, TopicPartition } from '../types.js';
 
-/** A log's checkpointed offsets. */
-export interface Checkpointed {
-  readonly losses?: readonly AcceptedLoss[];
-  readonly highWatermark: number;
-  readonly logStartOffset: number;
-  /** Batches below this offset exist only in remote storage. */
-  readonly localStartOffset?: number;
-  /** See RecoveryOptions. */
-  readonly syncedTo?: number | undefined;
+export function storageError(log: TopicPartition, error: unknown): BarnabasError {
+  return error instanceof CorruptEntry
+    ? corruptLog(log, error.offset, error.message, error)
+    : failedStorage(log, error);
 }
 
-export function reportRecovery(
-  partition: TopicPartition,
-  { state, cut, damagedSegmentEnds, recoveredBatches, isFromCheckpoint = false }: Recovered,
-  checkpointed: Checkpointed,
-  { logger, clock }: { readonly logger: Logger; readonly clock: Clock },
-  started: number,
-): void {
-  const name = nameOf(partition);
-  const { logEndOffset } = state;
-  if (cut !== undefined) {
+export function offlineError(
+  log: TopicPartition,
+  outcome: OfflineOutcome,
+  facts: RecoveryFacts,
+  { state, defect }: Recovered,
+): BarnabasError {
+  const { endOffset, latestEpoch, leaderEpoch } = facts;
+  switch (outcome) {
+    case 'damaged-end':
+    case 'damaged':
+      return storageError(log, defect?.error);
+    case 'future-epoch': {
+      const reason = `its batches have leader epoch ${latestEpoch}, but the latest epoch is ${leaderEpoch}, so the disk is corrupt or the directory belongs to another cluster`;
+      return corruptLog(
+        log,
+        state.epochs.endOffsetFor(leaderEpoch, endOffset)?.endOffset ?? state.logStartOffset,
+        reason,
+      );
+    }
+    case 'journal-lost':
+      return lostEnd(log, endOffset, undefined, 'the journal that held its latest records is damaged or missing');
+    case 'files-missing': {
+      const required = requiredEndOf(facts);
+      const proof = required === facts.highWatermark ? 'committed' : 'in its files';
+      return lostEnd(log, endOffset, required, `all offsets below ${required} were ${proof}, so files are missing`);
+    }
+  }
+}
+
+/** For a log that opens. */
+export function warnOfRepairs(logger: Logger, log: TopicPartition, found: Recovered, highWatermark: number): void {
+  const [partition, { defect, damagedSegmentEnds: offsets }, { logEndOffset }] = [nameOf(log), found, found.state];
+  if (defect !== undefined) {
+    const cause = defect.kind === 'gap' ? 'unsynced writes were lost in a machine crash' : 'the last write was torn';
     logger.warn('Truncated a torn write at the end of a partition log', {
-      partition: name,
-      offset: cut.offset,
-      why: cut.why,
+      partition,
+      offset: logEndOffset,
+      why: `${defect.error.message}: ${cause}`,
       action: 'none if the machine lost power; otherwise check the disk',
     });
   }
-  if (damagedSegmentEnds.length > 0) {
+  if (offsets.length > 0)
     logger.warn('Rebuilt damaged segment end entries of a partition log', {
-      partition: name,
-      offsets: damagedSegmentEnds,
+      partition,
+      offsets,
       action: 'check the disk',
     });
-  }
-  if (checkpointed.highWatermark > logEndOffset) {
+  if (highWatermark > logEndOffset) {
+    const action = 'check the disk and flush.messages; the replica catches up from its leader if it has one';
     logger.warn(
       'Partition log ends below its last high watermark; records that were visible to consumers are missing',
-      {
-        partition: name,
-        logEndOffset,
-        highWatermark: checkpointed.highWatermark,
-        action: 'check the disk and flush.messages; the replica catches up from its leader if it has one',
-      },
+      { partition, logEndOffset, highWatermark, action },
     );
   }
-  logger.debug(isFromCheckpoint ? 'Resumed a partition log from its checkpoint' : 'Opened a partition log', {
-    partition: name,
-    logStartOffset: state.logStartOffset,
-    logEndOffset,
-    recoveredBatches,
-    tookMs: Math.round(clock.monotonic() - started),
-  });
 }

@@ -11,12 +11,12 @@
  */
 import { crc32c } from '@barnabas/protocol';
 import type { KeyValueStore, NewSeal, Seal } from '@barnabas/store';
-import { outcomeOf } from '../append/log-transactions.js';
 import { LogState } from '../log-state.js';
 import type { LogStateSnapshot } from '../log-state.js';
 import { batchOf, CorruptEntry, keyOf } from '../read/stored-batches.js';
 import { decodeKey, keyAfterSegmentEnd, keyAt } from '../segments/keys.js';
 import type { Recovered } from './recovery.js';
+import { replayBatch } from './recovery.js';
 
 export interface StateCheckpoint {
   readonly seal: Seal;
@@ -85,13 +85,12 @@ export async function resumeState(
           gte = keyAfterSegmentEnd(offset);
           continue;
         }
-        const { header, bytes } = batchOf(entry, offset);
-        nextOffset = header.lastOffset + 1;
+        const batch = batchOf(entry, offset);
+        nextOffset = batch.header.lastOffset + 1;
         gte = keyAt(nextOffset);
         if (!isNew) continue;
-        if (offset !== state.logEndOffset || header.partitionLeaderEpoch < Math.max(0, state.epochs.latest))
-          return undefined;
-        state.appended(header, now, outcomeOf(header, bytes));
+        if (offset !== state.logEndOffset) return undefined;
+        replayBatch(state, batch, now);
         recoveredBatches++;
       }
     }
@@ -101,14 +100,7 @@ export async function resumeState(
   }
   if (gte.compare(appliedBelow) < 0) return undefined;
   state.moveLogStart(Math.min(logStartOffset, state.logEndOffset));
-  return {
-    state,
-    cut: undefined,
-    damagedSegmentEnds: [],
-    recoveredBatches,
-    isFromCheckpoint: checkpoint !== undefined,
-    isReclaimed: checkpoint?.isReclaimed ?? true,
-  };
+  return { state, syncedTo: state.logEndOffset, damagedSegmentEnds: [], recoveredBatches };
 }
 
 /** Higher than the key of every entry that the state includes, and not higher than the key of the next. */

@@ -7,19 +7,18 @@
  *     are not synced, and deleted records must not reappear.
  *   - The segment end of the last deleted segment is kept, and is on disk before anything is removed.
  */
-import { keyAt } from '../segments/keys.js';
 import type { LogConfig } from '../log-config.js';
 import type { LogDestruction } from '../log-destruction.js';
 import type { LogState } from '../log-state.js';
-import type { StoreHandle } from '../directories/open-stores.js';
 import { retainedFrom } from './retention.js';
 import type { RetentionInput, SegmentContent } from './retention.js';
 import type { SegmentSummary } from '../segments/segments.js';
 import type { RetentionResult } from '../types.js';
+import type { LogStorage } from '../storage/log-storage.js';
 
 export interface LogStartParts {
   readonly destruction: LogDestruction;
-  readonly store: StoreHandle;
+  readonly storage: LogStorage;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
   /** Syncs everything appended so far. */
@@ -96,7 +95,7 @@ export class LogStart {
     if (this.isReclaimed) return;
     const { closed, active } = this.parts.state().segments;
     const { baseOffset } = closed[0] ?? active;
-    if (baseOffset > 0) await this.parts.store.use((store) => store.compactRange({ lt: keyAt(baseOffset) }));
+    if (baseOffset > 0) await this.parts.storage.reclaim({ to: baseOffset });
     this.isReclaimed = true;
   }
 
@@ -116,11 +115,7 @@ export class LogStart {
     // Keep the end of the last dropped segment, which may be the only entry that records the next offset. It may still
     // be in flight: if the batches were deleted first, a crash would leave an empty log at the wrong offset.
     await this.parts.flush();
-    const below = { lt: keyAt(last.endOffset) };
-    await this.parts.store.use(async (store) => {
-      await store.clear(below);
-      await store.compactRange(below);
-    });
+    await this.parts.storage.delete({ to: last.endOffset });
     this.isReclaimed = true;
     return dropped;
   }

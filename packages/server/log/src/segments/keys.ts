@@ -18,7 +18,7 @@ export interface LogKey {
   readonly kind: EntryKind;
 }
 
-const KEY_BYTES = 9;
+export const KEY_BYTES = 9;
 
 const BYTE_OF: Readonly<Record<EntryKind, number>> = { segmentEnd: 0x00, batch: 0x10, batchAfterSync: 0x11 };
 const KIND_OF = new Map<number, EntryKind>([

@@ -4,21 +4,19 @@
  * Segments are found by walking backwards from the last segment end. Each lists up to 128 segments, so few reads are
  * needed.
  */
-import type { KeyValueStore } from '@barnabas/store';
-import { keyAt } from './keys.js';
 import { LogTransactions, outcomeOf } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
 import { ActiveSegment } from './segments.js';
 import type { SegmentSummary } from './segments.js';
-import { decodeSegmentEnd } from './segment-end.js';
 import type { SegmentEnd } from './segment-end.js';
-import { batchOf, contiguousBatches, CorruptEntry, keyOf, storedEntries } from '../read/stored-batches.js';
+import { batchOf, contiguousBatches, CorruptEntry } from '../read/stored-batches.js';
+import type { LogStorage } from '../storage/log-storage.js';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
 /** Closed segments that still hold anything at or above `firstOffset`, oldest first. */
 export async function loadSegments(
-  store: KeyValueStore,
+  storage: LogStorage,
   last: { readonly offset: number; readonly end: SegmentEnd },
   firstOffset: number,
 ): Promise<SegmentSummary[]> {
@@ -26,12 +24,12 @@ export async function loadSegments(
   let end: SegmentEnd | undefined = last.end;
   let offset = last.offset;
   while (offset > firstOffset) {
-    const segments: readonly SegmentSummary[] = end?.segments ?? [await summarize(store, offset, firstOffset)];
+    const segments: readonly SegmentSummary[] = end?.segments ?? [await summarize(storage, offset, firstOffset)];
     const [oldest] = segments;
     if (oldest === undefined) break;
     found.unshift(...segments);
     offset = oldest.baseOffset;
-    end = await segmentEndAt(store, offset);
+    end = await storage.readSegmentEnd(offset);
   }
   return found.filter((segment) => segment.endOffset > firstOffset);
 }
@@ -41,49 +39,39 @@ export async function loadSegments(
  * rebuilt, it may include transactions of earlier segments.
  */
 export async function loadAborted(
-  store: KeyValueStore,
+  storage: LogStorage,
   endOffset: number,
   logStartOffset: number,
 ): Promise<readonly AbortedTransaction[]> {
-  const end = await segmentEndAt(store, endOffset);
+  const end = await storage.readSegmentEnd(endOffset);
   if (end !== undefined) return end.transactions?.aborted ?? [];
   let from = endOffset;
   let before: SegmentEnd | undefined;
   while (before === undefined && from > logStartOffset) {
-    from = await segmentStart(store, from, logStartOffset);
-    before = await segmentEndAt(store, from);
+    from = await segmentStart(storage, from, logStartOffset);
+    before = await storage.readSegmentEnd(from);
   }
   const transactions = new LogTransactions(before?.transactions);
-  for await (const { header, bytes } of contiguousBatches(store, from, endOffset)) {
+  for await (const { header, bytes } of contiguousBatches(storage, from, endOffset)) {
     transactions.appended(header, outcomeOf(header, bytes));
   }
   return transactions.closeSegment(endOffset, logStartOffset)?.aborted ?? [];
 }
 
-/** Returns undefined if the segment end is missing or damaged. */
-export async function segmentEndAt(store: KeyValueStore, offset: number): Promise<SegmentEnd | undefined> {
-  const bytes = await store.get(keyAt(offset));
-  return bytes === undefined ? undefined : decodeSegmentEnd(bytes);
-}
-
 /** Rebuilds the summary of the segment that ends at the offset from its batches. */
-async function summarize(store: KeyValueStore, endOffset: number, firstOffset: number): Promise<SegmentSummary> {
-  const segment = new ActiveSegment(await segmentStart(store, endOffset, firstOffset));
-  for await (const { kind, offset, entry } of storedEntries(store, {
-    from: segment.baseOffset,
-    to: endOffset,
-    chunkBytes: CHUNK_BYTES,
-  })) {
-    if (kind !== 'segmentEnd') segment.appended(batchOf(entry, offset).header);
+async function summarize(storage: LogStorage, endOffset: number, firstOffset: number): Promise<SegmentSummary> {
+  const segment = new ActiveSegment(await segmentStart(storage, endOffset, firstOffset));
+  for await (const entries of storage.scan({ from: segment.baseOffset, to: endOffset, chunkBytes: CHUNK_BYTES })) {
+    for (const entry of entries) if (entry.kind !== 'segmentEnd') segment.appended(batchOf(entry, entry.offset).header);
   }
   if (segment.isEmpty)
     throw new CorruptEntry(endOffset, 'a segment ends at this offset, but all of its batches are missing');
   return { ...segment.summary(), endOffset };
 }
 
-async function segmentStart(store: KeyValueStore, endOffset: number, firstOffset: number): Promise<number> {
-  for await (const entries of store.read({ lt: keyAt(endOffset), reverse: true, keysOnly: true, chunkBytes: 4096 })) {
-    const end = entries.map(keyOf).find((key) => key.kind === 'segmentEnd');
+async function segmentStart(storage: LogStorage, endOffset: number, firstOffset: number): Promise<number> {
+  for await (const entries of storage.scan({ to: endOffset, reverse: true, keysOnly: true, chunkBytes: 4096 })) {
+    const end = entries.find((key) => key.kind === 'segmentEnd');
     if (end !== undefined) return end.offset;
   }
   return firstOffset;

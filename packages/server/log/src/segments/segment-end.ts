@@ -9,6 +9,7 @@ import type { EpochStart } from '../types.js';
 import type { TransactionsAtEnd } from '../append/log-transactions.js';
 import type { ProducedBatch, ProducerEntry } from '../append/producer-states.js';
 import type { SegmentSummary, TimeIndexEntry } from './segments.js';
+import type { LogKey } from './keys.js';
 
 export interface SegmentEnd {
   /**
@@ -214,4 +215,10 @@ class ByteReader {
     for (let left = this.int32(); left > 0; left--) items.push(read());
     return items;
   }
+}
+
+/** Without `end`, it is the first entry of an emptied log, and has no segments, epochs or producers. */
+export function segmentEndEntry(offset: number, end?: SegmentEnd): LogKey & { readonly value: Buffer } {
+  const value = encodeSegmentEnd(end ?? { segments: [], timeIndex: [], epochs: [], producers: [] });
+  return { offset, kind: 'segmentEnd', value };
 }

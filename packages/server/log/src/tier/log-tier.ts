@@ -11,17 +11,14 @@
 import { partitionDataId } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
-import type { KeyValueStore } from '@barnabas/store';
-import { encodeKey, keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
 import type { LogConfig } from '../log-config.js';
 import type { LogDestruction } from '../log-destruction.js';
 import { LeaderEpochs } from '../log-state.js';
 import type { LogState } from '../log-state.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
-import type { StoreHandle } from '../directories/open-stores.js';
 import { localRetainedFrom } from '../retention/retention.js';
 import type { RetentionInput } from '../retention/retention.js';
-import { decodeSegmentEnd } from '../segments/segment-end.js';
+import { segmentEndEntry } from '../segments/segment-end.js';
 import { nameOf } from '../storage-errors.js';
 import type {
   LocalRetentionResult,
@@ -36,6 +33,7 @@ import { encodeRemotePart, segmentEndsOf } from './tiered-log-state.js';
 import type { RemotePart } from './tiered-log-state.js';
 import { SegmentBuilder } from './remote-segment.js';
 import type { RemoteSegment } from './remote-segment.js';
+import type { LogStorage } from '../storage/log-storage.js';
 
 export interface LogTierParts {
   readonly log: TopicPartition;
@@ -45,16 +43,13 @@ export interface LogTierParts {
   readonly logger: Logger;
   /** The log start offset that a crash cannot undo. */
   readonly checkpointedStart: () => number;
-  readonly store: StoreHandle;
+  readonly storage: LogStorage;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
   readonly read: (request: ReadRequest) => Promise<ReadResult>;
   readonly abortedIn: (from: number, to: number) => Promise<readonly AbortedTransaction[]>;
   /** Runs a job serialized with the other structural changes to the log. */
   readonly runSerialized: <T>(job: () => Promise<T>) => Promise<T>;
-  readonly persist: (localStartOffset: number) => Promise<void>;
-  /** The segment end that marks the start of a log. */
-  readonly emptySegmentEnd: Buffer;
 }
 
 const READ_BYTES = 1024 * 1024;
@@ -147,12 +142,11 @@ export class StoredLogTier implements LogTier {
   }
 
   describeRemotePart(): Promise<{ readonly endOffset: number; readonly bytes: Buffer } | undefined> {
-    const { runSerialized, state, store, abortedIn } = this.parts;
+    const { runSerialized, state, storage, abortedIn } = this.parts;
     return runSerialized(async () => {
       if (!this.isUsed) return undefined;
       const endOffset = this.local;
-      const stored = await store.use((database) => database.get(keyAt(endOffset)));
-      const end = stored && decodeSegmentEnd(stored);
+      const end = await storage.readSegmentEnd(endOffset);
       if (end === undefined) return undefined;
       const { logStartOffset, segments, epochs } = state();
       const aborted = await abortedIn(logStartOffset, endOffset);
@@ -191,12 +185,15 @@ export class StoredLogTier implements LogTier {
   }
 
   /** Makes an emptied database continue after a leader's remote part. A crash leaves a valid prefix of that part. */
-  async adopt(store: KeyValueStore, part: RemotePart): Promise<void> {
+  async adopt(part: RemotePart): Promise<void> {
     const endOffset = part.segments.at(-1)?.endOffset ?? part.logStartOffset;
-    await this.parts.persist(endOffset);
+    await this.parts.storage.checkpoint({ localStartOffset: endOffset });
     this.local = endOffset;
     this.#clearedTo = endOffset;
-    for (const operations of segmentEndsOf(part)) await store.write(operations, { sync: true });
+    for (const entries of segmentEndsOf(part)) {
+      await this.parts.storage.rewrite(entries);
+      await this.parts.storage.sync();
+    }
   }
 
   async applyLocalRetention(input: RetentionInput): Promise<LocalRetentionResult> {
@@ -258,31 +255,26 @@ export class StoredLogTier implements LogTier {
   }
 
   async #removeBelow(offset: number): Promise<void> {
-    const { store, state, persist, emptySegmentEnd } = this.parts;
+    const { storage, state } = this.parts;
     const { closed } = state().segments;
     const [first] = closed;
     if (first === undefined) return;
-    await store.use(async (database) => {
-      // The lowest key defines the log start. Its batch is about to be deleted, so write a segment end in its place.
-      if ((await database.get(keyAt(first.baseOffset))) !== undefined) return;
-      const begin = { type: 'put', key: encodeKey(first.baseOffset, 'segmentEnd'), value: emptySegmentEnd } as const;
-      await database.write([begin], { sync: true });
-    });
-    await persist(offset);
+    // The lowest key defines the log start. Its batch is about to be deleted, so write a segment end in its place.
+    if ((await storage.readSegmentEnd(first.baseOffset)) === undefined) {
+      await storage.rewrite([segmentEndEntry(first.baseOffset)]);
+      await storage.sync();
+    }
+    await storage.checkpoint({ localStartOffset: offset });
     this.local = offset;
     await this.#clear();
   }
 
   async #clear(): Promise<void> {
-    const { store, state } = this.parts;
+    const { storage, state } = this.parts;
     const end = this.local;
     for (const { baseOffset, endOffset } of [...state().segments.closed]) {
       if (endOffset <= this.#clearedTo || endOffset > end) continue;
-      const range = { gte: keyAfterSegmentEnd(baseOffset), lt: keyAt(endOffset) };
-      await store.use(async (database) => {
-        await database.clear(range);
-        await database.compactRange(range);
-      });
+      await storage.delete({ from: baseOffset, to: endOffset });
     }
     this.#clearedTo = end;
   }
@@ -293,7 +285,7 @@ export class StoredLogTier implements LogTier {
     this.#clearedTo = Math.min(this.#clearedTo, logEndOffset);
     if (this.local <= logEndOffset) return;
     this.local = logEndOffset;
-    await this.parts.persist(logEndOffset);
+    await this.parts.storage.checkpoint({ localStartOffset: logEndOffset });
   }
 
   /** Reads at an offset below the local log start. */

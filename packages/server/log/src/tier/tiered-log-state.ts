@@ -5,11 +5,10 @@
  * Encoding: int64 log start offset, then one segment end that lists all remote segments and their aborted transactions.
  */
 import { BarnabasError } from '@barnabas/protocol';
-import type { StoreOperation } from '@barnabas/store';
-import { keyAt } from '../segments/keys.js';
 import type { AbortedSegment, AbortedTransaction, OpenTransaction } from '../append/log-transactions.js';
-import { SUMMARIES, decodeSegmentEnd, encodeSegmentEnd } from '../segments/segment-end.js';
+import { decodeSegmentEnd, encodeSegmentEnd, SUMMARIES } from '../segments/segment-end.js';
 import type { SegmentEnd } from '../segments/segment-end.js';
+import type { LogEntry } from '../storage/log-storage.js';
 
 export interface RemotePart extends Pick<SegmentEnd, 'segments' | 'epochs' | 'producers'> {
   readonly logStartOffset: number;
@@ -40,27 +39,27 @@ export function decodeRemotePart(encoded: Uint8Array): RemotePart {
 }
 
 /** Yields the writes that store one segment end for each remote segment, in order. Only the last end has producers. */
-export function* segmentEndsOf(part: RemotePart): Generator<readonly StoreOperation[], void, undefined> {
+export function* segmentEndsOf(part: RemotePart): Generator<readonly LogEntry[], void, undefined> {
   const pending = part.aborted.toSorted((a, b) => b.lastOffset - a.lastOffset);
   const withAborted: AbortedSegment[] = [];
-  let operations: StoreOperation[] = [];
+  let entries: LogEntry[] = [];
   for (const [index, { endOffset }] of part.segments.entries()) {
     const aborted = pending.splice(pending.findLastIndex(({ lastOffset }) => lastOffset >= endOffset) + 1).reverse();
     const firstOffset = aborted.reduce((lowest, one) => Math.min(lowest, one.firstOffset), endOffset);
     if (aborted.length > 0) withAborted.push({ endOffset, firstOffset });
     const isLast = index === part.segments.length - 1;
     // Opening the log reads only the ends that list a whole write.
-    const endsWrite = isLast || operations.length === SUMMARIES - 1;
+    const endsWrite = isLast || entries.length === SUMMARIES - 1;
     const value = encodeSegmentEnd({
-      segments: part.segments.slice(endsWrite ? index - operations.length : index, index + 1),
+      segments: part.segments.slice(endsWrite ? index - entries.length : index, index + 1),
       timeIndex: [],
       epochs: part.epochs.filter(({ startOffset }) => startOffset < endOffset),
       producers: isLast ? part.producers : [],
       transactions: { open: part.open.filter((one) => one.firstOffset < endOffset), aborted, segments: withAborted },
     });
-    operations.push({ type: 'put', key: keyAt(endOffset), value });
+    entries.push({ offset: endOffset, kind: 'segmentEnd', value });
     if (!endsWrite) continue;
-    yield operations;
-    operations = [];
+    yield entries;
+    entries = [];
   }
 }

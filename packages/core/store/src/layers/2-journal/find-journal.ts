@@ -45,21 +45,22 @@ export interface FoundJournal {
   ): Promise<JournaledStores>;
 }
 
-/** Returns undefined if the journal is disabled and none exists. `lock` is the store that locks the directory. */
+/** `lock` is the store that locks the directory. */
 export async function findJournal(
   factory: ValueFileStores,
   directory: string,
   lock: string,
   options: JournalOptions,
-): Promise<FoundJournal | undefined> {
+): Promise<FoundJournal> {
   const files = factory.below.journalFiles(directory);
   // Released once the stores have copied it.
   let content: JournalContent | undefined = await readJournal(files, await factory.below.stampOf(lock));
-  if (options.maxBytes === 0 && content.files.length === 0) return undefined;
+  const isEnabled = options.maxBytes > 0 || content.files.length > 0;
   const stamp = async (): Promise<string> => (await factory.below.stampOf(lock)) ?? '';
   let stores: JournaledStores | undefined;
   return {
     openLock: async (open) => {
+      if (!isEnabled) return open();
       await markOpening(files);
       const store = await open();
       // If the new stamp cannot be written, the marker stays and keeps the journal valid.
@@ -71,6 +72,11 @@ export async function findJournal(
     },
     begin: async (environment, ledgerStore, onReport) => {
       assert(content !== undefined, 'a journal must be started only once');
+      if (!isEnabled) {
+        const ledger = new JournalLedger({ ...ledgerStore, entries: new Map() });
+        const found = { files, content, ledger, nextFile: 1, isEnabled };
+        return new JournaledStores(factory, directory, found, options, environment);
+      }
       const report = await inspect(files, content, ledgerStore.entries);
       await onReport(report);
       const ledger = new JournalLedger(ledgerStore);
@@ -83,7 +89,7 @@ export async function findJournal(
         content = { ...content, files: [], puts: new Map(), unsyncedSettled: [] };
       }
       const lastName = [...filesIn(ledgerStore.entries).keys(), ...content.files.map(({ name }) => name)].sort().at(-1);
-      const found = { files, content, ledger, nextFile: Number(lastName ?? 0) + 1 };
+      const found = { files, content, ledger, nextFile: Number(lastName ?? 0) + 1, isEnabled };
       stores = new JournaledStores(factory, directory, found, options, environment);
       const { journal } = stores;
       const { unsyncedSettled } = content;

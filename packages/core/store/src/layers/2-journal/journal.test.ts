@@ -2,7 +2,7 @@
 import { appendFile, mkdtemp, open, readdir, rm, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SeededRandom, deferred } from '@barnabas/common';
+import { deferred, SeededRandom, VirtualTime } from '@barnabas/common';
 import * as fc from 'fast-check';
 import {
   findJournal,
@@ -12,15 +12,7 @@ import {
   ValueFileStores,
   withJournal,
 } from '../../index.js';
-import type {
-  DatabasePool,
-  JournaledStores,
-  JournalReport,
-  KeyValueStore,
-  Disk,
-  StoreOperation,
-  ValueFiles,
-} from '../../index.js';
+import type { JournaledStores, JournalReport, KeyValueStore, Disk, StoreOperation, ValueFiles } from '../../index.js';
 import { readJournal } from './journal-content.js';
 import { findLosses } from './journal-losses.js';
 import { encodeJournalRecord } from './journal-records.js';
@@ -37,25 +29,6 @@ const keyOf = (key: number): Buffer => Buffer.from(String(key).padStart(6, '0'))
 const UNDAMAGED = { damage: new Map(), suspects: [], interrupted: [], isOutdated: false };
 const SYNCED = { sync: true, appends: true } as const;
 
-/** A pool that keeps every database open until it is asked to close it. */
-function poolOf(factory: Pick<Disk, 'open'>, open: Map<string, Promise<KeyValueStore>>): DatabasePool {
-  return {
-    isFull: true,
-    hasFewOpen: false,
-    isOpen: (location) => open.has(location),
-    use: async (location, work) => {
-      const store = open.get(location) ?? factory.open(location);
-      open.set(location, store);
-      return work(await store);
-    },
-    close: async (location) => {
-      const store = await open.get(location)?.catch(() => undefined);
-      open.delete(location);
-      await store?.close();
-    },
-  };
-}
-
 const withValueFiles = (factory: Disk) => new ValueFileStores(factory, { isAllowed: () => true, minWriteBytes: 60 });
 
 /** Opens a directory and its journal as a starting process does. */
@@ -64,15 +37,20 @@ async function begin(disk: Disk | ValueFileStores, directory: string, limits = L
     disk instanceof ValueFileStores ? disk : new ValueFileStores(disk, { isAllowed: () => false, minWriteBytes: 0 });
   const lockAt = join(directory, 'lock');
   const found = await findJournal(factory, directory, lockAt, limits);
-  if (found === undefined) throw new Error('there is no journal');
+
   const lock = await found.openLock(() => factory.open(lockAt));
-  const databases = new Map<string, Promise<KeyValueStore>>();
+  const time = new VirtualTime();
+  const sizes = { maxOpen: Infinity, idleCloseMs: 1, writeBufferBytes: 1, totalWriteBufferBytes: 1 };
   const failures: string[] = [];
   const { entries } = await lock.readChunk({ chunkBytes: 1e9 });
   let report: JournalReport | undefined;
   const stores = await found.begin(
     {
-      createPool: (opener) => poolOf(opener, databases),
+      pool: { ...sizes, clock: time, timers: time, onCloseError: (location) => failures.push(location) },
+      maySeal: () => false,
+      onSetAside: () => undefined,
+      onChanged: () => undefined,
+      beforeReplay: async () => undefined,
       isAllowed: () => true,
       onFlushFailed: (location) => failures.push(location),
       onJournalFailed: () => failures.push('journal'),
@@ -93,8 +71,9 @@ async function begin(disk: Disk | ValueFileStores, directory: string, limits = L
     },
     async (given) => void (report = given),
   );
+  const databases = Object.defineProperty(stores.pool, 'isFull', { value: true });
   /** Closes a store's database, as a full pool does. */
-  const evict = (location: string) => poolOf(factory, databases).close(location);
+  const evict = (location: string) => databases.close(location);
   return { report, lock, stores, databases, failures, evict };
 }
 
@@ -283,7 +262,7 @@ describe('a journal in memory, with simulated crashes', () => {
     const { stores, databases } = await begin(new MemoryStoreFactory(), '/d');
     const one = await stores.open(at(1));
     await one.sync();
-    const write = jest.spyOn((await databases.get(at(1))) as KeyValueStore, 'write');
+    const write = jest.spyOn(await databases.use(at(1), async (database) => database), 'write');
     for (let key = 0; key < 100; key++) await one.write([put(key, 'x')], SYNCED);
     expect((await one.get(keyOf(42)))?.toString()).toBe('x');
     expect(write).not.toHaveBeenCalled();
@@ -580,9 +559,9 @@ describe('a journal over LevelDB', () => {
       expected.push(`${key}=${value}`);
     }
     // Simulate a process killed during a flush: the flush is incomplete, and the journal files remain.
-    const database = await databases.get(join(root, 'one'));
-    for (let key = 0; key < 40; key++) await database?.write([put(key, `${key}`.padEnd(700, 'x'))], { sync: false });
-    await database?.close();
+    const database = await databases.use(join(root, 'one'), async (opened) => opened);
+    for (let key = 0; key < 40; key++) await database.write([put(key, `${key}`.padEnd(700, 'x'))], { sync: false });
+    await database.close();
     await stores.journal.close();
     await lock.close();
     return { stores, expected };

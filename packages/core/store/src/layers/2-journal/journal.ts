@@ -44,6 +44,8 @@ export interface JournalParts {
   readonly ledger: JournalLedger;
   /** Higher than the number of every file that exists or is lost. */
   readonly nextFile: number;
+  /** False if the journal is disabled and has no files. Every write then goes directly to an open database. */
+  readonly isEnabled: boolean;
 }
 
 interface CurrentFile {

@@ -10,7 +10,7 @@
 import { ShrinkableMemory } from '@barnabas/common';
 import type { MemoryBudget } from '@barnabas/common';
 import { StoreError } from '../../errors.js';
-import type { KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from '../../types.js';
+import type { KeyValueStore, OpenOptions, SalvageOptions } from '../../types.js';
 import { FlushSchedule } from './flush-schedule.js';
 import type { FoundFile } from './journal-content.js';
 import type { JournalLedger } from './journal-ledger.js';
@@ -24,21 +24,24 @@ import { resume, seal } from './database-fingerprints.js';
 import type { NewSeal, Seal } from './database-fingerprints.js';
 import { StoredKeys } from './stored-keys.js';
 import { WriteBackDatabase } from './write-back-database.js';
-import type { DatabasePool, WriteBackParts } from './write-back-database.js';
+import type { WriteBackParts } from './write-back-database.js';
 import { StoreLayer } from '../../store-layer.js';
 import type { ValueFileStores } from '../3-value-files/value-file-stores.js';
+import { DatabasePool } from './database-pool.js';
+import type { DatabasePoolOptions } from './database-pool.js';
 
 export interface JournalEnvironment {
-  /** Creates the pool through which the databases are opened. */
-  readonly createPool: (databases: Pick<StoreFactory, 'open'>, onClosed: (location: string) => void) => DatabasePool;
+  readonly pool: Omit<DatabasePoolOptions, 'factory' | 'onClosed' | 'memory'>;
+  /** See OpenOptions. */
+  readonly onSetAside: (path: string) => void;
   /** False while the cluster may be rolled back to a release that does not replay the journal. */
   readonly isAllowed: () => boolean;
   /** False while the cluster may be rolled back to a release that needs a database in every store (database-fingerprints.ts). */
-  readonly maySeal?: () => boolean;
+  readonly maySeal: () => boolean;
   /** The files of this database may have changed, so its last seal is outdated. */
-  readonly onChanged?: (location: string) => void;
+  readonly onChanged: (location: string) => void;
   /** Lets the owner resume and flush a closed store whose puts would otherwise be replayed. Must not reject. */
-  readonly beforeReplay?: (location: string) => Promise<void>;
+  readonly beforeReplay: (location: string) => Promise<void>;
   readonly memory?: MemoryBudget | undefined;
   /** Pending puts could not be written to this database. The journal keeps them. */
   readonly onFlushFailed: (location: string, error: unknown) => void;
@@ -64,6 +67,7 @@ const MAINTENANCE_RUNS_PER_FILE = 12;
 
 export class JournaledStores extends StoreLayer<ValueFileStores> {
   readonly journal: Journal;
+  readonly pool: DatabasePool;
   readonly #databases = new Map<string, WriteBackDatabase>();
   readonly #open = new Set<WriteBackDatabase>();
   /** Databases whose last background flush failed. */
@@ -111,17 +115,21 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
       const database = this.#databaseAt(location);
       const { needsReplay, pending, createIfMissing } = database;
       database.openedOrClosed();
-      return factory.open(location, { ...openOptions, createIfMissing, isBehind: needsReplay && pending.length > 0 });
+      const isBehind = needsReplay && pending.length > 0;
+      return factory.open(location, { ...openOptions, createIfMissing, isBehind, onSetAside: environment.onSetAside });
     };
+    const onClosed = (location: string): void => this.#databaseAt(location).openedOrClosed();
+    this.pool = new DatabasePool({ ...environment.pool, memory: environment.memory, factory: { open }, onClosed });
     this.#parts = {
       journal: this.journal,
-      pool: environment.createPool({ open }, (location) => this.#databaseAt(location).openedOrClosed()),
+      pool: this.pool,
       factory,
       chunks: new ChunkPool(this.#memory),
       dirty: new Set(),
       schedule: new FlushSchedule(),
-      maySeal: environment.maySeal ?? (() => false),
-      onChanged: environment.onChanged ?? (() => undefined),
+      isEnabled: found.isEnabled,
+      maySeal: () => found.isEnabled && environment.maySeal(),
+      onChanged: environment.onChanged,
     };
     for (const [name, puts] of found.content.puts) this.#databaseAt(`${directory}/${name}`).recover(puts);
   }
@@ -135,7 +143,7 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
         if (database.needsReplay) await database.replay();
         if (!database.isResumed) await database.read((store) => this.#findStoredKeys(database, store));
       } catch (error) {
-        await this.#parts.pool.close(location);
+        await this.pool.close(location);
         throw error;
       } finally {
         database.createIfMissing = true;
@@ -236,6 +244,12 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
     await Promise.all(this.#flushingDue);
     await this.#releasing;
     await this.#release();
+    await this.pool.closeAll();
+  }
+
+  /** Whether stores may be sealed and resumed. */
+  get maySeal(): boolean {
+    return this.#parts.maySeal();
   }
 
   get #maxBytes(): number {
@@ -366,7 +380,7 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
   async #flush(database: WriteBackDatabase): Promise<void> {
     try {
       const isRecovered = database.needsReplay && database.failure === undefined && !this.#open.has(database);
-      if (isRecovered && !this.#failing.has(database)) await this.environment.beforeReplay?.(database.location);
+      if (isRecovered && !this.#failing.has(database)) await this.environment.beforeReplay(database.location);
       await database.enqueue(() => this.#flushNow(database));
       this.#failing.delete(database);
     } catch (error) {
@@ -380,7 +394,7 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
     if (database.pending.length === 0) return;
     if (this.#open.has(database)) return database.flush();
     const flushing = database.needsReplay ? database.replay() : database.flush();
-    await flushing.finally(() => this.#parts.pool.close(database.location));
+    await flushing.finally(() => this.pool.close(database.location));
   }
 
   #whileClosed(location: string, job: (database: WriteBackDatabase) => Promise<void>): Promise<void> {

@@ -20,19 +20,7 @@ import { PendingPuts } from './pending-puts.js';
 import type { ChunkPool } from './pending-puts.js';
 import { StoredKeys } from './stored-keys.js';
 import type { ValueFileStores } from '../3-value-files/value-file-stores.js';
-
-/** Opens databases on demand, and may close those that are not in use. */
-export interface DatabasePool {
-  /** Opening another database would close one. */
-  readonly isFull: boolean;
-  /** Few databases are open, so even a small write may open another. */
-  readonly hasFewOpen: boolean;
-  /** False once it is closing. */
-  isOpen(location: string): boolean;
-  use<T>(location: string, work: (store: KeyValueStore) => Promise<T>): Promise<T>;
-  /** Closes the database once its users are done. */
-  close(location: string): Promise<void>;
-}
+import type { DatabasePool } from './database-pool.js';
 
 export interface WriteBackParts {
   readonly journal: Journal;
@@ -42,6 +30,8 @@ export interface WriteBackParts {
   /** The databases that have pending puts, in the order in which they got the first. */
   readonly dirty: Set<WriteBackDatabase>;
   readonly schedule: FlushSchedule<WriteBackDatabase>;
+  /** See JournalParts. */
+  readonly isEnabled: boolean;
   /** See JournalEnvironment. */
   readonly maySeal: () => boolean;
   readonly onChanged: (location: string) => void;
@@ -177,6 +167,7 @@ export class WriteBackDatabase {
     this.stored.include([puts[0], puts.at(-1)]);
     const { pool, maySeal } = this.parts;
     const mayStayClosed =
+      this.parts.isEnabled &&
       this.failure === undefined &&
       !this.isOpen &&
       (pool.isFull || (maySeal() && !pool.hasFewOpen && sizeOf(puts) <= maxClosedBytes));

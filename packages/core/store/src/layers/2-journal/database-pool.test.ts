@@ -1,7 +1,7 @@
 import { VirtualTime } from '@barnabas/common';
-import { MemoryStoreFactory } from '@barnabas/store';
+import { MemoryStoreFactory } from '../../index.js';
 import * as fc from 'fast-check';
-import { OpenStores } from './open-stores.js';
+import { DatabasePool } from './database-pool.js';
 
 test('the users of a database start in the order of their calls, also while the pool is full', async () => {
   const calls = fc.array(fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.nat(12)), { minLength: 4, maxLength: 20 });
@@ -9,7 +9,7 @@ test('the users of a database start in the order of their calls, also while the 
     fc.asyncProperty(calls, fc.integer({ min: 1, max: 2 }), async (steps, maxOpen) => {
       const time = new VirtualTime();
       const sizes = { maxOpen, idleCloseMs: 1000, writeBufferBytes: 1, totalWriteBufferBytes: 1 };
-      const pool = new OpenStores({
+      const pool = new DatabasePool({
         factory: new MemoryStoreFactory(),
         clock: time,
         timers: time,

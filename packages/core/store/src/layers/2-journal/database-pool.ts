@@ -10,20 +10,14 @@
  */
 import { deferred, ShrinkableMemory } from '@barnabas/common';
 import type { Clock, Deferred, MemoryBudget, MemoryHolder, Timer, Timers } from '@barnabas/common';
-import type { KeyValueStore, StoreFactory } from '@barnabas/store';
+import type { KeyValueStore, StoreFactory } from '../../types.js';
 
-/** Access to one database. */
-export interface StoreHandle {
-  /** Runs with the database open; it stays open until `work` has settled. */
-  use<T>(work: (store: KeyValueStore) => Promise<T>): Promise<T>;
-}
-
-export interface OpenStoresOptions {
+export interface DatabasePoolOptions {
   readonly factory: Pick<StoreFactory, 'open'>;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly maxOpen: number;
-  /** See LogLimits.eagerDatabases. */
+  /** While fewer databases are open, even a small write may open another. */
   readonly eagerDatabases?: number;
   readonly idleCloseMs: number;
   readonly writeBufferBytes: number;
@@ -56,7 +50,7 @@ interface OpenStore {
   closed: Promise<void> | undefined;
 }
 
-export class OpenStores {
+export class DatabasePool {
   /** Least recently used first. */
   readonly #open = new Map<string, OpenStore>();
   /** Closing syncs, and a failed sync is final: the next use of the database fails with the error, until `close`. */
@@ -74,7 +68,7 @@ export class OpenStores {
   readonly #databaseMemory: MemoryHolder | undefined;
   readonly #bufferMemory: ShrinkableMemory;
 
-  constructor(private readonly options: OpenStoresOptions) {
+  constructor(private readonly options: DatabasePoolOptions) {
     this.#databaseMemory = options.memory?.holder('storage');
     this.#bufferMemory = new ShrinkableMemory(options.memory, 'storage', (bytes) => this.#shrink(bytes));
   }
@@ -97,11 +91,7 @@ export class OpenStores {
     return open !== undefined && open.closed === undefined;
   }
 
-  handle(location: string): StoreHandle {
-    return { use: (work) => this.use(location, work) };
-  }
-
-  /** See StoreHandle. */
+  /** Runs with the database open; it stays open until `work` has settled. */
   async use<T>(location: string, work: (store: KeyValueStore) => Promise<T>): Promise<T> {
     let open = this.#open.get(location);
     if (open?.ready !== undefined && open.closed === undefined && !this.#lastWaiting.has(location)) open.users++;
@@ -196,7 +186,7 @@ export class OpenStores {
   #release(open: OpenStore): void {
     open.users--;
     open.lastUsedMs = this.options.clock.monotonic();
-    if (this.options.maxOpen < Infinity && this.#open.get(open.location) === open) {
+    if (this.#open.get(open.location) === open) {
       this.#open.delete(open.location);
       this.#open.set(open.location, open);
     }

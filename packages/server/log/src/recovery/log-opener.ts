@@ -1,0 +1,248 @@
+/** Opens the logs of one directory: reads a log and its checkpoint, and carries out the outcome of decide-recovery.ts. */
+import { ConcurrencyLimit, partitionDataId } from '@barnabas/common';
+import { StoreError } from '@barnabas/store';
+import { truncatedTo } from '../compaction/cleaner-checkpoint.js';
+import type { CheckpointedLog } from '../directories/state-checkpointer.js';
+import type { LogConfig } from '../log-config.js';
+import { LogState } from '../log-state.js';
+import { failedStorage, nameOf } from '../storage-errors.js';
+import type { DirectoryStorage } from '../storage/directory-storage.js';
+import { PartitionStorage } from '../storage/partition-storage.js';
+import { StoredPartitionLog } from '../stored-partition-log.js';
+import type { LogEnvironment } from '../stored-partition-log.js';
+import type { LogId, LogSummary, OpenLogOptions, TopicPartition } from '../types.js';
+import { decideRecovery } from './decide-recovery.js';
+import type { RecoveryFacts } from './decide-recovery.js';
+import { repairOf } from './log-losses.js';
+import type { Expected } from './log-losses.js';
+import { summaryOf } from './log-summary.js';
+import { recover, verifyLastSegment } from './recovery.js';
+import type { Recovered } from './recovery.js';
+import { repairLog } from './repair-log.js';
+import { scanLog } from './scan-log.js';
+import type { LogScan, ScanOptions } from './scan-log.js';
+import { decodeStateCheckpoint, encodeStateCheckpoint, resumeState, sealedOffsetOf } from './state-checkpoint.js';
+import { offlineError, storageError, warnOfRepairs } from './report-recovery.js';
+
+export interface Opening {
+  readonly partition: TopicPartition;
+  readonly config: LogConfig;
+  readonly options: OpenLogOptions;
+  readonly storage: PartitionStorage;
+  readonly environment: LogEnvironment;
+}
+
+/** Each recovery holds a few MiB of batches in memory. */
+const MAX_CONCURRENT_RECOVERIES = 8;
+/** Resuming takes a few small file operations, and new logs share the sync of their directory. */
+const MAX_CONCURRENT_RESUMES = 64;
+
+export class LogOpener {
+  readonly #recoveries = new ConcurrencyLimit(MAX_CONCURRENT_RECOVERIES);
+  readonly #resumes = new ConcurrencyLimit(MAX_CONCURRENT_RESUMES);
+  /** The logs whose latest outcome is 'journal-lost'. */
+  readonly #incomplete = new Set<string>();
+
+  constructor(private readonly directory: DirectoryStorage) {}
+
+  /** Throws KAFKA_STORAGE_ERROR, and closes the storage, if the log is damaged or the disk fails. */
+  async open(opening: Opening): Promise<StoredPartitionLog> {
+    const { partition, options, storage } = opening;
+    this.#incomplete.delete(partitionDataId(partition));
+    try {
+      if (options.acceptLoss === true) await this.#recoveries.run(() => this.#repair(opening));
+      const [expected, resumed] = await this.#resumes.run(async () => {
+        const known = await this.#expected(partition);
+        return [
+          known,
+          options.acceptLoss === true ? undefined : await this.#resume(partition, storage, known),
+        ] as const;
+      });
+      const limit = resumed === undefined ? this.#recoveries : this.#resumes;
+      return await limit.run(() => this.#load(opening, expected, resumed));
+    } catch (error) {
+      await storage.close();
+      throw storageError(partition, error);
+    }
+  }
+
+  /** Reads a closed log without repairing it. Throws KAFKA_STORAGE_ERROR if the disk fails. */
+  async inspect(log: TopicPartition, leaderEpoch: number): Promise<LogSummary> {
+    try {
+      const expected = await this.#expected(log);
+      const isStored = (await this.directory.find(log)) !== undefined;
+      const options = repairOf(expected, { leaderEpoch }, isStored);
+      const scan = await (isStored
+        ? this.#recoveries.run(() => this.#scan(log, options))
+        : scanLog(undefined, options));
+      return summaryOf(expected, scan, this.directory.journal.pendingKeyBounds(this.directory.locationOf(log)));
+    } catch (error) {
+      throw error instanceof StoreError ? failedStorage(log, error) : error;
+    }
+  }
+
+  /** Moves the journal's records of a log that is not open to its files. Returns its state, or undefined if it cannot. */
+  async flushUnopened(log: TopicPartition): Promise<CheckpointedLog | undefined> {
+    const expected = { ...(await this.#expected(log)), logStartOffset: 0 };
+    const storage = new PartitionStorage(this.directory, log);
+    const { state } = (await this.#resume(log, storage, expected).finally(() => storage.close())) ?? {};
+    if (state === undefined) return undefined;
+    const isReclaimed = expected.state?.isReclaimed ?? true;
+    return { ...log, mayCheckpoint: true, encodeState: (seal) => encodeStateCheckpoint(seal, state, isReclaimed) };
+  }
+
+  /** Lets a log that only lacks its latest records open with the others. Returns false for any other log. */
+  async continueIncomplete(log: LogId): Promise<boolean> {
+    if (!this.#incomplete.delete(partitionDataId(log))) return false;
+    const { checkpoints } = this.directory;
+    await checkpoints.writeOffsets([{ ...log, ...(await checkpoints.readLog(log)), highWatermark: 0 }]);
+    await checkpoints.update(log, { doubt: undefined });
+    return true;
+  }
+
+  async #expected(log: LogId): Promise<Expected> {
+    const checkpoint = await this.directory.checkpoints.readLog(log);
+    return { ...checkpoint, state: decodeStateCheckpoint(checkpoint.state) };
+  }
+
+  /** Undefined if the database must be read. That also reports any disk failure that occurs here. */
+  async #resume(
+    log: TopicPartition,
+    { database }: PartitionStorage,
+    expected: Expected,
+  ): Promise<Recovered | undefined> {
+    const [{ journal, options }, { doubt, state, logStartOffset }] = [this.directory, expected];
+    if (doubt !== undefined || !journal.maySeal) return undefined;
+    try {
+      if (!(await journal.resume(this.directory.locationOf(log), state?.seal))) return undefined;
+      return await database.use((store) => resumeState(store, state, { logStartOffset, now: options.clock.now() }));
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      await database.whileClosed();
+      return undefined;
+    }
+  }
+
+  async #load(opening: Opening, expected: Expected, resumed: Recovered | undefined): Promise<StoredPartitionLog> {
+    const { partition, config, options, storage, environment } = opening;
+    const { syncedLogs, cleanShutdownEpoch } = this.directory.checkpoints;
+    const startedMs = environment.clock.monotonic();
+    const found = resumed ?? (await readDatabase(opening, expected));
+    const [{ state }, { highWatermark, doubt }] = [found, expected];
+    const facts: RecoveryFacts = {
+      defect: found.defect?.kind,
+      endOffset: state.logEndOffset,
+      latestEpoch: state.epochs.latest,
+      syncedTo: found.syncedTo,
+      isResumed: resumed !== undefined,
+      highWatermark,
+      sealedOffset: sealedOffsetOf(expected.state),
+      doubt,
+      isSynced: config.flushMessages === 1 || syncedLogs.has(partitionDataId(partition)),
+      leaderEpoch: options.leaderEpoch ?? Infinity,
+      isLossAccepted: options.acceptLoss === true,
+    };
+    const outcome = decideRecovery(facts);
+    if (outcome !== 'torn-tail' && outcome !== 'resumed' && outcome !== 'intact') {
+      if (outcome === 'journal-lost') this.#incomplete.add(partitionDataId(partition));
+      if (outcome === 'journal-lost' || outcome === 'files-missing') await lowerCheckpoint(opening, expected, state);
+      // The broker may be restarted cleanly before the loss is accepted, which would hide that the end is unknown.
+      const isEndUnknown = (outcome === 'damaged-end' || outcome === 'files-missing') && cleanShutdownEpoch === -1;
+      if (isEndUnknown && (doubt === undefined || doubt === 'gap')) await storage.checkpoint({ doubt: 'end' });
+      throw offlineError(partition, outcome, facts, found);
+    }
+    if (outcome === 'torn-tail') await storage.truncate(state.logEndOffset);
+    if (outcome !== 'resumed') await storage.sync();
+    warnOfRepairs(environment.logger, partition, found, highWatermark);
+    const checkpoint = await lowerCheckpoint(opening, expected, state);
+    const offsets = {
+      highWatermark: Math.min(highWatermark, state.logEndOffset),
+      logStartOffset: state.logStartOffset,
+    };
+    if (facts.isLossAccepted) await storage.checkpoint({ offsets });
+    const isReclaimed = outcome === 'resumed' && (expected.state?.isReclaimed ?? true);
+    const log = new StoredPartitionLog(partition, config, environment, { ...checkpoint, state, isReclaimed });
+    try {
+      await log.openKeyIndex();
+      if (doubt !== undefined) await storage.checkpoint({ doubt: undefined });
+    } catch (error) {
+      await log.abandon();
+      throw error;
+    }
+    syncedLogs.delete(partitionDataId(partition));
+    const isFromCheckpoint = outcome === 'resumed' && expected.state !== undefined;
+    environment.logger.debug(
+      isFromCheckpoint ? 'Resumed a partition log from its checkpoint' : 'Opened a partition log',
+      {
+        partition: nameOf(partition),
+        outcome,
+        logStartOffset: state.logStartOffset,
+        logEndOffset: state.logEndOffset,
+        recoveredBatches: found.recoveredBatches,
+        tookMs: Math.round(environment.clock.monotonic() - startedMs),
+      },
+    );
+    return log;
+  }
+
+  /** Fills the gaps in a log, so that the remaining records can be opened. */
+  async #repair({ partition, options, storage, environment }: Opening): Promise<void> {
+    const expected = await this.#expected(partition);
+    const stored = await this.directory.find(partition);
+    if (stored !== undefined) await this.directory.stores.salvage(stored.directory);
+    // The index may point to lost records.
+    await storage.keyIndex.destroy();
+    const repair = repairOf(expected, options, stored !== undefined);
+    const accept = (offset: number): Promise<void> =>
+      storage.checkpoint({ losses: [...expected.losses, { leaderEpoch: options.leaderEpoch ?? 0, offset }] });
+    const lost = await storage.database.use((store) => repairLog(store, repair, accept));
+    environment.logger.warn('Brought a partition log back online without its lost records', {
+      partition: nameOf(partition),
+      lost: lost.map(({ fromOffset, toOffset }) => `${fromOffset} to ${toOffset - 1}`).join(', ') || 'unknown',
+      action: 'none; the loss was accepted',
+    });
+  }
+
+  /** A database that does not open is read from a private copy, because salvaging it would hide its loss. */
+  async #scan(log: TopicPartition, options: ScanOptions): Promise<LogScan> {
+    try {
+      return await this.directory.withDatabase(log, (store) => scanLog(store, options));
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+    }
+    const copy = await this.directory.stores.openReadOnly(this.directory.locationOf(log));
+    return scanLog(copy, options).finally(() => copy.close());
+  }
+}
+
+/** Returns all damage as a defect, and throws only if the disk fails. */
+async function readDatabase(
+  { partition, options, storage, environment }: Opening,
+  expected: Expected,
+): Promise<Recovered> {
+  const { highWatermark, logStartOffset, localStartOffset } = expected;
+  try {
+    // Without a checkpoint it is not known which batches were deleted on purpose.
+    if (options.acceptLoss !== true && highWatermark > 0)
+      await verifyLastSegment(storage, Math.max(logStartOffset, localStartOffset));
+    return await recover(storage, logStartOffset, environment.clock.now());
+  } catch (cause) {
+    const error = storageError(partition, cause);
+    if (error.facts?.['corrupt'] !== true) throw error;
+    const defect = { kind: error.facts['isEndLost'] === true ? 'unreadable-end' : 'unreadable', error } as const;
+    return { state: LogState.at(0, undefined, []), defect, syncedTo: 0, damagedSegmentEnds: [], recoveredBatches: 0 };
+  }
+}
+
+/** After a loss or an interrupted truncation, later appends must not be taken for compacted or tiered batches. */
+async function lowerCheckpoint(
+  { storage }: Opening,
+  expected: Expected,
+  { logEndOffset }: LogState,
+): Promise<Expected> {
+  const cleaner = truncatedTo(expected.cleaner, logEndOffset);
+  const localStartOffset = Math.min(expected.localStartOffset, logEndOffset);
+  if (cleaner !== expected.cleaner) await storage.checkpoint({ cleaner });
+  if (localStartOffset !== expected.localStartOffset) await storage.checkpoint({ localStartOffset });
+  return { ...expected, cleaner, localStartOffset };
+}
