@@ -53,6 +53,7 @@ barnabas_controller_timed_out_brokers_total counter Brokers fenced after sending
 barnabas_controller_unclean_leader_elections_total counter Elections of a partition leader that may lack committed records (UncleanLeaderElectionsPerSec).
 barnabas_data_set_aside_total{kind} counter Times that data was kept instead of destroyed because it may be the last copy.
 barnabas_disk_free_bytes{role,directory} gauge Bytes available to the node on the disk of a log directory (UsableBytes).
+barnabas_disk_hung{role,directory} gauge 1 while the disk of a directory has not responded for barnabas.disk.timeout.ms.
 barnabas_disk_used_bytes{role,directory} gauge Bytes in use on the disk of log.dir, log.dirs or metadata.log.dir, including unrelated files.
 barnabas_event_loop_busy_seconds_total counter Time that the event loop was busy; its rate is the utilization of the process.
 barnabas_failed_fetch_requests_total{topic,error} counter Fetch subscriptions that ended with an error (FailedFetchRequestsPerSec).
