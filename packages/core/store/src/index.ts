@@ -11,7 +11,7 @@ export type { LedgerEntries, LedgerStore } from './layers/2-journal/journal-ledg
 export type { FoundJournal, JournalReport } from './layers/2-journal/find-journal.js';
 export type { JournaledStores, JournalEnvironment } from './layers/2-journal/journaled-stores.js';
 export type { JournalOptions } from './layers/2-journal/journal-policy.js';
-export type { NewSeal, Seal } from './layers/2-journal/database-fingerprints.js';
+export type { NewSeal, Seal } from './layers/2-journal/journaled-store.js';
 
 export * from './memory/memory-store.js';
 export * from './memory/memory-store-factory.js';

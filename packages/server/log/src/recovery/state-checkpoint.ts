@@ -1,5 +1,5 @@
 /**
- * A checkpoint of a log's state, from which the log opens without its database. The store's seal (database-fingerprints.ts of
+ * A checkpoint of a log's state, from which the log opens without its database. The store's seal (journaled-store.ts of
  * @barnabas/store) shows that the database is as it was; the journal supplies the entries that were not in it then.
  * See docs/protocols/partition-log.md, section 5.
  *

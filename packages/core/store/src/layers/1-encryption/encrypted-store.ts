@@ -16,6 +16,7 @@ import { createHmac } from 'node:crypto';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from '../../types.js';
 import type { DataKey, MasterKeys } from './master-keys.js';
 import { ValueCipher } from './value-cipher.js';
+import { StoreError } from '../../errors.js';
 
 export const DATA_KEY = Buffer.alloc(0);
 /** The lowest key available to users of the store. */
@@ -42,7 +43,6 @@ export interface EncryptedStoreParts {
 
 export class EncryptedStore implements KeyValueStore {
   readonly secret: Buffer;
-  readonly #store: KeyValueStore;
   readonly #cipher: ValueCipher;
   #dataKey: DataKey;
   #wrapped: Buffer;
@@ -52,19 +52,26 @@ export class EncryptedStore implements KeyValueStore {
   /** Serializes changes whose order matters. */
   #writeQueue: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
+  #isClosed = false;
   /** Reads in progress, and the subset that may still see the plaintext versions of values. */
   readonly #readers = new Set<symbol>();
   #oldReaders = new Set<symbol>();
 
   constructor(private readonly parts: EncryptedStoreParts) {
-    const { store, keys, dataKey, wrappedBy } = parts;
-    this.#store = store;
+    const { keys, dataKey, wrappedBy } = parts;
     this.#cipher = new ValueCipher(dataKey.bytes, keys.random);
     this.secret = createHmac('sha256', dataKey.bytes).update('keys').digest();
     this.#dataKey = dataKey;
     this.#wrappedBy = wrappedBy;
     this.#wrapped = wrappedBy === undefined ? keys.wrap(dataKey) : DATA_KEY;
     this.#writtenBytes = wrappedBy === undefined ? 0 : Infinity;
+  }
+
+  /** The layer below may be reopened for another user, with another data key. */
+  get #store(): KeyValueStore {
+    const { store } = this.parts;
+    if (!this.#isClosed) return store;
+    throw new StoreError('closed', `the database at ${store.location} is closed`, store.location ?? '');
   }
 
   async get(key: Uint8Array): Promise<Buffer | undefined> {
@@ -108,24 +115,29 @@ export class EncryptedStore implements KeyValueStore {
     return this.#runSerialized(() => this.#write(copies, options));
   }
 
-  sync(): Promise<void> {
+  async sync(): Promise<void> {
     return this.#store.sync();
   }
 
-  clear(range: KeyRange): Promise<void> {
+  async clear(range: KeyRange): Promise<void> {
     return this.#runSerialized(() => this.#store.clear(withoutDataKey(range)));
   }
 
-  compactRange(range: KeyRange): Promise<void> {
+  async compactRange(range: KeyRange): Promise<void> {
     return this.#store.compactRange(range);
   }
 
-  approximateSize(range: KeyRange): Promise<number> {
+  async approximateSize(range: KeyRange): Promise<number> {
     return this.#store.approximateSize(range);
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#writeQueue.then(() => this.#store.close()).finally(this.parts.onClosed);
+    this.#closing ??= this.#writeQueue
+      .then(() => {
+        this.#isClosed = true;
+        return this.parts.store.close();
+      })
+      .finally(this.parts.onClosed);
     return this.#closing;
   }
 

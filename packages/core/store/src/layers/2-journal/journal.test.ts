@@ -16,7 +16,6 @@ import type { JournaledStores, JournalReport, KeyValueStore, Disk, StoreOperatio
 import { readJournal } from './journal-content.js';
 import { findLosses } from './journal-losses.js';
 import { encodeJournalRecord } from './journal-records.js';
-import { JournaledStore } from './journaled-store.js';
 import { writeLog } from '../../files/write-ahead-log.js';
 
 const LIMITS = { maxBytes: 1_000_000, maxPutBytes: 100_000, minAppends: 1 };
@@ -615,23 +614,18 @@ describe('a journal over LevelDB', () => {
 });
 
 test('a direct append does not overtake one that waits for its database', async () => {
-  const pending = { length: 0 };
+  const factory = withValueFiles(new MemoryStoreFactory());
+  const { stores, evict } = await begin(factory, '/d', { ...LIMITS, maxPutBytes: 0, minAppends: 2 });
+  const store = await stores.open('/d/s');
+  await store.sync();
+  await evict('/d/s');
   const order: string[] = [];
   const opened = deferred<void>();
-  const database = {
-    pending,
-    isIdle: true,
-    isOpen: false,
-    isResumed: true,
-    appendDirectly: () => opened.promise.then(() => order.push('first')),
-    write: async () => order.push('second'),
-  };
-  const store = new JournaledStore(database as never, {
-    isJournaled: () => false,
-    flushSoon: jest.fn(),
-    close: jest.fn(),
-  });
-  const writes = [store.write([put(1, 'a')], SYNCED), store.write([put(2, 'b')], SYNCED)];
+  jest.spyOn(factory, 'appendToClosed').mockImplementationOnce(() => opened.promise);
+  const writes = [store.write([put(1, 'a')], SYNCED), store.write([put(2, 'b')], SYNCED)].map((write, index) =>
+    write.then(() => order.push(index === 0 ? 'first' : 'second')),
+  );
+  await new Promise(setImmediate);
   opened.resolve();
   await Promise.all(writes);
   expect(order).toEqual(['first', 'second']);

@@ -20,15 +20,11 @@ import { Journal } from './journal.js';
 import type { JournalParts } from './journal.js';
 import { JournaledStore } from './journaled-store.js';
 import { ChunkPool } from './pending-puts.js';
-import { resume, seal } from './database-fingerprints.js';
-import type { NewSeal, Seal } from './database-fingerprints.js';
-import { StoredKeys } from './stored-keys.js';
-import { WriteBackDatabase } from './write-back-database.js';
-import type { WriteBackParts } from './write-back-database.js';
 import { StoreLayer } from '../../store-layer.js';
 import type { ValueFileStores } from '../3-value-files/value-file-stores.js';
 import { DatabasePool } from './database-pool.js';
 import type { DatabasePoolOptions } from './database-pool.js';
+import type { JournaledStoreParts, NewSeal, Seal } from './journaled-store.js';
 
 export interface JournalEnvironment {
   readonly pool: Omit<DatabasePoolOptions, 'factory' | 'onClosed' | 'memory'>;
@@ -36,7 +32,7 @@ export interface JournalEnvironment {
   readonly onSetAside: (path: string) => void;
   /** False while the cluster may be rolled back to a release that does not replay the journal. */
   readonly isAllowed: () => boolean;
-  /** False while the cluster may be rolled back to a release that needs a database in every store (database-fingerprints.ts). */
+  /** False while the cluster may be rolled back to a release that needs a database in every store. */
   readonly maySeal: () => boolean;
   /** The files of this database may have changed, so its last seal is outdated. */
   readonly onChanged: (location: string) => void;
@@ -68,14 +64,14 @@ const MAINTENANCE_RUNS_PER_FILE = 12;
 export class JournaledStores extends StoreLayer<ValueFileStores> {
   readonly journal: Journal;
   readonly pool: DatabasePool;
-  readonly #databases = new Map<string, WriteBackDatabase>();
-  readonly #open = new Set<WriteBackDatabase>();
+  readonly #databases = new Map<string, JournaledStore>();
+  readonly #open = new Set<JournaledStore>();
   /** Databases whose last background flush failed. */
-  readonly #failing = new Set<WriteBackDatabase>();
+  readonly #failing = new Set<JournaledStore>();
   /** Databases that the schedule has made due, and how many of them are being flushed. */
-  readonly #due = new Set<WriteBackDatabase>();
+  readonly #due = new Set<JournaledStore>();
   readonly #flushingDue = new Set<Promise<void>>();
-  readonly #parts: WriteBackParts;
+  readonly #parts: JournaledStoreParts;
   readonly #policy: JournalPolicy;
   readonly #ledger: JournalLedger;
   readonly #memory: ShrinkableMemory;
@@ -126,58 +122,48 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
       factory,
       chunks: new ChunkPool(this.#memory),
       dirty: new Set(),
+      inUse: this.#open,
+      isJournaled: ({ name }, bytes) =>
+        environment.isAllowed() && this.#policy.takes(name, bytes, this.journal.bytes >= this.#maxBytes),
+      flushSoon: (database) => void this.#flush(database),
       schedule: new FlushSchedule(),
       isEnabled: found.isEnabled,
       maySeal: () => found.isEnabled && environment.maySeal(),
       onChanged: environment.onChanged,
     };
-    for (const [name, puts] of found.content.puts) this.#databaseAt(`${directory}/${name}`).recover(puts);
+    for (const [name, puts] of found.content.puts) {
+      const database = this.#databaseAt(`${directory}/${name}`);
+      database.needsReplay = true;
+      database.backlog.recover(puts);
+    }
   }
 
   override open(location: string, { createIfMissing = true }: OpenOptions = {}): Promise<KeyValueStore> {
-    const database = this.#databaseAt(location);
-    return database.enqueue(async () => {
-      if (this.#open.has(database)) throw new StoreError('locked', `${location} is in use: close it first`, location);
-      database.createIfMissing = createIfMissing;
-      try {
-        if (database.needsReplay) await database.replay();
-        if (!database.isResumed) await database.read((store) => this.#findStoredKeys(database, store));
-      } catch (error) {
-        await this.pool.close(location);
-        throw error;
-      } finally {
-        database.createIfMissing = true;
-      }
+    return this.#whileClosed(location, async (database) => {
+      await database.open(createIfMissing);
       this.#failing.delete(database);
-      this.#open.add(database);
-      return new JournaledStore(database, {
-        isJournaled: (bytes) =>
-          this.environment.isAllowed() &&
-          this.#policy.takes(database.name.text, bytes, this.journal.bytes >= this.#maxBytes),
-        flushSoon: () => void this.#flush(database),
-        close: () => database.enqueue(() => this.#close(database)),
-      });
+      return database;
     });
   }
 
   /**
    * Call it before open(). If it returns true, the store opens without its database, which is opened or created only
-   * when it is needed. See database-fingerprints.ts.
+   * when it is needed.
    */
   resume(location: string, known: Seal | undefined): Promise<boolean> {
     const database = this.#databaseAt(location);
-    return database.enqueue(async () => !this.#open.has(database) && resume(database, this.below, known));
+    return database.enqueue(async () => !this.#open.has(database) && database.resume(known));
   }
 
-  /** Calls `capture` with a seal of the store, if one can be taken now. See database-fingerprints.ts. */
+  /** Calls `capture` with a seal of the store, if one can be taken now. */
   seal<T>(location: string, capture: (seal: NewSeal) => T): Promise<T | undefined> {
     const database = this.#databaseAt(location);
-    return database.enqueue(() => seal(database, this.below, capture));
+    return database.enqueue(() => database.seal(capture));
   }
 
   /** The names of the stores that have puts in the journal only. */
   pendingStores(): readonly string[] {
-    return [...this.#parts.dirty].map(({ name }) => name.text);
+    return [...this.#parts.dirty].map(({ name }) => name);
   }
 
   /** The first and last key of a store's puts that are in the journal only. Empty if there are none. */
@@ -256,23 +242,6 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
     return this.#policy.maxBytesFor(Math.max(this.#open.size, this.#parts.dirty.size));
   }
 
-  async #findStoredKeys(database: WriteBackDatabase, store: KeyValueStore): Promise<void> {
-    if (!this.#parts.maySeal()) return;
-    const { entries } = await store.readChunk({ keysOnly: true, limit: 1, chunkBytes: 1 });
-    database.stored = StoredKeys.from(entries[0]?.key);
-  }
-
-  async #close(database: WriteBackDatabase): Promise<void> {
-    try {
-      if (database.failure === undefined) await database.flush();
-    } finally {
-      this.#open.delete(database);
-      // Whatever is left may be in the database in part.
-      database.needsReplay ||= database.pending.length > 0;
-      await database.close();
-    }
-  }
-
   async #maintain(): Promise<void> {
     const { dirty, chunks } = this.#parts;
     chunks.trim();
@@ -286,11 +255,7 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
       await this.journal.endFile().catch(() => undefined);
     await this.#release();
     await this.#updateLedger();
-    for (const [name, database] of this.#databases) {
-      const isKnown = database.isResumed || database.stored.gte.length > 0;
-      const isNeeded = isKnown || database.lowestKey !== undefined || database.needsReplay || this.#open.has(database);
-      if (!isNeeded && database.isIdle) this.#databases.delete(name);
-    }
+    for (const [name, database] of this.#databases) if (database.isForgettable) this.#databases.delete(name);
   }
 
   #updateLedger(): Promise<void> {
@@ -314,18 +279,18 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
         if (journal.bytes < this.#maxBytes * FORCED_FLUSH_SHARE) return;
         await this.#flushAll(this.#retaining(file), () => this.#concurrentFlushes);
         const failing = [...this.#parts.dirty].filter((database) => this.#failing.has(database));
-        if (failing.reduce((sum, { weight }) => sum + weight, 0) > this.#maxBytes * MAX_FAILING_SHARE) return;
-        for (const database of this.#retaining(file)) await database.enqueue(() => database.carryForward());
+        if (failing.reduce((sum, { backlog }) => sum + backlog.weight, 0) > this.#maxBytes * MAX_FAILING_SHARE) return;
+        for (const database of this.#retaining(file)) await database.enqueue(() => database.backlog.carryForward());
       }
       await journal.removeOldest();
     }
   }
 
   /** The databases that still need puts in this file. */
-  #retaining({ stores, lastSequence }: FoundFile): WriteBackDatabase[] {
+  #retaining({ stores, lastSequence }: FoundFile): JournaledStore[] {
     return [...stores].flatMap((name) => {
       const database = this.#databases.get(name);
-      return database !== undefined && database.pending.length > 0 && database.settledBelow <= lastSequence
+      return database !== undefined && database.pending.length > 0 && database.backlog.settledBelow <= lastSequence
         ? [database]
         : [];
     });
@@ -366,7 +331,7 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
     return MIN_CONCURRENT_FLUSHES + urgency * (MAX_CONCURRENT_FLUSHES - MIN_CONCURRENT_FLUSHES);
   }
 
-  async #flushAll(databases: readonly WriteBackDatabase[], concurrency: () => number): Promise<void> {
+  async #flushAll(databases: readonly JournaledStore[], concurrency: () => number): Promise<void> {
     const running = new Set<Promise<unknown>>();
     for (const database of databases) {
       while (running.size >= concurrency()) await Promise.race(running);
@@ -377,7 +342,7 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
   }
 
   /** Never rejects. A database that keeps failing is reported once, and goes to the end of the line. */
-  async #flush(database: WriteBackDatabase): Promise<void> {
+  async #flush(database: JournaledStore): Promise<void> {
     try {
       const isRecovered = database.needsReplay && database.failure === undefined && !this.#open.has(database);
       if (isRecovered && !this.#failing.has(database)) await this.environment.beforeReplay(database.location);
@@ -390,27 +355,28 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
     }
   }
 
-  async #flushNow(database: WriteBackDatabase): Promise<void> {
+  async #flushNow(database: JournaledStore): Promise<void> {
     if (database.pending.length === 0) return;
     if (this.#open.has(database)) return database.flush();
     const flushing = database.needsReplay ? database.replay() : database.flush();
     await flushing.finally(() => this.pool.close(database.location));
   }
 
-  #whileClosed(location: string, job: (database: WriteBackDatabase) => Promise<void>): Promise<void> {
+  #whileClosed<T>(location: string, job: (database: JournaledStore) => Promise<T>): Promise<T> {
     const database = this.#databaseAt(location);
     return database.enqueue(async () => {
       if (this.#open.has(database)) throw new StoreError('locked', `${location} is in use: close it first`, location);
-      await job(database);
+      const result = await job(database);
       if (database.pending.length === 0) this.#failing.delete(database);
+      return result;
     });
   }
 
-  #databaseAt(location: string): WriteBackDatabase {
+  #databaseAt(location: string): JournaledStore {
     const name = this.#nameOf(location);
     let database = this.#databases.get(name);
     if (database === undefined) {
-      database = new WriteBackDatabase(name, location, this.#parts);
+      database = new JournaledStore(name, location, this.#parts);
       this.#databases.set(name, database);
     }
     return database;

@@ -1,4 +1,4 @@
-/** Injected bugs in starting without a database. See database-fingerprints.ts of @barnabas/store and state-checkpoint.ts of @barnabas/log. */
+/** Injected bugs in starting without a database. See journaled-store.ts of @barnabas/store and state-checkpoint.ts of @barnabas/log. */
 import { withProvenLastWrite } from '../../disk/journal-edits.js';
 import { withStates } from '../../disk/state-edits.js';
 import { withOverrides } from '../../kernel/overrides.js';

@@ -70,7 +70,7 @@ function withoutField(message: unknown, name: string): unknown {
   return Object.fromEntries(fields.map(([key, value]) => [key, withoutField(value, name)]));
 }
 
-/** JS2 of write-back-database.ts. */
+/** JS2 of journaled-store.ts. */
 export const replayTruncatedBatches: ClusterBug = {
   name: 'replay-truncated-batches',
   description: 'no settled record cancels flushed batches, so a replay restores those that were truncated since',
