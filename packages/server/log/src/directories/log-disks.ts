@@ -244,7 +244,7 @@ class LogDisks implements LogManager {
   }
 
   async checkpoint(log?: LogId): Promise<void> {
-    const owner = log && this.disks.find((disk) => disk.log(log.topicId, log.partition) !== undefined);
+    const owner = log && this.disks.find((disk) => disk.log(log) !== undefined);
     await Promise.all((owner ? [owner] : this.disks).map((disk) => disk.checkpoint()));
   }
 
