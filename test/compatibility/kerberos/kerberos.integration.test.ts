@@ -5,7 +5,7 @@
 import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -44,7 +44,7 @@ afterEach(async () => {
   if (directory !== undefined) rmSync(directory, { recursive: true });
 });
 
-/** A realm with two users and the nodes' service. */
+/** A realm with two users and the nodes' service. It uses only TCP, because `reservePorts` holds the UDP port. */
 async function startKdc(): Promise<void> {
   const [port = 0] = await reservePorts(1);
   const file = (name: string) => path.join(directory, name);
@@ -57,6 +57,7 @@ async function startKdc(): Promise<void> {
  dns_lookup_realm = false
  dns_canonicalize_hostname = false
  rdns = false
+ udp_preference_limit = 1
 [realms]
  ${REALM} = {
   kdc = ${localAddress}
@@ -66,7 +67,7 @@ async function startKdc(): Promise<void> {
   writeFileSync(
     file('kdc.conf'),
     `[kdcdefaults]
- kdc_listen = ${localAddress}
+ kdc_listen = ""
  kdc_tcp_listen = ${localAddress}
 [realms]
  ${REALM} = {
@@ -97,7 +98,8 @@ async function startKdc(): Promise<void> {
     env: { ...process.env, ...variables },
   });
   // The KDC logs this once it is listening.
-  if (kdc.stderr !== null) await once(kdc.stderr, 'data');
+  if (kdc.stderr !== null) await Promise.race([once(kdc.stderr, 'data'), once(kdc, 'exit')]);
+  if (kdc.exitCode !== null) throw new Error(`The KDC failed to start: ${readFileSync(file('kdc.log'), 'utf8')}`);
 }
 
 async function logIn(user: string): Promise<void> {
@@ -162,7 +164,7 @@ ifInstalled(
     await logIn('bob');
     expect((await kcat('-L')).stdout).toContain(' 0 topics');
     expect(await barnabas('topics', 'list')).not.toContain('letters');
-    expect(await barnabas('topics', 'delete', 'letters')).toContain('User:bob may not');
+    expect(await barnabas('topics', 'delete', 'letters')).toContain('User:bob is not authorized to DELETE');
   },
   180_000,
 );
