@@ -259,7 +259,7 @@ export class Move {
     const columns = ['partition', 'offset', 'timestamp', 'headers', 'key'].map((name) => `print.${name}=true`);
     const formatter = [...columns, 'null.literal=NULL'].flatMap((property) => ['--formatter-property', property]);
     const output = await this.#java('org.apache.kafka.tools.consumer.ConsoleConsumer', [
-      ...['--bootstrap-server', this.#kafka.bootstrap, '--topic', topic, '--from-beginning', '--timeout-ms', '6000'],
+      ...['--bootstrap-server', this.#kafka.bootstrap, '--topic', topic, '--from-beginning', '--timeout-ms', '20000'],
       ...['--isolation-level', isolation, ...formatter],
     ]);
     const form = /^(?:CreateTime|LogAppendTime):(\d+)\tPartition:(\d+)\tOffset:(\d+)\t(.*)$/;

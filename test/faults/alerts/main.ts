@@ -42,8 +42,8 @@ async function main(): Promise<number> {
     return 0;
   }
   if (prometheusProgram === undefined) {
-    console.log('skipped: Prometheus is not installed (Debian: apt install prometheus, or name one in $PROMETHEUS)');
-    return 0;
+    console.error('Prometheus is not installed. Run "apt install prometheus", or set $PROMETHEUS to its path.');
+    return 1;
   }
   const all = [...destructionDrills, ...clusterDrills, ...diskDrills, ...clientDrills, ...edgeDrills, ...processDrills];
   const selectedNames = values.only?.split(',');

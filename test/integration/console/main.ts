@@ -1,8 +1,9 @@
 /**
  * Drives the console in a real browser, on a node with passwords and ACLs:
  *
- *   npm run suite -- console [-- --screenshots] [--topics 1000] [--records 100000] [--first-page-ms 1000]
+ *   npm run suite -- console [-- --screenshots] [--topics 1000] [--records 100000] [--first-page-ms MS]
  *
+ * --first-page-ms sets a limit for the load time that is reported. Use it on a quiet machine.
  * --screenshots only regenerates those of docs/console.md. A failure exits with status 1, and saves a screenshot.
  */
 import { mkdtempSync } from 'node:fs';
@@ -22,7 +23,7 @@ async function main(): Promise<number> {
       screenshots: { type: 'boolean', default: false },
       topics: { type: 'string', default: '1000' },
       records: { type: 'string', default: '100000' },
-      'first-page-ms': { type: 'string', default: '1000' },
+      'first-page-ms': { type: 'string', default: 'Infinity' },
     },
   });
   const browser = await startBrowser();

@@ -386,7 +386,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await page.setViewportSize(WIDE);
   },
 
-  async 'is quick with many topics'({ visitor, cluster, settings }) {
+  async 'lists many topics, and reports the load time'({ visitor, cluster, settings }) {
     const { page } = visitor;
     const names = Array.from({ length: settings.topics }, (_, index) => ({ name: `many-${index}`, partitions: 1 }));
     for (let position = 0; position < names.length; position += 250)
@@ -398,6 +398,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
       await visitor.go(route);
       times.push(Math.round(performance.now() - startedAt));
     }
+    await visitor.sees('many-0');
     const [, , , middle = 0] = [...times].sort((one, other) => one - other);
     console.log(`    first page with ${settings.topics} topics: ${times.join(', ')} ms`);
     assert.ok(middle < settings.firstPageMs, `the first page took ${middle} ms`);
