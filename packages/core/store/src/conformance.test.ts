@@ -127,12 +127,12 @@ describe.each<[string, () => StoreFactory]>([
     const value = 'x'.repeat(1000);
     for (let index = 0; index < 300; index++) await store.write([put(`k${1000 + index}`, value)], { sync: false });
     await store.compactRange({});
-    const before = await store.approximateSize({});
+    const before = await factory.sizeOf(at('a'));
     expect(before).toBeGreaterThan(250_000);
     await store.clear({ lt: Buffer.from('k1200') });
     await store.compactRange({ lt: Buffer.from('k1200') });
     expect(await all(store, { limit: 1 })).toEqual([`k1200=${value}`]);
-    expect(await store.approximateSize({})).toBeLessThan(before / 2);
+    expect(await factory.sizeOf(at('a'))).toBeLessThan(before / 2);
   });
 
   it('a store keeps its entries after it is closed and reopened', async () => {
@@ -155,7 +155,6 @@ describe.each<[string, () => StoreFactory]>([
     expect(await kindOf(store.sync())).toBe('closed');
     expect(await kindOf(store.clear({}))).toBe('closed');
     expect(await kindOf(store.compactRange({}))).toBe('closed');
-    expect(await kindOf(store.approximateSize({}))).toBe('closed');
   });
 
   it('rejects opening a store twice, opening a missing store, and destroying an open store', async () => {

@@ -78,8 +78,6 @@ export interface KeyValueStore {
   /** Set only for an encrypted store. Callers use this secret to hash keys that are derived from record contents. */
   readonly secret?: Buffer;
   get(key: Uint8Array): Promise<Buffer | undefined>;
-  /** A blocking `get`, for single reads that a synchronous computation needs. */
-  getSync(key: Uint8Array): Buffer | undefined;
   /** Reads the first chunk of a range. If `done` is true nothing follows; otherwise more entries may. */
   readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }>;
   /** Reads the whole range in chunks, from a snapshot taken when the iteration starts. */
@@ -95,8 +93,6 @@ export interface KeyValueStore {
   clear(range: KeyRange): Promise<void>;
   /** Purges the range's previously deleted or overwritten values from disk, which frees their space. */
   compactRange(range: KeyRange): Promise<void>;
-  /** The approximate disk usage of the range, which may exclude data still in the write buffer. */
-  approximateSize(range: KeyRange): Promise<number>;
   /** Waits for calls in flight, then closes the store. Idempotent. */
   close(): Promise<void>;
 }
@@ -158,7 +154,17 @@ export interface StoreFactory {
 }
 
 /** A factory for state that is rebuilt instead of repaired. Applications of the streams library may supply one. */
-export type StateStoreFactory = Omit<StoreFactory, 'salvage'>;
+export interface StateStoreFactory extends Omit<StoreFactory, 'salvage'> {
+  open(location: string, options?: OpenOptions): Promise<StateStore>;
+}
+
+/** A database without layers above it. */
+export interface StateStore extends KeyValueStore {
+  /** A blocking `get`, for single reads that a synchronous computation needs. */
+  getSync(key: Uint8Array): Buffer | undefined;
+  /** The approximate disk usage of the range, which may exclude data still in the write buffer. */
+  approximateSize(range: KeyRange): Promise<number>;
+}
 
 /** The bottom of the layers: databases, and the other files of a log directory. It is real, in memory or simulated. */
 export interface Disk extends StoreFactory {
@@ -219,8 +225,6 @@ export interface ValueFiles {
   open(name: string): Promise<ValueFile>;
   /** Opens or creates a file, writes and syncs the bytes, and closes it, in fewer steps than the other calls need. */
   writeOnce?(name: string, bytes: readonly Uint8Array[], position: number, isNew: boolean): Promise<void>;
-  /** Returns fewer bytes if the file ends first. */
-  readSync(name: string, position: number, length: number): Buffer;
   /** Keeps bytes of a file that recovery cannot use, and returns where. Absent if the files have no disk. */
   setAside?(name: string, bytes: Buffer): Promise<string>;
   remove(name: string): Promise<void>;

@@ -11,7 +11,7 @@ import { StoreError } from '../errors.js';
 import { copyOf, sizeOf } from '../operations.js';
 import { SortedEntries } from './sorted-entries.js';
 import type { MemoryFile } from './memory-value-files.js';
-import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from '../types.js';
+import type { Entry, KeyRange, StateStore, ReadOptions, StoreOperation, WriteOptions } from '../types.js';
 
 /** The data that outlives a store, shared by the stores opened successively at one location. */
 export class MemoryDisk {
@@ -84,7 +84,7 @@ export class MemoryDisk {
   }
 }
 
-export class MemoryStore implements KeyValueStore {
+export class MemoryStore implements StateStore {
   #closed = false;
   #crashed = false;
   #failures: { readonly error: StoreError; readonly applied: boolean }[] = [];

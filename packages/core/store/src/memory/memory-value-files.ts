@@ -111,10 +111,6 @@ export class MemoryValueFiles implements ValueFiles {
     };
   }
 
-  readSync(name: string, position: number, length: number): Buffer {
-    return Buffer.from(this.#find(name).content.subarray(position, position + length));
-  }
-
   remove(name: string): Promise<void> {
     return this.change(() => this.files()?.delete(name));
   }

@@ -6,7 +6,7 @@
  *                  (8 bytes, milliseconds), and the changelog's topic id; older stores have only the offset
  *   1, key         an entry
  */
-import type { KeyValueStore, StoreOperation } from '@barnabas/store';
+import type { StateStore, StoreOperation } from '@barnabas/store';
 import type { StateChange, StateReader } from '../state/state-buffer.js';
 
 const POSITION = Buffer.from([0]);
@@ -30,11 +30,11 @@ const INITIAL_POSITION: Position = { nextOffset: 0, completeAt: 0, topicId: '' }
 
 export class DiskState implements StateReader {
   private constructor(
-    private readonly store: KeyValueStore,
+    private readonly store: StateStore,
     private current: Position,
   ) {}
 
-  static async open(store: KeyValueStore): Promise<DiskState> {
+  static async open(store: StateStore): Promise<DiskState> {
     const stored = await store.get(POSITION);
     return new DiskState(store, stored === undefined ? INITIAL_POSITION : decode(stored));
   }

@@ -36,10 +36,6 @@ export class MountedStore implements KeyValueStore {
     });
   }
 
-  getSync(key: Uint8Array): Buffer | undefined {
-    return this.store.getSync(key);
-  }
-
   readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }> {
     return this.#call(async () => {
       await this.#delay(this.disk.readMs(), 'read');
@@ -95,10 +91,6 @@ export class MountedStore implements KeyValueStore {
       await this.#delay(this.disk.writeMs(), 'compact');
       await this.store.compactRange(range);
     });
-  }
-
-  approximateSize(range: KeyRange): Promise<number> {
-    return this.#call(() => this.store.approximateSize(range));
   }
 
   async close(): Promise<void> {

@@ -35,10 +35,6 @@ export class MountedValueFiles implements ValueFiles {
     return this.#mountFile(name, await this.files.open(name));
   }
 
-  readSync(name: string, position: number, length: number): Buffer {
-    return this.files.readSync(name, position, length);
-  }
-
   async remove(name: string): Promise<void> {
     await this.scope.delay(this.disk.writeMs(), 'value file remove');
     await this.files.remove(name);

@@ -79,11 +79,6 @@ export class EncryptedStore implements KeyValueStore {
     return value === undefined ? undefined : this.#open(key, value);
   }
 
-  getSync(key: Uint8Array): Buffer | undefined {
-    const value = this.#store.getSync(key);
-    return value === undefined ? undefined : this.#open(key, value);
-  }
-
   async readChunk(options: ReadOptions): Promise<{ entries: readonly Entry[]; done: boolean }> {
     const { chunkBytes, keysOnly = false } = options;
     if (keysOnly) return this.#store.readChunk(withoutDataKey(options));
@@ -125,10 +120,6 @@ export class EncryptedStore implements KeyValueStore {
 
   async compactRange(range: KeyRange): Promise<void> {
     return this.#store.compactRange(range);
-  }
-
-  async approximateSize(range: KeyRange): Promise<number> {
-    return this.#store.approximateSize(range);
   }
 
   close(): Promise<void> {

@@ -54,7 +54,7 @@ it('an encrypted store leaves no value on disk in clear text after writes, compa
       Array.from({ length: 50 }, (_, at) => put(`b${at}`, SECRET)),
       { sync: false },
     );
-    expect(String(store.getSync(Buffer.from('b49')))).toBe(SECRET);
+    expect(String(await store.get(Buffer.from('b49')))).toBe(SECRET);
     expect(await isOnDisk(SECRET)).toBe(false);
     await store.compactRange({});
     await store.write([put('a', `${SECRET}, again`)], { sync: true });

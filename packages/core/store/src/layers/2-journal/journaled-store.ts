@@ -14,7 +14,7 @@
  *   SE2  a store resumes only if the fingerprint of its files equals the seal's;
  *   SE3  a put that the previous process may not have synced is journaled again before the store resumes.
  */
-import { deferred, InvariantError } from '@barnabas/common';
+import { deferred } from '@barnabas/common';
 import { StoreError } from '../../errors.js';
 import { copyOf, sizeOf } from '../../operations.js';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from '../../types.js';
@@ -144,12 +144,6 @@ export class JournaledStore implements KeyValueStore {
     return this.#stored.mayHave(key) ? this.#use((store) => store.get(key)) : undefined;
   }
 
-  getSync(): never {
-    throw new InvariantError(
-      'a journaled store does not support synchronous reads, because its database may be closed',
-    );
-  }
-
   /** A chunk comes either from the database or from memory. */
   async readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }> {
     const { pending } = this;
@@ -210,11 +204,6 @@ export class JournaledStore implements KeyValueStore {
   async compactRange(range: KeyRange): Promise<void> {
     this.#checkUsable();
     await this.#writeUnsynced((store) => store.compactRange(range));
-  }
-
-  async approximateSize(range: KeyRange): Promise<number> {
-    await this.#flushIfReached(range);
-    return this.#use((store) => store.approximateSize(range));
   }
 
   close(): Promise<void> {

@@ -1,8 +1,6 @@
 /**
  * Buffers entries that have not been written to the database yet. The current value file also contains them, and
  * recovery reads them from there. Appends therefore never wait for the database, which receives the entries in bulk.
- *
- * Invariant: an entry can be found here until the database has it.
  */
 import type { KeyValueStore } from '../../types.js';
 import type { Put } from './frames.js';
@@ -11,8 +9,7 @@ import type { Put } from './frames.js';
 const FLUSH_THRESHOLD = 64;
 
 export class DeferredEntries {
-  #waiting: Put[] = [];
-  #inFlight: readonly Put[] = [];
+  readonly #waiting: Put[] = [];
   /** Stays rejected after a failure, because the database then has a gap. */
   #writing: Promise<void> | undefined;
 
@@ -33,27 +30,18 @@ export class DeferredEntries {
     await (this.#waiting.length > 0 ? this.#write() : this.#writing);
   }
 
-  find(key: Uint8Array): Buffer | undefined {
-    const isMatch = (entry: Put): boolean => Buffer.compare(entry.key, key) === 0;
-    const found = this.#waiting.findLast(isMatch) ?? this.#inFlight.findLast(isMatch);
-    return found && Buffer.from(found.value);
-  }
-
   #write(): Promise<void> {
     this.#writing ??= this.#writeAll();
     return this.#writing;
   }
 
   async #writeAll(): Promise<void> {
-    this.#inFlight = this.#waiting;
-    this.#waiting = [];
     try {
-      await this.store.write(this.#inFlight, { sync: false });
+      await this.store.write(this.#waiting.splice(0), { sync: false });
     } catch (error) {
       this.onFailure(error);
       throw error;
     }
-    this.#inFlight = [];
     this.#writing = undefined;
   }
 }

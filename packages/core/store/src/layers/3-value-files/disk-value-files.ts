@@ -1,5 +1,5 @@
 /** Value files on disk, in their database's directory. LevelDB ignores files whose names it does not recognize. */
-import { close, closeSync, constants, fdatasync, open as openDescriptor, openSync, readSync, writev } from 'node:fs';
+import { close, closeSync, constants, fdatasync, open as openDescriptor, openSync, writev } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -56,21 +56,6 @@ export class DiskValueFiles implements ValueFiles {
     try {
       await onDisk(path, 'sync', () => openAndWrite(path, bytes, position, isNew));
       if (isNew) await syncPath(this.location);
-    } catch (error) {
-      throw toStoreError(error, path);
-    }
-  }
-
-  readSync(name: string, position: number, length: number): Buffer {
-    const path = join(this.location, name);
-    try {
-      const file = openSync(path, 'r');
-      try {
-        const bytes = Buffer.allocUnsafeSlow(length);
-        return bytes.subarray(0, readSync(file, bytes, 0, length, position));
-      } finally {
-        closeSync(file);
-      }
     } catch (error) {
       throw toStoreError(error, path);
     }

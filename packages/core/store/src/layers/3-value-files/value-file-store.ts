@@ -127,11 +127,6 @@ export class ValueFileStore implements KeyValueStore {
     });
   }
 
-  getSync(key: Uint8Array): Buffer | undefined {
-    const stored = this.#late.find(key) ?? this.#store.getSync(key);
-    return stored === undefined ? undefined : this.#reader.valueSync(stored);
-  }
-
   async readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }> {
     await this.#late.written();
     if (options.keysOnly === true) return this.#store.readChunk(options);
@@ -183,16 +178,6 @@ export class ValueFileStore implements KeyValueStore {
     });
     this.#compacting = compacted.catch(() => undefined);
     return compacted;
-  }
-
-  async approximateSize(range: KeyRange): Promise<number> {
-    await this.#late.written();
-    let bytes = await this.#store.approximateSize(range);
-    if (this.#names.length === 0) return bytes;
-    for await (const entries of this.#store.read({ ...range, chunkBytes: SCAN_BATCH_BYTES })) {
-      for (const { value } of entries) bytes += pointerOf(value)?.length ?? 0;
-    }
-    return bytes;
   }
 
   close(): Promise<void> {

@@ -354,7 +354,7 @@ describe('value files on disk', () => {
     expect(await contentOf(snapshot)).toEqual(values(0, 5));
     await snapshot.close();
     expect(await contentOf(store)).toEqual(values(0, 8));
-    expect(store.getSync(keyOf(3))?.toString()).toBe(large('v3'));
+    expect((await store.get(keyOf(3)))?.toString()).toBe(large('v3'));
   });
 
   test('a copy of an open store is complete once that store is closed', async () => {
@@ -384,7 +384,6 @@ describe('value files on disk', () => {
     await append(0, 1);
     isFailing = true;
     for (let key = 1; key <= 64; key++) await append(key, key + 1);
-    expect(store.getSync(keyOf(7))?.toString()).toBe(large('v7'));
     await expect(store.get(keyOf(7))).rejects.toThrow('no space left');
     await expect(append(65, 66)).rejects.toThrow('no space left');
     await store.close();

@@ -92,14 +92,6 @@ export class ValueReader {
     };
   }
 
-  valueSync(stored: Buffer): Buffer {
-    const pointer = pointerOf(stored);
-    if (pointer === undefined) return literalOf(stored);
-    const name = this.#names.get(pointer.file)?.name;
-    if (name === undefined) throw this.#lost(`value file ${pointer.file}`);
-    return this.#requireFullLength(this.files.readSync(name, pointer.position, pointer.length), pointer);
-  }
-
   /** Resolves the pointers in stored entries. Consecutive values are made contiguous in memory if possible. */
   async load(entries: readonly Entry[]): Promise<Entry[]> {
     const loaded = entries.map(({ key, value }): Loaded => ({ key, value: literalOf(value) }));

@@ -12,7 +12,15 @@ import { LevelStore } from './level-store.js';
 import { makeDirectory } from '../../files/make-directory.js';
 import { salvage } from './salvage.js';
 import { SharedSync } from '../../files/shared-sync.js';
-import type { DiskSpace, FingerprintOptions, KeyValueStore, OpenOptions, SalvageOptions, Disk } from '../../types.js';
+import type {
+  Disk,
+  DiskSpace,
+  FingerprintOptions,
+  KeyValueStore,
+  OpenOptions,
+  SalvageOptions,
+  StateStoreFactory,
+} from '../../types.js';
 import { DiskValueFiles } from '../3-value-files/disk-value-files.js';
 import {
   copyDatabase,
@@ -39,8 +47,8 @@ const COPY_ATTEMPTS = 3;
 /** The stores of a new topic are created together, and those of a deleted one renamed together. They share syncs. */
 const directorySyncs = new SharedSync((path) => syncFile(path, 'all'));
 
-export const levelStoreFactory: Disk = {
-  async open(location: string, options: OpenOptions = {}): Promise<KeyValueStore> {
+export const levelStoreFactory: StateStoreFactory & Disk = {
+  async open(location: string, options: OpenOptions = {}): Promise<LevelStore> {
     return new LevelStore(await openDatabase(location, options), undefined, options.isCached, options.onBuffered);
   },
 

@@ -15,7 +15,7 @@ import type { Level } from './leveldb-class.js';
 import { asBuffer, bounds, readChunk, remainder } from './level-chunks.js';
 import { toStoreError } from '../../files/level-errors.js';
 import { sizeOf } from '../../operations.js';
-import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from '../../types.js';
+import type { Entry, KeyRange, StateStore, ReadOptions, StoreOperation, WriteOptions } from '../../types.js';
 import { newestLogFile, syncFile, syncLogFiles } from '../../files/write-ahead-files.js';
 
 /** File times have limited resolution, so a directory modified this recently may change again with the same time. */
@@ -36,7 +36,7 @@ const keyJustAfter = (key: Uint8Array): Buffer => Buffer.concat([key, UNUSED_SUF
 
 type LevelOperation = BatchOperation<Level, Uint8Array, Uint8Array>;
 
-export class LevelStore implements KeyValueStore {
+export class LevelStore implements StateStore {
   readonly #latch = new FailureLatch();
   #unsynced: boolean;
   /** Syncs run one at a time, because a failure might be reported to only one of two concurrent syncs. */
