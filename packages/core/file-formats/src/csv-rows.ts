@@ -18,6 +18,8 @@ export interface Row {
 
 /** After a malformed row, this many lines are parsed at once, so that a file full of them still takes linear time. */
 const MIN_WINDOW = 8;
+/** csv-parse is slow for rows of differing lengths, such as blank ones, so it stops after this many lines without quotes. */
+const PLAIN_RUN = 8;
 
 /**
  * `mayContinue` is asked about a quoted cell that is still open after the last line, with the index of the row's first line.
@@ -39,9 +41,25 @@ export function splitRows(
     quote: quoting === 'none' ? false : '"',
   };
   const rows: Row[] = [];
+  const isPlain = (line: string): boolean => (quoting === 'none' || !line.includes('"')) && !line.includes('\n');
   let window = lines.length;
+  /** Grows while a quoted cell continues beyond the lines that were parsed. */
+  let minLines = 1;
   for (let next = 0; next < lines.length; ) {
-    const to = Math.min(lines.length, next + window);
+    const line = lines[next] as string;
+    if (isPlain(line)) {
+      rows.push({
+        cells: line.split(delimiter).map((cell) => cell.trim()),
+        first: next,
+        last: next,
+        problem: undefined,
+      });
+      next += 1;
+      continue;
+    }
+    const end = Math.min(lines.length, next + window);
+    let to = Math.min(end, next + minLines);
+    for (let run = 0; to < end && run < PLAIN_RUN; to++) run = isPlain(lines[to] as string) ? run + 1 : 0;
     // csv-parse creates an error for each row whose length differs from that of the first, even if it accepts the row.
     const { records, error } = withoutStackTraces(() =>
       parseUntilError(`${lines.slice(next, to).join('\n')}\n`, options),
@@ -53,6 +71,7 @@ export function splitRows(
       next = last + 1;
     }
     const isUnclosed = error?.code === 'CSV_QUOTE_NOT_CLOSED';
+    minLines = isUnclosed && to < lines.length ? 2 * (to - next) : 1;
     if (error === undefined || (isUnclosed && to < lines.length)) window *= 2;
     else if (isUnclosed && mayContinue(next)) break;
     else {

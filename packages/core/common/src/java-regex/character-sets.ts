@@ -31,9 +31,12 @@ const setOf = (text: string): CharacterSet =>
 
 /** Adds the other case of each ASCII letter. Java's CASE_INSENSITIVE affects no other letters. */
 export function withBothCases(set: CharacterSet): CharacterSet {
-  const shifted = (letters: string, by: number): CharacterSet =>
-    intersection(set, setOf(letters)).map(([first, last]) => [first + by, last + by]);
-  return union(set, shifted('A-Z', 32), shifted('a-z', -32));
+  const shifted = (a: number, by: number): CharacterSet =>
+    set
+      .map(([first, last]) => [Math.max(first, a) + by, Math.min(last, a + 25) + by] as const)
+      .filter(([first, last]) => first <= last);
+  const others = [...shifted(0x41, 32), ...shifted(0x61, -32)];
+  return others.length === 0 ? set : union(set, others);
 }
 
 export const LINE_TERMINATORS = setOf('\n\r\x85\u2028\u2029');

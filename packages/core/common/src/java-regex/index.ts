@@ -2,7 +2,7 @@
  * Regular expressions and replacements in Java's syntax, which Kafka's configuration keys use. Matching takes linear time
  * unless the pattern needs backtracking. `npm run suite -- patterns` compares the results with a JVM's.
  */
-import { linearRegExp } from '../regex.js';
+import { linearRegExp, withBacktrackingLimit } from '../regex.js';
 import type { Matcher } from '../regex.js';
 import { translate } from './translate.js';
 import type { Translation } from './translate.js';
@@ -19,7 +19,7 @@ export class JavaPattern {
   /** Throws a SyntaxError that names the construct if the pattern is not valid or not supported. */
   constructor(readonly source: string) {
     this.#translation = translate(source, false);
-    this.#oneLineSource = translate(source, true).source;
+    this.#oneLineSource = /\$|\\Z/.test(source) ? translate(source, true).source : this.#translation.source;
   }
 
   #sourceFor(text: string): string {
@@ -57,7 +57,9 @@ export class JavaPattern {
     return (text) => {
       const source = `(?<g0>${this.#sourceFor(text)})`;
       if (isGlobal)
-        return text.replace(new RegExp(source, 'gu'), (...found: unknown[]) => expand(found.at(-1) as Groups));
+        return withBacktrackingLimit(() =>
+          text.replace(new RegExp(source, 'gu'), (...found: unknown[]) => expand(found.at(-1) as Groups)),
+        );
       const groups = this.#matcher(`^(?<before>[\\u{0}-\\u{10ffff}]*?)${source}`).exec(text)?.groups;
       if (groups === undefined) return text;
       const { before = '', g0: matched = '' } = groups;

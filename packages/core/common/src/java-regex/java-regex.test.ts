@@ -59,3 +59,11 @@ test('any text is either a usable Java pattern or rejected with a message, and m
     { seed: 61, numRuns: 1_000 },
   );
 });
+
+test('a global replacement that backtracks without end fails', () => {
+  expect(() => new JavaPattern('(a+)+b').replacer('x', true)('a'.repeat(100))).toThrow('too expensive');
+});
+
+test('a pattern whose classes expand without bound is rejected', () => {
+  expect(() => new JavaPattern(String.raw`\p{L}`.repeat(20_000))).toThrow('too many character classes');
+});

@@ -31,6 +31,8 @@ interface Piece {
 }
 
 const MAX_DEPTH = 100;
+/** The ranges that escapes may stand for in total. `\p{L}` alone has about 700. */
+const MAX_RANGES = 100_000;
 const CONTROLS: Readonly<Record<string, number>> = { t: 9, n: 10, f: 12, r: 13, a: 7, e: 27 };
 const TERMINATOR = sourceOf(LINE_TERMINATORS);
 const NOT_IN_CRLF = String.raw`(?!(?<=\r)\n)`;
@@ -39,6 +41,7 @@ const assertion = (source: string): Piece => ({ source, mayBeEmpty: true, captur
 /** Whether the piece has no alternatives, lazy repetitions, anchors or lookarounds, and so tries the empty text last. */
 const isGreedy = ({ source }: Piece): boolean => !/[|$]|(?<!\[)\^|[*+?}]\?|\(\?<?[=!]|\\[bBk]/.test(source);
 const oneOf = (set: CharacterSet): Piece => ({ source: sourceOf(set), mayBeEmpty: false, captures: [] });
+const [ANY_CHARACTER, ANY_IN_LINE] = [oneOf(complement([])), oneOf(complement(LINE_TERMINATORS))];
 
 /** With `isOneLine`, the result is only for text without line terminators, for which `$` needs no lookaround. */
 export function translate(pattern: string, isOneLine: boolean): Translation {
@@ -59,7 +62,10 @@ class Translator {
   #depth = 0;
   #lookbehinds = 0;
   /** The groups that have certainly captured text at this position. */
-  #captured: readonly number[] = [];
+  readonly #captured = new Set<number>();
+  /** The translations of literal characters, by case sensitivity and character. */
+  readonly #literals = new Map<string, string>();
+  #ranges = 0;
   readonly #numbers = new Map<string, number>();
   readonly #unreliable = new Set<number>();
 
@@ -104,22 +110,39 @@ class Translator {
   }
 
   #sequence(): Piece {
-    const [pieces, before] = [[] as Piece[], this.#captured];
+    const pieces: Piece[] = [];
+    const captures: number[] = [];
     while (!/^(?:[|)]|$)/.test(this.#rest)) {
       if (this.#take(/^\(\?(?=[a-zA-Z-]*\))/)) {
         this.#readFlags();
         continue;
       }
-      const piece = this.#readRepetition();
+      const piece = this.#literalRun() ?? this.#readRepetition();
       pieces.push(piece);
-      this.#captured = [...this.#captured, ...piece.captures];
+      for (const group of piece.captures) {
+        captures.push(group);
+        this.#captured.add(group);
+      }
     }
-    this.#captured = before;
+    for (const group of captures) this.#captured.delete(group);
     return {
       source: pieces.map(({ source }) => source).join(''),
       mayBeEmpty: pieces.every(({ mayBeEmpty }) => mayBeEmpty),
-      captures: pieces.flatMap(({ captures }) => captures),
+      captures,
     };
+  }
+
+  /** Reads plain characters that are not repeated. Long patterns are mostly lists of names. */
+  #literalRun(): Piece | undefined {
+    const run = this.#take(/^[\w ,:/=@-]+(?![*+?{])/)?.[0];
+    if (run === undefined) return undefined;
+    const mode = this.#flags.has('i') ? 'i' : '';
+    const source = run.replace(mode === 'i' ? /[^\d_]/g : /\W/g, (character) => {
+      const translated = this.#literals.get(mode + character) ?? sourceOf(this.#range(character.charCodeAt(0)));
+      this.#literals.set(mode + character, translated);
+      return translated;
+    });
+    return { source, mayBeEmpty: false, captures: [] };
   }
 
   /** Reads `i-s)` or `i-s:`. The flags apply until the enclosing group ends. */
@@ -144,10 +167,10 @@ class Translator {
     // Engines differ in whether an iteration may be empty, and in what they keep of earlier iterations.
     if (atom.mayBeEmpty && max > 1 && (min > 1 || mode !== '' || !isGreedy(atom)))
       this.#fail(`${count} repeats something that can be empty; remove one of the repetitions`);
+    const inEach = new Set(atom.captures.length > 0 && /\)[*+]/.test(atom.source) ? atom.captures : []);
     for (let group = firstGroup; group <= this.#groupCount && max > 1; group++) {
       const isWhole = atom.source.startsWith(`(?<g${group}>`);
-      const isInEach = atom.captures.includes(group) && /\)[*+]/.test(atom.source);
-      if (atom.mayBeEmpty || !(isWhole || isInEach)) this.#unreliable.add(group);
+      if (atom.mayBeEmpty || !(isWhole || inEach.has(group))) this.#unreliable.add(group);
     }
     const optional = mode === '?' ? `(?:|${atom.source})` : `(?:${atom.source}|)`;
     const isOptional = atom.mayBeEmpty && min === 0 && max === 1;
@@ -175,7 +198,7 @@ class Translator {
   #atom(): Piece {
     if (this.#take(/^\(/)) return this.#readNested(() => this.#group());
     if (this.#take(/^\[/)) return oneOf(this.#class());
-    if (this.#take(/^\./)) return oneOf(complement(this.#flags.has('s') ? [] : LINE_TERMINATORS));
+    if (this.#take(/^\./)) return this.#flags.has('s') ? ANY_CHARACTER : ANY_IN_LINE;
     if (/^[*+?{]/.test(this.#rest))
       this.#fail(`${this.#rest[0]} repeats nothing; put a backslash before it to match it`);
     const anchor = this.#take(/^(?:[$^]|\\[AZzbB](?!\{g))/)?.[0];
@@ -201,7 +224,7 @@ class Translator {
     while (name === undefined && /^\d/.test(this.#rest) && group * 10 + Number(this.#rest[0]) <= this.#groupCount) {
       group = group * 10 + Number(this.#take(/^\d/)?.[0]);
     }
-    if (!this.#captured.includes(group) || this.#unreliable.has(group))
+    if (!this.#captured.has(group) || this.#unreliable.has(group))
       this.#fail(
         `a backreference is supported only to an earlier group that always matches, unlike group ${name ?? group}`,
       );
@@ -243,7 +266,7 @@ class Translator {
       else operands.at(-1)?.push(this.#classMember());
     }
     if (operands.some(({ length }) => length === 0)) this.#fail('&& needs characters on both sides');
-    const set = operands.map((members) => union(...members)).reduce(intersection);
+    const set = operands.map((members) => union(members.flat())).reduce(intersection);
     return isNegated ? complement(set) : set;
   }
 
@@ -271,6 +294,8 @@ class Translator {
         ? namedSet(long ?? short ?? '', this.#flags.has('i'))
         : ESCAPED_SETS.get(letter.toLowerCase());
     if (set === undefined) this.#fail(`${whole} is not supported here; list the characters in brackets`);
+    this.#ranges += set.length;
+    if (this.#ranges > MAX_RANGES) this.#fail('it has too many character classes; repeat them with {n} instead');
     return /^\\[A-Z]/.test(whole) ? complement(set) : set;
   }
 
