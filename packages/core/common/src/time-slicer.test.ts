@@ -1,6 +1,7 @@
 import { ManualSlicer } from '../../../../test/support/manual-slicer.js';
+import { deferred } from './index.js';
 import { mapPaced } from './node/system.js';
-import { KEEP_TURN, runSliced } from './time-slicer.js';
+import { KEEP_TURN, runSliced, waitFor } from './time-slicer.js';
 import type { Steps } from './time-slicer.js';
 
 let slicer: ManualSlicer;
@@ -57,4 +58,18 @@ test('mapPaced starts a hundred calls in a turn, keeps their order, and stops af
   expect(await results).toEqual(items.map((item) => [item]));
   await expect(mapPaced(items, call.mockRejectedValue(new Error('failed')))).rejects.toThrow('failed');
   expect(call).toHaveBeenCalledTimes(350);
+});
+
+test('a job that waits for a promise delays only its owner, and receives its rejection', async () => {
+  const [owner, awaited] = [{}, deferred<void>()];
+  const waiting = slicer.run(waitFor(awaited.promise), owner);
+  void slicer.run(job('a'), owner);
+  void slicer.run(job('b', undefined));
+  slicer.finish();
+  expect(trace).toBe('bb');
+  awaited.reject(new Error('failed'));
+  await new Promise(setImmediate);
+  slicer.finish();
+  expect(trace).toBe('bba');
+  await expect(waiting).rejects.toThrow('failed');
 });

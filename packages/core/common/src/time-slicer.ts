@@ -6,12 +6,14 @@
  *   SLI2  the jobs of one owner run in order, one at a time. Owners take turns.
  *   SLI3  a job that yields KEEP_TURN continues before any other suspended job. If jobs yield before a large allocation,
  *         and KEEP_TURN while they hold it, only one such allocation exists at a time.
+ *   SLI4  a job that waits for a promise (`waitFor`) delays only the later jobs of its owner
  */
+import { assert } from './assert.js';
 
 /** Yield this while holding much temporary memory (SLI3). */
 export const KEEP_TURN = true;
 
-export type Steps<Result = void> = Generator<typeof KEEP_TURN | undefined, Result, void>;
+export type Steps<Result = void> = Generator<typeof KEEP_TURN | Promise<void> | undefined, Result, void>;
 
 interface Job {
   readonly steps: Steps<unknown>;
@@ -25,6 +27,8 @@ const SLICE_MS = 10;
 export class TimeSlicer {
   /** By owner, in the order of their turns. */
   readonly #jobs = new Map<object, Job[]>();
+  /** The owners whose first job waits for a promise. */
+  readonly #waiting = new Map<object, Job[]>();
   #startedMs: number | undefined;
   #isScheduled = false;
 
@@ -50,15 +54,33 @@ export class TimeSlicer {
 
   /** Returns a promise only if the work was suspended. */
   run<Result>(steps: Steps<Result>, owner: object = steps): Result | Promise<Result> {
-    if (this.#jobs.size === 0 || !this.#jobs.has(owner)) {
+    const earlier = this.#jobs.size + this.#waiting.size === 0 ? undefined : this.#jobsOf(owner);
+    let awaited: Promise<void> | undefined;
+    if (earlier === undefined) {
       do {
         const step = steps.next();
         if (step.done === true) return step.value;
-      } while (this.#jobs.size === 0 && !this.isOver);
+        if (typeof step.value === 'object') awaited = step.value;
+      } while (awaited === undefined && this.#jobs.size === 0 && !this.isOver);
     }
     return new Promise<Result>((resolve, reject) => {
-      const jobs = this.#jobs.get(owner) ?? [];
+      const jobs = this.#jobsOf(owner) ?? [];
       jobs.push({ steps, resolve, reject });
+      if (awaited !== undefined) this.#wait(owner, jobs, awaited);
+      else if (!this.#waiting.has(owner)) this.#jobs.set(owner, jobs);
+      this.#schedule();
+    });
+  }
+
+  #jobsOf(owner: object): Job[] | undefined {
+    return this.#jobs.get(owner) ?? this.#waiting.get(owner);
+  }
+
+  #wait(owner: object, jobs: Job[], awaited: Promise<void>): void {
+    this.#jobs.delete(owner);
+    this.#waiting.set(owner, jobs);
+    void awaited.then(() => {
+      this.#waiting.delete(owner);
       this.#jobs.set(owner, jobs);
       this.#schedule();
     });
@@ -69,8 +91,10 @@ export class TimeSlicer {
     this.#isScheduled = true;
     this.inNextTurn(() => {
       const endMs = this.now() + SLICE_MS;
-      do this.#step();
-      while (this.#jobs.size > 0 && this.now() < endMs);
+      while (this.#jobs.size > 0) {
+        this.#step();
+        if (this.now() >= endMs) break;
+      }
       this.#isScheduled = false;
       this.#schedule();
     });
@@ -83,6 +107,7 @@ export class TimeSlicer {
       const step = job.steps.next();
       if (step.done === true) jobs.shift()?.resolve(step.value);
       else if (step.value === KEEP_TURN) return;
+      else if (step.value !== undefined) return this.#wait(owner, jobs, step.value);
     } catch (error) {
       jobs.shift()?.reject(error);
     }
@@ -105,6 +130,16 @@ export function runToEnd<Result>(steps: Steps<Result>): Result {
     const step = steps.next();
     if (step.done === true) return step.value;
   }
+}
+
+/** Like `await`. Only work that a slicer runs may use it. */
+export function* waitFor<Result>(promise: Promise<Result>): Steps<Result> {
+  const outcomes: PromiseSettledResult<Result>[] = [];
+  yield Promise.allSettled([promise]).then((settled) => void outcomes.push(...settled));
+  const [outcome] = outcomes;
+  assert(outcome !== undefined, 'SLI4: only a slicer can wait for a promise');
+  if (outcome.status === 'rejected') throw outcome.reason;
+  return outcome.value;
 }
 
 /** Like `Array.map`, with a step for every `perStep` items. */

@@ -78,6 +78,10 @@ export function encodingNamed(label: string): string | undefined {
  * the encoding is known. Throws only TextEncodingError.
  */
 export function decodeText(bytes: Uint8Array, encoding = 'auto'): string {
+  const detected = encoding === 'auto' ? detectEncoding(bytes, true) : undefined;
+  // Several times faster than a TextDecoder in streaming mode.
+  if (detected?.encoding === 'utf-8' && isUtf8(bytes))
+    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8', detected.markBytes);
   const reader = new TextReader(encoding);
   return reader.push(bytes) + reader.end();
 }
