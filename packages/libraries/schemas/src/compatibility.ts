@@ -2,8 +2,9 @@
  * Applies a subject's compatibility level, which determines the versions that a new schema is checked against, and in
  * which direction.
  */
-import { languageOf } from './languages.js';
-import type { ParsedSchema, SchemaType } from './schema.js';
+import { BarnabasError } from '@barnabas/protocol';
+import { TooManySteps } from './schema.js';
+import type { ParsedSchema, SchemaLanguage, SchemaType } from './schema.js';
 
 export const COMPATIBILITY_LEVELS = [
   'BACKWARD',
@@ -20,7 +21,7 @@ export interface ComparedVersion {
   readonly version: number;
   readonly type: SchemaType;
   /** Called only for the versions that are checked. */
-  readonly parsed: () => ParsedSchema;
+  readonly problems: () => readonly string[];
 }
 
 const MAX_PROBLEMS = 100;
@@ -29,28 +30,45 @@ const MAX_PROBLEMS = 100;
 export function compatibilityProblems(
   level: CompatibilityLevel,
   type: SchemaType,
-  schema: ParsedSchema,
   earlier: readonly ComparedVersion[],
 ): readonly string[] {
   if (level === 'NONE') return [];
-  const [direction] = level.split('_');
   const compared = level.endsWith('_TRANSITIVE') ? earlier : earlier.slice(-1);
-  const language = languageOf(type);
-  const problems = compared.toReversed().flatMap(({ version, type: before, parsed }) => {
+  const all = compared.toReversed().flatMap(({ version, type: before, problems }) => {
     if (before !== type) return [`version ${version} has type ${before}, not ${type}`];
-    const [newer, older] = ['the new schema', `version ${version}`];
     try {
-      const other = parsed();
-      return [
-        ...(direction === 'FORWARD' ? [] : language.problems(schema, other, { reader: newer, writer: older })),
-        ...(direction === 'BACKWARD' ? [] : language.problems(other, schema, { reader: older, writer: newer })),
-      ];
+      return problems();
     } catch (error) {
+      if (!(error instanceof BarnabasError)) throw error;
       // A schema that another registry accepted may be invalid here.
-      return [
-        `cannot compare the schema with version ${version}: ${error instanceof Error ? error.message : String(error)}`,
-      ];
+      return [notComparable(version, error)];
     }
   });
-  return [...new Set(problems)].slice(0, MAX_PROBLEMS);
+  return [...new Set(all)].slice(0, MAX_PROBLEMS);
 }
+
+/** Compares the new schema with one version. Throws TooManySteps only if `maxSteps` is given. */
+export function versionProblems(
+  level: CompatibilityLevel,
+  language: SchemaLanguage,
+  schema: ParsedSchema,
+  other: ParsedSchema,
+  version: number,
+  maxSteps?: number,
+): readonly string[] {
+  const [direction] = level.split('_');
+  const [newer, older] = ['the new schema', `version ${version}`];
+  try {
+    const problems = new Set([
+      ...(direction === 'FORWARD' ? [] : language.problems(schema, other, { reader: newer, writer: older }, maxSteps)),
+      ...(direction === 'BACKWARD' ? [] : language.problems(other, schema, { reader: older, writer: newer }, maxSteps)),
+    ]);
+    return [...problems].slice(0, MAX_PROBLEMS);
+  } catch (error) {
+    if (error instanceof TooManySteps && maxSteps !== undefined) throw error;
+    return [notComparable(version, error)];
+  }
+}
+
+const notComparable = (version: number, error: unknown): string =>
+  `cannot compare the schema with version ${version}: ${error instanceof Error ? error.message : String(error)}`;

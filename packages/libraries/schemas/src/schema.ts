@@ -47,12 +47,16 @@ export interface SchemaLanguage<Parsed extends ParsedSchema = ParsedSchema> {
   parse(source: SchemaSource, isNew: boolean): Parsed;
   /**
    * Lists the reasons, each with its location, why `reader` cannot read all records written with `writer`. Empty if
-   * they are compatible.
+   * they are compatible. Throws TooManySteps beyond `maxSteps`, which defaults to the format's own limit.
    */
-  problems(reader: Parsed, writer: Parsed, names: SideNames): readonly string[];
-  /** Whether `given` is the form in which clients send `stored`, although their canonical texts differ. */
-  isFormOf?(given: Parsed, stored: Parsed): boolean;
+  problems(reader: Parsed, writer: Parsed, names: SideNames, maxSteps?: number): readonly string[];
+  /** The canonical text of the form in which serializers send a stored schema, which may differ from its own. */
+  clientForm?(stored: Parsed): string | undefined;
+  mayBeClientForm?(given: Parsed): boolean;
 }
+
+/** A comparison of two schemas was abandoned. */
+export class TooManySteps extends Error {}
 
 /** The error codes of Confluent's registry. */
 export const REGISTRY_CODES = {

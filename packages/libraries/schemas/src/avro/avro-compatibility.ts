@@ -3,6 +3,7 @@
  * resolvers agree for most schemas, but do not name the field at fault. Changes of logical types that would silently
  * change values, such as another scale or time unit, are incompatible too.
  */
+import { TooManySteps } from '../schema.js';
 import type { SideNames } from '../schema.js';
 import { symbolSet, TIME_TYPES } from './avro-model.js';
 import type { AvroEnum, AvroRecord, AvroType, LogicalType } from './avro-model.js';
@@ -15,8 +16,13 @@ const PROMOTIONS: Readonly<Record<string, readonly string[]>> = {
   bytes: ['string'],
 };
 
-export function avroProblems(reader: AvroType, writer: AvroType, names: SideNames): readonly string[] {
-  return new Comparison(names).compare(reader, writer, '');
+export function avroProblems(
+  reader: AvroType,
+  writer: AvroType,
+  names: SideNames,
+  maxSteps: number = MAX_STEPS,
+): readonly string[] {
+  return new Comparison(names, maxSteps).compare(reader, writer, '');
 }
 
 const MAX_PROBLEMS = 50;
@@ -28,7 +34,10 @@ class Comparison {
   readonly #seen = new Map<AvroRecord, Map<AvroRecord, readonly string[]>>();
   #steps = 0;
 
-  constructor(private readonly names: SideNames) {}
+  constructor(
+    private readonly names: SideNames,
+    private readonly maxSteps: number,
+  ) {}
 
   compare(reader: AvroType, writer: AvroType, path: string): readonly string[] {
     this.#spend(1);
@@ -65,7 +74,7 @@ class Comparison {
 
   #spend(steps: number): void {
     this.#steps += steps;
-    if (this.#steps > MAX_STEPS) throw new Error('the schemas have too many alternatives');
+    if (this.#steps > this.maxSteps) throw new TooManySteps('the schemas have too many alternatives');
   }
 
   /** One compatible branch is enough. If there is none, the branch with the same name explains why. */

@@ -6,7 +6,15 @@ import type { AvroSchema } from './avro-model.js';
 
 export const avro: SchemaLanguage<AvroSchema> = {
   parse: parseAvro,
-  problems: (reader, writer, names) => avroProblems(reader.type, writer.type, names),
+  problems: (reader, writer, names, maxSteps) => avroProblems(reader.type, writer.type, names, maxSteps),
   // Serializers of generated classes send their schema with all referenced types inlined.
-  isFormOf: (given, stored) => given.canonical === stored.resolved().canonical,
+  clientForm(stored) {
+    try {
+      return stored.resolved().canonical;
+    } catch {
+      // The inlined form is not valid, so no request can have it.
+      return undefined;
+    }
+  },
+  mayBeClientForm: () => true,
 };

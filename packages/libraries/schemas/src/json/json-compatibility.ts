@@ -5,6 +5,7 @@
  *
  * One rule is specific to Confluent: a property with a default value may be absent.
  */
+import { TooManySteps } from '../schema.js';
 import type { SideNames } from '../schema.js';
 import { isObject } from './json-document.js';
 import type { Document, JsonObject, JsonSchema, Located, Node } from './json-document.js';
@@ -58,17 +59,22 @@ const MAX_STEPS = 200_000;
 const MAX_PROBLEMS = 20;
 
 class Budget {
-  #remainingSteps = MAX_STEPS;
+  constructor(private remainingSteps: number) {}
 
   spend(steps: number): void {
-    this.#remainingSteps -= steps;
-    if (this.#remainingSteps < 0) throw new Error('the schemas have too many alternatives or patterns');
+    this.remainingSteps -= steps;
+    if (this.remainingSteps < 0) throw new TooManySteps('the schemas have too many alternatives or patterns');
   }
 }
 
-export function jsonProblems(reader: JsonSchema, writer: JsonSchema, names: SideNames): readonly string[] {
+export function jsonProblems(
+  reader: JsonSchema,
+  writer: JsonSchema,
+  names: SideNames,
+  maxSteps: number = MAX_STEPS,
+): readonly string[] {
   const start = ({ root, document }: JsonSchema): Located => ({ node: root, document });
-  return new Comparison(reader, writer, names).compare(start(reader), start(writer), '');
+  return new Comparison(reader, writer, names, new Budget(maxSteps)).compare(start(reader), start(writer), '');
 }
 
 class Comparison {
@@ -79,7 +85,7 @@ class Comparison {
     private readonly reader: JsonSchema,
     private readonly writer: JsonSchema,
     private readonly names: SideNames,
-    private readonly budget = new Budget(),
+    private readonly budget: Budget,
   ) {}
 
   /** Lists the cases that the writer allows and the reader does not. */

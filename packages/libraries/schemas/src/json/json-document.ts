@@ -130,7 +130,7 @@ export function* nodesIn(node: unknown): Generator<JsonObject> {
   const waiting = [node];
   while (waiting.length > 0) {
     const next = waiting.pop();
-    if (Array.isArray(next)) waiting.push(...(next as unknown[]));
+    if (Array.isArray(next)) for (const item of next) waiting.push(item);
     if (!isObject(next)) continue;
     yield next;
     for (const [key, value] of Object.entries(next)) {

@@ -16,7 +16,8 @@ export const protobuf: SchemaLanguage<ProtoSchema> = {
   parse: parseProto,
   problems: protoProblems,
   // Only the printed parts of a descriptor are read.
-  isFormOf: (given, stored) => given.isDescriptor && given.canonical === printProto(stored.file),
+  clientForm: (stored) => printProto(stored.file),
+  mayBeClientForm: (given) => given.isDescriptor,
 };
 
 /**

@@ -1,34 +1,45 @@
-/** Caches the parsed form of stored schemas. It is emptied when memory is short. */
+/** Caches the most recently parsed schemas. It shrinks when memory is short. */
 import { ShrinkableMemory } from '@barnabas/common';
 import type { MemoryBudget } from '@barnabas/common';
+import { parseSchema } from '../languages.js';
 import type { ParsedSchema } from '../schema.js';
+import type { Parser } from './schema-tasks.js';
 
-/** An estimate of the heap memory of a parsed schema, for each character of its text. */
-const BYTES_PER_CHARACTER = 10;
+const MAX_BYTES = 32 * 1024 * 1024;
+
+/** An estimate of the heap memory of an entry. */
+const bytesOf = (key: string): number => 500 + 10 * key.length;
 
 export class ParsedSchemas {
-  #entries = new WeakMap<object, { readonly parsed: ParsedSchema; readonly bytes: number }>();
+  /** Oldest first. */
+  readonly #entries = new Map<string, ParsedSchema>();
   readonly #memory: ShrinkableMemory;
 
   constructor(budget?: MemoryBudget) {
-    this.#memory = new ShrinkableMemory(budget, 'cache', () => {
-      this.#entries = new WeakMap();
-      this.#memory.set(0);
-    });
+    this.#memory = new ShrinkableMemory(budget, 'cache', (bytes) => this.#trim(this.#memory.bytes - bytes));
   }
 
-  get(stored: object): ParsedSchema | undefined {
-    return this.#entries.get(stored)?.parsed;
+  /** The rules for new schemas only reject, so a schema that has passed them serves later calls without them. */
+  readonly parse: Parser = (schema, isNew) => {
+    const key = `${schema.type}${JSON.stringify(schema.references)}${schema.text}`;
+    const cached = this.#entries.get(key);
+    if (cached !== undefined && !isNew) return cached;
+    const parsed = parseSchema(schema.type, schema, isNew);
+    this.#entries.set(key, parsed);
+    if (cached === undefined) this.#memory.add(bytesOf(key));
+    if (this.#memory.bytes > MAX_BYTES) this.#trim(MAX_BYTES / 2);
+    return parsed;
+  };
+
+  close(): void {
+    this.#memory.close();
   }
 
-  set(stored: { readonly text: string }, parsed: ParsedSchema): void {
-    const bytes = stored.text.length * BYTES_PER_CHARACTER;
-    this.#entries.set(stored, { parsed, bytes });
-    this.#memory.add(bytes);
-  }
-
-  delete(stored: object): void {
-    this.#memory.add(-(this.#entries.get(stored)?.bytes ?? 0));
-    this.#entries.delete(stored);
+  #trim(maxBytes: number): void {
+    for (const key of this.#entries.keys()) {
+      if (this.#memory.bytes <= maxBytes) return;
+      this.#entries.delete(key);
+      this.#memory.add(-bytesOf(key));
+    }
   }
 }

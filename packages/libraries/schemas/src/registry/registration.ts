@@ -9,9 +9,8 @@
  */
 import type { StateDecision } from '@barnabas/client';
 import { compatibilityProblems } from '../compatibility.js';
-import { languageOf, parseSchema } from '../languages.js';
 import { registryError } from '../schema.js';
-import type { ParsedSchema, SchemaReference } from '../schema.js';
+import type { SchemaReference } from '../schema.js';
 import {
   checkRuleSet,
   contractIdentity,
@@ -24,6 +23,7 @@ import {
 import type { Contract } from './contracts.js';
 import { schemaRecord, schemaTombstone } from './records.js';
 import type { StoredSchema } from './records.js';
+import type { RequestedSchema } from './schema-tasks.js';
 import { referencesIdentity } from './state.js';
 import type { RegistryState, SchemaContent } from './state.js';
 import { LATEST, checkSubject, invalidVersion, noSubject, noVersion } from './subjects.js';
@@ -96,7 +96,7 @@ function nextVersion(state: RegistryState, requested: Registration): StoredSchem
   const isNumbered = requested.version !== undefined || versionProperty(contract) !== undefined;
   const content = { ...given, ...(isNumbered ? withVersionProperty(contract, version) : contract) };
   const parsed = parsedAsNew(state, subject, content);
-  const problems = problemsOf(state, subject, content, parsed, state.versions(subject));
+  const problems = problemsOf(state, subject, content, state.versions(subject));
   if (problems.length > 0) {
     throw registryError(
       'incompatible',
@@ -137,7 +137,7 @@ const nextNumber = (state: RegistryState, subject: string): number =>
 function storedOf(
   state: RegistryState,
   content: SchemaContent,
-  parsed: ParsedSchema,
+  parsed: RequestedSchema,
   at: Pick<StoredSchema, 'subject' | 'version' | 'id'>,
 ): StoredSchema {
   const { type, text, references, metadata, ruleSet } = state.withId(at.id)[0] ?? { ...content, text: parsed.text };
@@ -160,21 +160,27 @@ export function check(
     version === LATEST ? current.slice(-1) : current.filter((schema) => (version ?? schema.version) === schema.version);
   if (version !== undefined && version !== LATEST && compared.length === 0) throw noVersion(subject, version);
   const content = { ...withReferenceVersions(state, given), ...inheritedBy(state, subject, given) };
-  return problemsOf(state, subject, content, parsedAsNew(state, subject, content), compared);
+  parsedAsNew(state, subject, content);
+  return problemsOf(state, subject, content, compared);
 }
 
 function problemsOf(
   state: RegistryState,
   subject: string,
   content: SchemaContent,
-  parsed: ParsedSchema,
   versions: readonly StoredSchema[],
 ): readonly string[] {
   const group = state.config(subject)['compatibilityGroup'];
+  const [level, schema] = [state.compatibility(subject), state.sourceOf(content)];
   const earlier = versions
     .filter((stored) => typeof group !== 'string' || propertyOf(stored, group) === propertyOf(content, group))
-    .map((stored) => ({ version: stored.version, type: stored.type, parsed: () => state.parsed(stored) }));
-  return compatibilityProblems(state.compatibility(subject), content.type, parsed, earlier);
+    .map((stored) => ({
+      version: stored.version,
+      type: stored.type,
+      problems: () =>
+        state.work.run({ kind: 'problems', schema, level, version: stored.version, earlier: state.sourceOf(stored) }),
+    }));
+  return compatibilityProblems(level, content.type, earlier);
 }
 
 /** The newest version with this schema. Throws `schemaNotFound` and `subjectNotFound`. */
@@ -208,11 +214,16 @@ function findVersion(
   return undefined;
 }
 
-function hasSchema(state: RegistryState, stored: StoredSchema, content: SchemaContent, parsed: ParsedSchema): boolean {
-  const other = stored.type === content.type ? state.parsedIfValid(stored) : undefined;
+function hasSchema(
+  state: RegistryState,
+  stored: StoredSchema,
+  content: SchemaContent,
+  parsed: RequestedSchema,
+): boolean {
+  const other = stored.type === content.type ? state.fingerprint(stored) : undefined;
   if (other === undefined) return false;
   // The texts first: nearly all versions differ in them, and they are cheaper to compare.
-  const isForm = languageOf(content.type).isFormOf?.(parsed, other) === true;
+  const isForm = parsed.clientForm !== undefined && parsed.clientForm === other.clientForm;
   if (!isForm && other.canonical !== parsed.canonical) return false;
   const hasReferences = referencesIdentity(stored.references) === referencesIdentity(content.references);
   return hasReferences || (isForm && content.references.length === 0);
@@ -260,7 +271,7 @@ function withReferenceVersions<C extends SchemaContent>(state: RegistryState, co
   return { ...content, references };
 }
 
-function parsedAsNew(state: RegistryState, subject: string, content: SchemaContent): ParsedSchema {
+function parsedAsNew(state: RegistryState, subject: string, content: SchemaContent): RequestedSchema {
   const isValidated = state.config(subject)['validateNewSchemas'] !== false;
   const deleted = content.references.find(
     (reference) => state.version(reference.subject, reference.version)?.deleted === true,
@@ -274,5 +285,5 @@ function parsedAsNew(state: RegistryState, subject: string, content: SchemaConte
   return parsedOf(state, content, isValidated);
 }
 
-const parsedOf = (state: RegistryState, { type, text, references }: SchemaContent, isNew: boolean): ParsedSchema =>
-  parseSchema(type, { text, references: state.resolve(references) }, isNew);
+const parsedOf = (state: RegistryState, content: SchemaContent, isNew: boolean): RequestedSchema =>
+  state.work.run({ kind: 'requested', schema: state.sourceOf(content), isNew });

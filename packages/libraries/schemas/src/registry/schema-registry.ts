@@ -9,7 +9,7 @@ import type { MemoryBudget } from '@barnabas/common';
 import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { registryError } from '../schema.js';
-import { ParsedSchemas } from './parsed-schemas.js';
+import { SchemaWork } from './schema-work.js';
 import { RegistryState } from './state.js';
 
 export interface SchemaRegistryParts {
@@ -20,14 +20,29 @@ export interface SchemaRegistryParts {
 }
 
 export class SchemaRegistry extends SharedState<RegistryState> {
+  readonly #work: SchemaWork;
+
   constructor(parts: SchemaRegistryParts) {
-    const parsed = new ParsedSchemas(parts.memory);
-    super({ ...parts, topic: SCHEMAS_TOPIC, empty: () => new RegistryState(parsed) });
+    const work = new SchemaWork(parts.router.environment.timers.slicer, parts.memory);
+    super({ ...parts, topic: SCHEMAS_TOPIC, empty: () => new RegistryState(work) });
+    this.#work = work;
+  }
+
+  override read<T>(check: (state: RegistryState) => T): Promise<T> {
+    return this.#work.serve(check, (attempt) => super.read(attempt));
+  }
+
+  override ensure<T>(decide: (state: RegistryState) => StateDecision<T>): Promise<T> {
+    return this.#work.serve(decide, (attempt) => super.ensure(attempt));
+  }
+
+  override async close(): Promise<void> {
+    await Promise.all([super.close(), this.#work.close()]);
   }
 
   override async change<T>(decide: (state: RegistryState) => StateDecision<T>): Promise<T> {
     try {
-      return await super.change(decide);
+      return await this.#work.serve(decide, (attempt) => super.change(attempt));
     } catch (error) {
       const isTooLarge = error instanceof BarnabasError && error.errorName === 'MESSAGE_TOO_LARGE';
       throw isTooLarge ? registryError('schemaTooLarge', error.message) : error;

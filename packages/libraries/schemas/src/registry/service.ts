@@ -2,8 +2,6 @@
 import { BarnabasError, parseJson, stringifyJson, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { FaultListener, ServiceRegistration } from '@barnabas/rpc';
-import type { AvroSchema } from '../avro/avro-model.js';
-import { serializedProto } from '../protobuf/index.js';
 import { registryError } from '../schema.js';
 import type { SchemaType } from '../schema.js';
 import { remove } from './deletion.js';
@@ -105,12 +103,12 @@ function formatSchema(
   stored: StoredSchema,
   format: { readonly serialized: boolean; readonly resolved?: boolean | undefined },
 ): v1.Schema {
-  const { type, text, references } = stored;
+  const { type, references } = stored;
   if (format.serialized && type === 'PROTOBUF') {
-    return schemaMessage({ ...stored, text: serializedProto(text, state.resolve(references)) });
+    return schemaMessage({ ...stored, text: state.work.run({ kind: 'serialized', schema: state.sourceOf(stored) }) });
   }
   if (format.resolved === true && type === 'AVRO' && references.length > 0) {
-    return schemaMessage({ ...stored, text: (state.parsed(stored) as AvroSchema).resolved().text });
+    return schemaMessage({ ...stored, text: state.work.run({ kind: 'resolved', schema: state.sourceOf(stored) }) });
   }
   return schemaMessage(stored);
 }

@@ -9,13 +9,13 @@
 import { createHash } from 'node:crypto';
 import type { CompatibilityLevel } from '../compatibility.js';
 import { COMPATIBILITY_LEVELS } from '../compatibility.js';
-import { parseSchema } from '../languages.js';
 import { registryError } from '../schema.js';
-import type { ParsedSchema, ReferredSchema, SchemaReference, SchemaType } from '../schema.js';
+import type { ReferredSchema, SchemaReference, SchemaType } from '../schema.js';
 import { contractIdentity } from './contracts.js';
-import { ParsedSchemas } from './parsed-schemas.js';
 import { readRecord } from './records.js';
 import type { Fields, StoredSchema } from './records.js';
+import type { Fingerprint, TypedSource } from './schema-tasks.js';
+import { Postponed, SchemaWork } from './schema-work.js';
 
 export const MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'FORWARD', 'IMPORT'] as const;
 export type Mode = (typeof MODES)[number];
@@ -48,16 +48,14 @@ export class RegistryState {
    * The record key that each setting was written with. Some versions of Confluent's registry write `"subject":null`.
    */
   readonly #keys = new Map<string, string>();
-  readonly #parsed: ParsedSchemas;
+  readonly #fingerprints = new WeakMap<StoredSchema, Fingerprint>();
   /** Ids by the identity of their schemas. An entry may be stale if its id has been deleted permanently. */
   readonly #identities = new Map<string, Set<number>>();
   /** Schemas that are not in `#identities` yet: they are parsed when the next schema is registered. */
-  #unidentified = new Set<StoredSchema>();
+  readonly #unidentified = new Set<StoredSchema>();
   #highestId = 0;
 
-  constructor(parsed: ParsedSchemas = new ParsedSchemas()) {
-    this.#parsed = parsed;
-  }
+  constructor(readonly work: SchemaWork = new SchemaWork()) {}
 
   /** Applies a record. Table calls this in log order. */
   apply(key: Buffer, value: Buffer | null): void {
@@ -127,17 +125,16 @@ export class RegistryState {
     if (referencesIdentity(one.references) !== referencesIdentity(other.references)) return false;
     // After compaction a referenced version may come later in the log, and the texts cannot be compared yet.
     if (one.references.length > 0) return true;
-    const canonical = this.parsedIfValid(one)?.canonical;
-    return canonical !== undefined && canonical === this.parsedIfValid(other)?.canonical;
+    const canonical = this.fingerprint(one)?.canonical;
+    return canonical !== undefined && canonical === this.fingerprint(other)?.canonical;
   }
 
   #forget(stored: StoredSchema): void {
-    const wasIdentified = !this.#unidentified.delete(stored);
+    const wasIdentified = !this.#unidentified.delete(stored) && this.#fingerprints.has(stored);
     for (const reference of stored.references) removeFrom(this.#references, versionKey(reference), stored);
     removeFrom(this.#idsOf(stored), stored.id, stored);
     if (wasIdentified && !this.#byId.has(stored.id))
       removeFrom(this.#identities, this.#identityOf(stored) ?? '', stored.id);
-    this.#parsed.delete(stored);
   }
 
   /** The highest id known to have been assigned. */
@@ -217,13 +214,13 @@ export class RegistryState {
   // --- schema contents ---
 
   /** The id of an equivalent schema, if there is one. */
-  idOf(content: SchemaContent, parsed: ParsedSchema): number | undefined {
+  idOf(content: SchemaContent, parsed: Fingerprint): number | undefined {
     for (const stored of this.#unidentified) {
       const identity = this.#identityOf(stored);
+      this.#unidentified.delete(stored);
       if (identity === undefined) continue;
       this.#identities.set(identity, (this.#identities.get(identity) ?? new Set<number>()).add(stored.id));
     }
-    this.#unidentified = new Set();
     const identity = identityOf(content, parsed);
     // A deleted id may have been imported again for another schema.
     const ids = [...(this.#identities.get(identity) ?? [])].filter((id) => {
@@ -234,31 +231,29 @@ export class RegistryState {
   }
 
   /** Whether the stored version is equivalent to the given schema. */
-  isSame(stored: StoredSchema, content: SchemaContent, parsed: ParsedSchema): boolean {
+  isSame(stored: StoredSchema, content: SchemaContent, parsed: Fingerprint): boolean {
     return this.#identityOf(stored) === identityOf(content, parsed);
   }
 
   #identityOf(stored: StoredSchema): string | undefined {
-    const parsed = this.parsedIfValid(stored);
-    return parsed === undefined ? undefined : identityOf(stored, parsed);
+    const fingerprint = this.fingerprint(stored);
+    return fingerprint === undefined ? undefined : identityOf(stored, fingerprint);
   }
 
   /** Undefined for a schema that another registry has accepted and this one cannot read. */
-  parsedIfValid(stored: StoredSchema): ParsedSchema | undefined {
+  fingerprint(stored: StoredSchema): Fingerprint | undefined {
     try {
-      return this.parsed(stored);
-    } catch {
-      return undefined;
+      if (!this.#fingerprints.has(stored))
+        this.#fingerprints.set(stored, this.work.run({ kind: 'stored', schema: this.sourceOf(stored) }));
+    } catch (error) {
+      if (error instanceof Postponed) throw error;
     }
+    return this.#fingerprints.get(stored);
   }
 
-  /** Throws INVALID_SCHEMA for a schema that another registry accepted but this one cannot parse. */
-  parsed(stored: StoredSchema): ParsedSchema {
-    const existing = this.#parsed.get(stored);
-    if (existing !== undefined) return existing;
-    const parsed = parseSchema(stored.type, { text: stored.text, references: this.resolve(stored.references) }, false);
-    this.#parsed.set(stored, parsed);
-    return parsed;
+  /** Throws INVALID_SCHEMA if a reference does not exist. */
+  sourceOf({ type, text, references }: SchemaContent): TypedSource {
+    return { type, text, references: this.resolve(references) };
   }
 
   /** Resolves references transitively, dependencies first. Throws INVALID_SCHEMA. */
@@ -292,7 +287,7 @@ function removeFrom<K, V>(sets: Map<K, Set<V>>, key: K, value: V): void {
 const versionKey = ({ subject, version }: Pick<StoredSchema, 'subject' | 'version'>): string => `${version} ${subject}`;
 
 /** Schemas that reference different versions are distinct, because the referenced texts may differ. */
-function identityOf(content: SchemaContent, { canonical }: ParsedSchema): string {
+function identityOf(content: SchemaContent, { canonical }: Fingerprint): string {
   const text = JSON.stringify([
     content.type,
     canonical,
