@@ -23,7 +23,7 @@ export interface CommandContext {
   /** Starts a query that is embedded in the statement after `shift` characters. */
   begin(query: string, shift: number): Promise<Run>;
   /** Registers a cursor, whose rows are read with FETCH. */
-  declare(name: string, run: Run): void;
+  declare(name: string, run: Run, query: string): void;
   hasCursor(name: string): boolean;
   cursor(name: string): Run;
 }
@@ -196,7 +196,7 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
       if (context.hasCursor(name)) {
         throw new PostgresError(SQLSTATE.duplicateCursor, `cursor ${name} already exists`);
       }
-      context.declare(name, await context.begin(query, whole.length - query.length));
+      context.declare(name, await context.begin(query, whole.length - query.length), query);
       return done('DECLARE CURSOR');
     },
   ],

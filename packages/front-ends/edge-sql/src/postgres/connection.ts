@@ -177,7 +177,11 @@ export class Connection {
 
   async #serve(session: Session): Promise<void> {
     this.parts.socket.once('close', () => void session.close());
-    while (await this.#handleNext(session)) await this.#output.drained();
+    while (await this.#handleNext(session)) {
+      await this.#output.drained();
+      // Pipelined messages are handled without any I/O between them.
+      await this.parts.timers.slicer?.pause();
+    }
   }
 
   /** Returns false at the end. It is not part of the loop, whose variables would keep the last message alive. */

@@ -1,5 +1,5 @@
 /** Fuzz tests: any client input must either be parsed or be rejected with a PostgreSQL error. */
-import { SeededRandom } from '@barnabas/common';
+import { runToEnd, SeededRandom } from '@barnabas/common';
 import { runs } from '../../../../../test/support/run-count.js';
 import { commandOf } from './commands.js';
 import { PostgresError } from './errors.js';
@@ -67,7 +67,15 @@ const WORDS =
 test('splitting random SQL text into statements and classifying them never throws', () => {
   for (let round = 0; round < runs(5_000); round++) {
     const text = Array.from({ length: random.below(16) }, () => WORDS[random.below(WORDS.length)]).join(' ');
-    for (const { text: item, start } of statementsIn(text)) expect(text.startsWith(item, start)).toBe(true);
+    for (const { text: item, start } of runToEnd(statementsIn(text))) expect(text.startsWith(item, start)).toBe(true);
     commandOf(text);
   }
+});
+
+test.each([
+  ["a 'b'';' E'\\';'; c$d$; $e$;$e$", 3],
+  ['a; b /* ; /* ; c', 2],
+  ['a; $b$ ; $c$ ; d', 2],
+])('%s has %i statements', (text, count) => {
+  expect(runToEnd(statementsIn(text))).toHaveLength(count);
 });

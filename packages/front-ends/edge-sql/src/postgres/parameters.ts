@@ -86,16 +86,20 @@ const TYPES: ReadonlyMap<number, ParameterType> = new Map<number, ParameterType>
 const ARRAY_LENGTH_AT = 12;
 const [QUOTE, COMMA, OPEN_BRACKET, OPEN_BRACE] = Buffer.from('",[{');
 
-/** Charges the values of an array or JSON parameter to the budget of its message. Call it before `parameterOf`. */
-export function chargeParameter(budget: RequestBudget, oid: number, isBinary: boolean, bytes: Buffer | null): void {
-  if (bytes === null) return;
+/** Charges the values of an array or JSON parameter to the budget, and returns their number. Call it before `parameterOf`. */
+export function chargeParameter(budget: RequestBudget, oid: number, isBinary: boolean, bytes: Buffer | null): number {
+  const count = bytes === null ? 0 : countValues(oid, isBinary, bytes);
+  budget.charge('values', count);
+  return count;
+}
+
+function countValues(oid: number, isBinary: boolean, bytes: Buffer): number {
   const type = SCALARS.some(({ arrayOid }) => arrayOid === oid) ? 'ARRAY' : TYPES.get(oid)?.type;
   if (type === 'ARRAY' && isBinary) {
-    if (bytes.length >= ARRAY_LENGTH_AT + 4) budget.charge('values', bytes.readInt32BE(ARRAY_LENGTH_AT));
-    return;
+    return bytes.length < ARRAY_LENGTH_AT + 4 ? 0 : Math.max(0, bytes.readInt32BE(ARRAY_LENGTH_AT));
   }
   // An untyped parameter becomes an array or JSON if its context requires that.
-  if (type !== 'ARRAY' && type !== 'JSON' && !(type === 'NULL' && /^\s*[[{]/.test(utf8(bytes)))) return;
+  if (type !== 'ARRAY' && type !== 'JSON' && !(type === 'NULL' && /^\s*[[{]/.test(utf8(bytes)))) return 0;
   let [separators, quotes] = [0, 0];
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at];
@@ -103,7 +107,7 @@ export function chargeParameter(budget: RequestBudget, oid: number, isBinary: bo
     else if (byte === COMMA || byte === OPEN_BRACKET || byte === OPEN_BRACE) separators++;
   }
   // Quoted items of an array are accepted without commas between them.
-  budget.charge('values', Math.max(separators, quotes >> 1));
+  return Math.max(separators, quotes >> 1);
 }
 
 /**

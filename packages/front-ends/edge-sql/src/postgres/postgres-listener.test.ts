@@ -299,3 +299,10 @@ test('current_user is the principal from the client certificate', async () => {
   const row = (await client.query('SELECT current_user, session_user')).find(({ type }) => type === 'D');
   expect(row && valuesOf(row)).toEqual(['CN=ann', 'CN=ann']);
 });
+
+test('cursors count towards the limit on portals', async () => {
+  const client = await ready();
+  const cursors = Array.from({ length: 1_001 }, (_, index) => `DECLARE c${index} CURSOR FOR SELECT 1;`);
+  const messages = await client.query(`BEGIN; ${cursors.join('')}`);
+  expect(messages.find(({ type }) => type === 'E')?.body.toString()).toContain('too many portals');
+});

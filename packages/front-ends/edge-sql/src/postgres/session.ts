@@ -5,6 +5,7 @@
  *   Parse, Bind, Describe, Execute, Close   prepared statements, and portals that return rows in batches
  *   Sync                                    ends a group of messages; after an error, messages are skipped until Sync
  */
+import { runSliced } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 import type { ConnectionMemory } from '@barnabas/common/connection-memory';
 import { constantQuery } from '@barnabas/sql';
@@ -75,6 +76,10 @@ const MAX_PREPARED_BYTES = 32 * 1024 * 1024;
 const MAX_PORTALS = 1_000;
 /** The heap memory of a statement or portal, and of each parameter, without their text. */
 const [ENTRY_BYTES, PARAMETER_BYTES] = [512, 64];
+/** The heap memory of an item in an array or JSON parameter. */
+const ITEM_BYTES = 32;
+/** The heap memory of a cursor's plan, and its growth with each character of the query. */
+const CURSOR_BYTES = { fixed: 16 * 1024, perCharacter: 20 };
 /** Parameter numbers are 16-bit. */
 const PARAMETER = /\$(\d{1,5})/g;
 
@@ -111,7 +116,7 @@ export class Session {
       deallocate: (name) => this.#deallocate(name),
       closeCursor: (name) => this.#closePortal(name, true),
       begin: (query, shift) => this.#beginInnerQuery(query, shift),
-      declare: (name, run) => this.#declare(name, run),
+      declare: (name, run, query) => this.#declare(name, run, query),
       hasCursor: (name) => this.#portals.has(name),
       cursor: (name) => this.#portal(name).run as Run,
     };
@@ -209,11 +214,19 @@ export class Session {
   }
 
   async #query(query: string): Promise<void> {
-    const statements = statementsIn(query);
+    const { timers } = this.parts;
+    let statements: readonly StatementText[];
+    try {
+      statements = await runSliced(timers, statementsIn(query));
+    } catch (error) {
+      return this.#fail(error);
+    }
     if (statements.length === 0) this.parts.out.write(send.emptyQuery());
     for (const statement of statements) {
       try {
         await this.#whileRunning(async (signal) => {
+          const pause = statement === statements[0] ? undefined : timers.slicer?.pause();
+          if (pause !== undefined) await this.#orCancelled(pause);
           const run = await this.#begin(statement.text, [], signal);
           try {
             if (run.columns !== undefined) this.parts.out.write(send.rowDescription(run.columns));
@@ -229,7 +242,7 @@ export class Session {
     }
   }
 
-  #parse(fields: Fields, about: (prepared: Prepared) => void): void {
+  async #parse(fields: Fields, about: (prepared: Prepared) => void): Promise<void> {
     const [name, query] = [fields.text(), fields.text()];
     const oids = fields.list(fields.uint16(), () => fields.uint32());
     fields.end();
@@ -237,7 +250,7 @@ export class Session {
     else if (this.#prepared.has(name)) {
       throw new PostgresError(SQLSTATE.duplicateStatement, `prepared statement ${name} already exists`);
     }
-    const statements = statementsIn(query);
+    const statements = await runSliced(this.parts.timers, statementsIn(query));
     const bytes = ENTRY_BYTES + name.length + query.length + oids.length * PARAMETER_BYTES;
     const prepared: Prepared = { statement: statements[0], query, oids, bytes };
     about(prepared);
@@ -271,18 +284,19 @@ export class Session {
     const hasUntypedBinary = values.some((_, index) => isBinary(index) && (prepared.oids[index] ?? 0) === 0);
     const { oids } = hasUntypedBinary ? await this.#describeOnce(prepared) : (prepared.described ?? prepared);
     const budget = new RequestBudget();
-    values.forEach((bytes, index) => chargeParameter(budget, oids[index] ?? 0, isBinary(index), bytes));
+    const items = values.reduce(
+      (sum, bytes, index) => sum + chargeParameter(budget, oids[index] ?? 0, isBinary(index), bytes),
+      0,
+    );
     const parameters = values.map((bytes, index) =>
       parameterOf(oids[index] ?? 0, isBinary(index), bytes, index + 1, this.parts.settings.zone),
     );
     this.#closePortal(name);
-    if (this.#portals.size >= MAX_PORTALS) throw new PostgresError(SQLSTATE.limitExceeded, 'too many portals are open');
     const bytes = values.reduce(
       (sum, value) => sum + PARAMETER_BYTES + (value?.length ?? 0),
-      prepared.bytes + name.length,
+      prepared.bytes + name.length + items * ITEM_BYTES,
     );
-    if (!this.parts.memory.keep(bytes)) throw outOfMemory(false);
-    this.#portals.set(name, { prepared, parameters, bytes, formats: resultFormats, isOver: false });
+    this.#addPortal(name, { prepared, parameters, bytes, formats: resultFormats, isOver: false });
     this.parts.out.write(send.bindComplete());
   }
 
@@ -425,8 +439,9 @@ export class Session {
     this.#running = controller;
     const { settings, timers } = this.parts;
     const { statementTimeoutMs: ms } = settings;
-    const timeout = new PostgresError(SQLSTATE.canceled, `the statement exceeded statement_timeout (${ms} ms)`);
-    const timer = ms === 0 ? undefined : timers.after(ms, () => this.cancel(timeout));
+    const timeout = (): PostgresError =>
+      new PostgresError(SQLSTATE.canceled, `the statement exceeded statement_timeout (${ms} ms)`);
+    const timer = ms === 0 ? undefined : timers.after(ms, () => this.cancel(timeout()));
     try {
       return await work(controller.signal);
     } finally {
@@ -503,11 +518,24 @@ export class Session {
     }
   }
 
-  #declare(name: string, run: Run): void {
+  #addPortal(name: string, portal: Portal): void {
+    const isFull = this.#portals.size >= MAX_PORTALS;
+    if (isFull || !this.parts.memory.keep(portal.bytes)) {
+      portal.run?.close();
+      throw isFull
+        ? new PostgresError(SQLSTATE.limitExceeded, 'too many portals are open', {
+            hint: 'Close some portals or cursors.',
+          })
+        : outOfMemory(false);
+    }
+    this.#portals.set(name, portal);
+  }
+
+  #declare(name: string, run: Run, query: string): void {
     const statement = { text: '', start: 0 };
-    this.#portals.set(name, {
+    this.#addPortal(name, {
       prepared: { statement, query: '', oids: [], bytes: 0 },
-      bytes: 0,
+      bytes: CURSOR_BYTES.fixed + CURSOR_BYTES.perCharacter * query.length,
       parameters: [],
       formats: [],
       run,
@@ -517,8 +545,7 @@ export class Session {
 
   #deallocate(name: string | undefined, mayBeMissing = name === undefined): void {
     if (!mayBeMissing) this.#preparedAs(name ?? '');
-    for (const [item, { query, bytes }] of this.#prepared) {
-      if (name !== undefined && item !== name) continue;
+    for (const [item, { query, bytes }] of namedOrAll(this.#prepared, name)) {
       this.#prepared.delete(item);
       this.#preparedBytes -= query.length;
       this.parts.memory.keep(-bytes);
@@ -527,13 +554,18 @@ export class Session {
 
   #closePortal(name: string | undefined, mustExist = false): void {
     if (mustExist && name !== undefined) this.#portal(name);
-    for (const [item, { run, bytes }] of this.#portals) {
-      if (name !== undefined && item !== name) continue;
+    for (const [item, { run, bytes }] of namedOrAll(this.#portals, name)) {
       run?.close();
       this.#portals.delete(item);
       this.parts.memory.keep(-bytes);
     }
   }
+}
+
+function namedOrAll<Entry>(entries: ReadonlyMap<string, Entry>, name: string | undefined): Iterable<[string, Entry]> {
+  if (name === undefined) return entries;
+  const entry = entries.get(name);
+  return entry === undefined ? [] : [[name, entry]];
 }
 
 /** A single format applies to all columns, and an empty list means text. */

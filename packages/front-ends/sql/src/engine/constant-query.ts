@@ -5,6 +5,7 @@ import { toCallerError } from '../errors.js';
 import type { Row } from '../expressions/scope.js';
 import { namedSources } from '../language/ast.js';
 import type { Parameter } from '../language/ast.js';
+import { STEP_CHARACTERS } from '../language/lexer.js';
 import { parseStatements } from '../language/parser.js';
 import { FiniteQuery } from '../rows/query.js';
 import type { NamedType } from '../values/types.js';
@@ -25,11 +26,12 @@ export interface ConstantQuery {
   rows(): AsyncGenerator<Row, void>;
 }
 
-/** Returns undefined for any other statement, and for one that cannot be parsed. */
+/** Returns undefined for any other statement, and for one that is long or cannot be parsed. */
 export function constantQuery(
   text: string,
   { parameters, info, nowMs, memory }: ConstantQueryParts,
 ): ConstantQuery | undefined {
+  if (text.length > STEP_CHARACTERS) return undefined;
   let parsed: ReturnType<typeof parseStatements>;
   try {
     parsed = parseStatements(text, parameters, nowMs, info.settings.zone);

@@ -2,8 +2,10 @@
  * The SQL engine of one node. Statements run sequentially, each with its caller's permissions. Stream and table
  * definitions are shared by all nodes through `_sql`.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SharedState } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client';
+import { runSliced } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { StreamsBuilder } from '@barnabas/streams';
@@ -14,7 +16,8 @@ import { COLLECTED } from '../expressions/collected-aggregates.js';
 import { FUNCTIONS } from '../expressions/functions.js';
 import { isPersistent, namedSources } from '../language/ast.js';
 import type { Parameter, ParsedStatement, Statement } from '../language/ast.js';
-import { parseStatements } from '../language/parser.js';
+import { STEP_CHARACTERS } from '../language/lexer.js';
+import { parseInSteps } from '../language/parser.js';
 import type { SchemaDecoder } from '../planning/formats.js';
 import type { Relation } from '../planning/relation.js';
 import { plan } from '../planning/union.js';
@@ -117,21 +120,15 @@ export class SqlEngine {
   }
 
   async *execute(text: string, caller: Caller, options: ExecuteOptions): AsyncGenerator<Answer, void> {
-    if (text.length > MAX_TEXT)
-      throw new BarnabasError('INVALID_REQUEST', `The SQL text exceeds the limit of ${MAX_TEXT} characters`);
     try {
-      const statements = parseStatements(
-        text,
-        options.parameters,
-        this.#parts.nowMs(),
-        options.connection?.settings.zone,
-      );
+      const statements = await this.#parse(text, options.parameters, options.connection);
       if (statements.length === 0)
         throw new BarnabasError(
           'INVALID_REQUEST',
           'The SQL text contains no statement. Send a statement such as SHOW STREAMS.',
         );
       for (const statement of statements) {
+        if (statement !== statements[0]) await this.#parts.timers.slicer?.pause();
         yield* audited(statement, caller, this.#run(statement, caller, options));
         yield* statement.notices.map((notice) => message(notice));
         if (isPersistent(statement.statement) && options.connection?.settings.zone !== undefined)
@@ -142,6 +139,17 @@ export class SqlEngine {
     } catch (error) {
       throw toCallerError(error, text);
     }
+  }
+
+  async #parse(
+    text: string,
+    parameters?: readonly Parameter[],
+    connection?: ConnectionInfo,
+  ): Promise<readonly ParsedStatement[]> {
+    if (text.length > MAX_TEXT)
+      throw new BarnabasError('INVALID_REQUEST', `The SQL text exceeds the limit of ${MAX_TEXT} characters`);
+    const { timers, nowMs } = this.#parts;
+    return runSliced(timers, parseInSteps(text, parameters, nowMs(), connection?.settings.zone));
   }
 
   /** The streams and tables that the caller may see. */
@@ -160,7 +168,7 @@ export class SqlEngine {
     connection?: ConnectionInfo,
   ): Promise<readonly NamedType[] | undefined> {
     try {
-      const [parsed] = parseStatements(text, parameters, this.#parts.nowMs(), connection?.settings.zone);
+      const [parsed] = await this.#parse(text, parameters, connection);
       if (parsed?.statement.kind === 'insert') {
         inferParameterTypes(parsed.statement, await this.#visible(caller));
         return undefined;
@@ -216,7 +224,16 @@ export class SqlEngine {
         // Measured first: a query that catches up during the SELECT has still left its result incomplete.
         const read = statement.select.emit === 'CHANGES' ? [] : namedSources(statement.select).map(({ name }) => name);
         const notices = await this.#lags.notices(read, definitions);
-        yield* runSelect(statement.select, { caller, catalog, schemas, maxBytes, fromBeginning, connection, naming });
+        const results = runSelect(statement.select, {
+          caller,
+          catalog,
+          schemas,
+          maxBytes,
+          fromBeginning,
+          connection,
+          naming,
+        });
+        yield* text.length > STEP_CHARACTERS ? plannedInOwnTurn(results) : results;
         yield* [...notices, ...connection.catalog.notices].map((notice) => message(notice));
         return;
       }
@@ -395,3 +412,12 @@ const ownConnection = ({ principal }: Caller): ConnectionInfo => ({
 /** Whether a caller who sees these definitions also sees all that the query reads, whose names are in its text. */
 const showsSources = ({ query }: Definition, definitions: readonly Definition[]): boolean =>
   (query?.reads ?? []).every((name) => definitions.some(({ relation }) => keyOf(relation.name) === name));
+
+/** A query is planned for its first result. For a long statement, that alone takes a turn of the event loop. */
+async function* plannedInOwnTurn(results: AsyncGenerator<Answer, void>): AsyncGenerator<Answer, void> {
+  await nextTurn();
+  for await (const result of results) {
+    if (result.kind === 'columns') await nextTurn();
+    yield result;
+  }
+}

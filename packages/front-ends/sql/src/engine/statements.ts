@@ -1,4 +1,6 @@
 /** Statements that change definitions or data: CREATE, DROP and INSERT … VALUES. */
+import { mapInSteps, runSliced } from '@barnabas/common';
+import { mapPaced, systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';
@@ -166,7 +168,7 @@ export async function insert(
     keyIndexes.map((place) => relation.columns[place] as RelationColumn),
     relation.keyFormat,
   );
-  const read = rows.map((given) => {
+  const read = await mapRows(rows, (given) => {
     if (given.length !== columnPositions.length)
       throw new SqlError(
         `wrong number of values: expected ${columnPositions.length}, got ${given.length}`,
@@ -187,7 +189,7 @@ export async function insert(
   const { client } = parts.caller;
   const schemaVersion = await versionFor(relation, client, at);
   const value = valueSerde(relation, await encoderOf({ ...relation, schemaVersion }, client));
-  const records = read.map(({ row, key: keyBytes }, index) => {
+  const records = await mapRows(read, ({ row, key: keyBytes }, index) => {
     try {
       return { topic: relation.topic, key: keyBytes, value: Buffer.from(value.serialize(row)) };
     } catch (error) {
@@ -199,9 +201,14 @@ export async function insert(
     }
   });
   const producer = client.producer();
-  await Promise.all(records.map((record) => producer.send(record)));
+  await mapPaced(records, (record) => producer.send(record));
   return `inserted ${records.length} ${records.length === 1 ? 'record' : 'records'} into ${relation.name}`;
 }
+
+const ROWS_PER_STEP = 500;
+
+const mapRows = <Item, Result>(rows: readonly Item[], map: (row: Item, index: number) => Result) =>
+  runSliced(systemTimers, mapInSteps(rows, ROWS_PER_STEP, map));
 
 /** Returns the indexes of the columns that the values are for. */
 function columnIndexes(relation: Relation, columns: readonly string[], at: number): readonly number[] {

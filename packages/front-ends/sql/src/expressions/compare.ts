@@ -71,19 +71,3 @@ export function quoted(compiled: Compiled, type: SqlType, at: number): Compiled 
   }
   return { type, evaluate: () => value };
 }
-
-export function isAmong(of: Compiled, among: readonly Compiled[], at: number): Compiled {
-  const equalities = among.map((compiled) => compare('=', of, compiled, at));
-  return {
-    type: BOOLEAN,
-    evaluate: (row) => {
-      let isUnknown = false;
-      for (const { evaluate } of equalities) {
-        const value = evaluate(row);
-        if (value === true) return true;
-        isUnknown ||= value === null;
-      }
-      return isUnknown ? null : false;
-    },
-  };
-}

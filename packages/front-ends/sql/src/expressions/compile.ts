@@ -9,13 +9,14 @@ import type { Expression, Query } from '../language/ast.js';
 import { cast, isObject, memberOf, parsed, roundTo } from '../values/convert.js';
 import { BIGINT, BOOLEAN, inZone, JSON_TYPE, NULL, typeText, VARCHAR, variantOf } from '../values/types.js';
 import { calculate, negative } from './arithmetic.js';
-import { compare, isAmong, isComparison, quoted } from './compare.js';
+import { compare, isComparison, quoted } from './compare.js';
 import { functionNamed } from './functions.js';
 import { compileLike } from './like.js';
 import { as, placed, strict, unified } from './operands.js';
 import { amongElements, amongRows } from './quantified.js';
 import { findColumn } from './scope.js';
 import type { Compiled, InnerQuery, Row, Scope } from './scope.js';
+import { inList } from './in-list.js';
 
 export function compile(expression: Expression, scope: Scope): Compiled {
   const compiled = scope.replace?.(expression) ?? compileOwn(expression, scope);
@@ -49,7 +50,7 @@ function compileOwn(expression: Expression, scope: Scope): Compiled {
     }
     case 'in': {
       const { of, among } = expression;
-      if (of.kind !== 'array' || !of.isRow) return isAmong(inner(of), among.map(inner), at);
+      if (of.kind !== 'array' || !of.isRow) return inList(inner(of), among, inner, at);
       const equal = among.map(
         (expression): Expression => ({ kind: 'binary', operator: '=', left: of, right: expression, at }),
       );

@@ -58,12 +58,28 @@ export interface Scope {
 
 const equalsIgnoreCase = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
 
+const MAX_SCANNED_COLUMNS = 32;
+const nameIndexes = new WeakMap<readonly Column[], { readonly byName: Map<string, number[]>; count: number }>();
+
+/** The indexes of the columns with this name in any case, in ascending order. */
+export function indexesNamed(columns: readonly Column[], name: string): readonly number[] {
+  if (columns.length <= MAX_SCANNED_COLUMNS)
+    return columns.flatMap((column, at) => (equalsIgnoreCase(column.name, name) ? [at] : []));
+  const index = nameIndexes.get(columns) ?? { byName: new Map<string, number[]>(), count: 0 };
+  nameIndexes.set(columns, index);
+  for (; index.count < columns.length; index.count++) {
+    const key = (columns[index.count] as Column).name.toLowerCase();
+    if (index.byName.get(key)?.push(index.count) === undefined) index.byName.set(key, [index.count]);
+  }
+  return index.byName.get(name.toLowerCase()) ?? [];
+}
+
 export function findColumn({ columns }: Scope, expression: Extract<Expression, { kind: 'column' }>): number {
   const { name, source, place, at } = expression;
   if (place !== undefined) return place;
-  const isMatch = (column: Column): boolean =>
-    equalsIgnoreCase(column.name, name) && (source === undefined || equalsIgnoreCase(column.source, source));
-  const columnIndexes = columns.flatMap((column, index) => (isMatch(column) ? [index] : []));
+  const columnIndexes = indexesNamed(columns, name).filter(
+    (index) => source === undefined || equalsIgnoreCase(columns[index]?.source ?? '', source),
+  );
   // Every source has the hidden columns. An unqualified name refers to the first source's.
   const [first] = columnIndexes;
   if (first !== undefined && (columnIndexes.length === 1 || columns[first]?.isHidden === true)) return first;

@@ -221,16 +221,33 @@ export const readsStep = (query: Query, id: number): boolean => sourcesIn(query)
 
 const sourcesIn = (query: Query): readonly Source[] => nodesIn(query).filter((node) => 'alias' in node) as Source[];
 
-/** Returns all nodes of a query's syntax tree. */
-export function nodesIn(query: Query | Statement): readonly object[] {
+/** Planning searches a query several times. For a small one, that costs less than an entry here. */
+const nodeLists = new WeakMap<Query, readonly object[]>();
+const LONG_LIST = 100;
+
+/** Returns the nodes of a query's syntax tree, except literals. */
+export function nodesIn(query: Query): readonly object[] {
+  const cached = nodeLists.get(query);
+  if (cached !== undefined) return cached;
+  const nodes = collectNodes(query, false);
+  if (nodes.some((node) => Array.isArray(node) && node.length > LONG_LIST)) nodeLists.set(query, nodes);
+  return nodes;
+}
+
+export function collectNodes(query: Query | Statement, withLiterals: boolean): readonly object[] {
   const results: object[] = [];
   // Iterate instead of recursing, because long operator chains would overflow the stack.
   const waiting: unknown[] = [query];
   while (waiting.length > 0) {
     const part = waiting.pop();
     if (typeof part !== 'object' || part === null) continue;
+    if ('kind' in part && part.kind === 'literal') {
+      if (withLiterals) results.push(part);
+      continue;
+    }
     results.push(part);
-    if (!('kind' in part && part.kind === 'literal')) waiting.push(...Object.values(part));
+    for (const child of Array.isArray(part) ? part : Object.values(part))
+      if (typeof child === 'object') waiting.push(child);
   }
   return results;
 }

@@ -10,7 +10,17 @@ import { calculated, isOther, otherOperator, readCast, readListed, readOwnCall, 
 import { isSchema } from './token-reader.js';
 import type { TokenReader } from './token-reader.js';
 
-export const readExpression = (reader: TokenReader): Expression => reader.nested(() => readLevel(reader, 0));
+export function readExpression(reader: TokenReader): Expression {
+  return isLoneLiteral(reader) ? readPrimary(reader) : reader.nested(() => readLevel(reader, 0));
+}
+
+/** Long statements consist mostly of listed values, which need not pass through every precedence level. */
+function isLoneLiteral(reader: TokenReader): boolean {
+  const { kind } = reader.token;
+  if (kind !== 'number' && kind !== 'text' && kind !== 'parameter') return false;
+  const next = reader.peek(1);
+  return next.kind === 'sign' ? next.text === ',' || next.text === ')' : next.kind === 'word' && next.text === 'AS';
+}
 
 /** Limits chains such as a OR b OR c, in which each operator adds a level of nesting. */
 const MAX_CHAIN = 2_000;
@@ -29,9 +39,7 @@ function readLevel(reader: TokenReader, level: number): Expression {
   let left = next();
   for (let length = 1; ; length++) {
     const { at } = reader;
-    const operator = operators.find((operator) =>
-      /\w/.test(operator) ? reader.words(operator) : reader.sign(operator),
-    );
+    const operator = operators.find((operator) => (level < COMPARED ? reader.words(operator) : reader.sign(operator)));
     if (operator === undefined) return left;
     checkChain(reader, length);
     left = calculated(operator, left, next(), at);
@@ -247,7 +255,8 @@ function readPrimary(reader: TokenReader): Expression {
   }
   if (token.kind === 'number') {
     reader.skip();
-    return { kind: 'literal', ...numberOf(token.text, at), at };
+    const { value, type } = numberOf(token.text, at);
+    return { kind: 'literal', value, type, at };
   }
   if (token.kind === 'text') {
     reader.skip();

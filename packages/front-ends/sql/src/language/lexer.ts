@@ -1,4 +1,6 @@
 /** Tokenizes SQL into words, quoted identifiers, strings, numbers and symbols. Comments are skipped. */
+import { KEEP_TURN, runToEnd } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import { SqlError } from '../errors.js';
 
 export interface Token {
@@ -20,14 +22,23 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b
 /** Quote characters and the token kinds that they produce. A doubled quote is a literal quote. */
 const QUOTES: Readonly<Record<string, Token['kind']>> = { "'": 'text', '"': 'name', '`': 'name' };
 
-export function tokensOf(sql: string): readonly Token[] {
+/** Shorter texts are processed without yielding. */
+export const STEP_CHARACTERS = 16_000;
+
+export const tokensOf = (sql: string): readonly Token[] => runToEnd(tokensInSteps(sql));
+
+export function* tokensInSteps(sql: string): Steps<readonly Token[]> {
   const tokens: Token[] = [];
   let at = 0;
   const take = (pattern: RegExp, group = 0): string | undefined => {
     pattern.lastIndex = at;
     return pattern.exec(sql)?.[group];
   };
-  while (at < sql.length) {
+  for (let stepEnd = STEP_CHARACTERS; at < sql.length; ) {
+    if (at >= stepEnd) {
+      yield KEEP_TURN;
+      stepEnd = at + STEP_CHARACTERS;
+    }
     const blank = take(BLANK);
     if (blank !== undefined) {
       at += blank.length;

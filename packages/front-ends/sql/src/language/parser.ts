@@ -1,8 +1,11 @@
 /** Parses statements. It does no semantic analysis or validation. */
+import { KEEP_TURN, runToEnd } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import { SqlError } from '../errors.js';
-import { isPersistent, nodesIn } from './ast.js';
+import { collectNodes, isPersistent } from './ast.js';
 import type { ColumnDefinition, Parameter, ParsedStatement, Properties, RelationKind, Statement } from './ast.js';
 import { readExpression, readType } from './expressions.js';
+import { STEP_CHARACTERS, tokensInSteps } from './lexer.js';
 import { readQuery } from './queries.js';
 import { TokenReader } from './token-reader.js';
 
@@ -13,7 +16,17 @@ export function parseStatements(
   nowMs = 0,
   zone?: string,
 ): readonly ParsedStatement[] {
-  const reader = new TokenReader(sql, parameters, nowMs);
+  return runToEnd(parseInSteps(sql, parameters, nowMs, zone));
+}
+
+/** Like `parseStatements`. A single statement is parsed in one step. */
+export function* parseInSteps(
+  sql: string,
+  parameters: readonly Parameter[] = [],
+  nowMs = 0,
+  zone?: string,
+): Steps<readonly ParsedStatement[]> {
+  const reader = new TokenReader(sql, parameters, nowMs, yield* tokensInSteps(sql));
   reader.readQuery = readQuery;
   const statements: ParsedStatement[] = [];
   while (!reader.isAtEnd) {
@@ -36,9 +49,10 @@ export function parseStatements(
     }
     // A persistent query is stored as text, and runs without a session.
     if (zone !== undefined && !isPersistentQuery)
-      for (const node of nodesIn(statement)) if ('at' in node) Object.assign(node, { zone });
+      for (const node of collectNodes(statement, true)) if ('at' in node) Object.assign(node, { zone });
     statements.push({ statement, text: sql.slice(start, reader.endOfLast), notices: [...reader.notices] });
     reader.notices.clear();
+    if (sql.length > STEP_CHARACTERS) yield KEEP_TURN;
   }
   return statements;
 }

@@ -62,8 +62,9 @@ export class TokenReader {
     readonly parameters: readonly Parameter[] = [],
     /** The value of NOW(). */
     readonly nowMs = 0,
+    tokens: readonly Token[] = tokensOf(sql),
   ) {
-    this.#tokens = tokensOf(sql);
+    this.#tokens = tokens;
   }
 
   get token(): Token {

@@ -1,5 +1,6 @@
 /** The select list: each item and its name. */
 import { SqlError } from '../errors.js';
+import { indexesNamed } from '../expressions/scope.js';
 import type { Column, Compiled, Scope } from '../expressions/scope.js';
 import type { Expression, SelectItem } from '../language/ast.js';
 import { VARCHAR, variantOf } from '../values/types.js';
@@ -55,12 +56,12 @@ export function expressionsOf(
       source === undefined ? 'there are no columns to select' : `unknown table or alias ${source}`,
       at,
     );
-  const isTwice = ({ name }: Column): boolean =>
-    chosen.filter((column) => column.name.toLowerCase() === name.toLowerCase()).length > 1;
+  const isTwice = ({ name }: Column): boolean => indexesNamed(chosen, name).length > 1;
   return chosen.map((column) => {
-    const isDouble = columns.some(
-      (item) => item !== column && item.source === column.source && item.name === column.name,
-    );
+    const isDouble = indexesNamed(columns, column.name).some((index) => {
+      const other = columns[index] as Column;
+      return other !== column && other.source === column.source && other.name === column.name;
+    });
     const place = isDouble ? { place: columns.indexOf(column) } : {};
     return {
       expression: { kind: 'column', source: column.source, name: column.name, at, ...place },
@@ -144,7 +145,7 @@ export function named(
   naming: Naming = 'unique',
 ): readonly Item[] {
   if (usesPostgresNaming(naming))
-    return written.map(({ expression, name }) => ({ ...compiled(expression), name, expression }));
+    return written.map(({ expression, name }) => itemOf(compiled(expression), name, expression));
   const taken = new Set<string>();
   return written.map(({ expression, name }, index) => {
     let chosen = name === '' ? `column_${index + 1}` : name;
@@ -155,9 +156,13 @@ export function named(
       if (!isWritten) chosen = `${chosen}_${index + 1}`;
     }
     taken.add(chosen.toLowerCase());
-    return { ...compiled(expression), name: chosen, expression };
+    return itemOf(compiled(expression), chosen, expression);
   });
 }
+
+/** A spread would give each item a V8 shape of its own. */
+const itemOf = (compiled: Compiled, name: string, expression: Expression): Item =>
+  Object.assign({}, compiled, { name, expression });
 
 export const columnsOf = (items: readonly Item[]): readonly PlannedColumn[] =>
   items.map(({ name, type }) => {

@@ -95,8 +95,12 @@ export class Keys {
   /** Returns false for the deletion of a row that did not exist. */
   isEffective({ key, row }: Change): boolean {
     const name = nameOf(key);
-    if (row === null) return this.#present.delete(name);
-    if (!this.#present.has(name)) this.memory.take(2 * name.length + 64);
+    const bytes = 2 * name.length + 64;
+    if (row === null) {
+      if (this.#present.has(name)) this.memory.take(-bytes);
+      return this.#present.delete(name);
+    }
+    if (!this.#present.has(name)) this.memory.take(bytes);
     this.#present.add(name);
     return true;
   }

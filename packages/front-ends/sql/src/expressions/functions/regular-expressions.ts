@@ -81,7 +81,7 @@ export function replacedByPattern(text: string, source: string, by: string, flag
   let [result, end] = ['', 0];
   const found =
     pattern instanceof RegExp
-      ? withBacktrackingLimit(() => [...text.matchAll(pattern)], tooExpensive)
+      ? withBacktrackingLimit(() => take(text.matchAll(pattern), flags.includes('g') ? Infinity : 1), tooExpensive)
       : pattern.matchAll(text);
   for (const match of found) {
     const start = match.index ?? 0;
@@ -97,6 +97,12 @@ export function replacedByPattern(text: string, source: string, by: string, flag
     }
   }
   return result + text.slice(end);
+}
+
+function take<Item>(items: Iterable<Item>, count: number): Item[] {
+  const taken: Item[] = [];
+  for (const item of items) if (taken.push(item) >= count) break;
+  return taken;
 }
 
 /** SIMILAR TO matches the whole text. `%` stands for any characters and `_` for one; `.`, `^` and `$` are literal. */
