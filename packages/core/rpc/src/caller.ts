@@ -47,7 +47,7 @@ const ADDRESS_HEADER = 'barnabas-client-address';
 const BY_TOKEN_HEADER = 'barnabas-client-by-token';
 const GROUPS_HEADER = 'barnabas-client-groups';
 /** Nodes add this header to all their calls. */
-const NODE_HEADER = 'barnabas-node';
+export const NODE_HEADER = 'barnabas-node';
 export const NODE_HEADERS: Readonly<Record<string, string>> = { [NODE_HEADER]: '1' };
 
 /** Returns the headers for a call that a node makes on behalf of its caller. */

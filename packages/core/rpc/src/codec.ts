@@ -2,12 +2,12 @@
  * Encodes and decodes messages at the process boundary. grpc-js only sees Buffers, so that a malformed message causes a
  * typed error instead of an internal one.
  */
-import { present, runSliced } from '@barnabas/common';
+import { KEEP_TURN, present, runSliced } from '@barnabas/common';
 import type { Steps, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { tooLarge } from './call-errors.js';
 import { MessageWriter } from './message-writer.js';
-import { checkRequestCounts } from './request-counts.js';
+import { checkRequestCounts, countInSteps, needsScan } from './request-counts.js';
 import { requestLayoutOf } from './request-layouts.js';
 import { decodeInSteps } from './sliced-decoder.js';
 import type { MessageType } from './types.js';
@@ -20,6 +20,46 @@ export function encodeMessage<T>(type: MessageType<T>, message: T, maxBytes: num
   const bytes = encode(type, message);
   if (bytes.byteLength > maxBytes) throw tooLarge(bytes.byteLength, maxBytes);
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
+/** A list of more items is encoded in steps. An item can be large, such as a topic with its partitions. */
+const LONG_LIST = { items: 500, itemsPerStep: 100 };
+
+/** Like `encodeMessage`, but may return a promise for a message with a long list. */
+export function encodeMessageSliced<T>(
+  timers: Pick<Timers, 'slicer'>,
+  type: MessageType<T>,
+  message: T,
+  maxBytes: number,
+): Buffer | Promise<Buffer> {
+  for (const name in message) {
+    const items = message[name];
+    if (Array.isArray(items) && items.length > LONG_LIST.items)
+      return runSliced(timers, encodeInSteps(type, message, name, [...items], maxBytes));
+  }
+  return encodeMessage(type, message, maxBytes);
+}
+
+/** In Protobuf, concatenating messages concatenates their lists. */
+function* encodeInSteps<T>(
+  type: MessageType<T>,
+  message: T,
+  name: string,
+  items: unknown[],
+  maxBytes: number,
+): Steps<Buffer> {
+  const rest = encode(type, { ...message, [name]: [] });
+  const empty = type.decode(new Uint8Array());
+  const pieces = [rest];
+  let bytes = rest.length;
+  for (let start = 0; start < items.length; start += LONG_LIST.itemsPerStep) {
+    yield KEEP_TURN;
+    const piece = encode(type, { ...empty, [name]: items.slice(start, start + LONG_LIST.itemsPerStep) });
+    bytes += piece.length;
+    if (bytes <= maxBytes) pieces.push(piece);
+  }
+  if (bytes > maxBytes) throw tooLarge(bytes, maxBytes);
+  return Buffer.concat(pieces);
 }
 
 /** Undefined while it is in use. */
@@ -59,7 +99,7 @@ export function decodeRequest<T>(
 /** This many items take about 20 ms to decode. */
 const MAX_ITEMS_AT_ONCE = 50_000;
 
-/** Like `decodeRequest`, but returns a promise for a request with very many items. */
+/** Like `decodeRequest`, but may return a promise for a request with very many items. */
 export function decodeRequestSliced<T>(
   timers: Pick<Timers, 'slicer'>,
   type: MessageType<T>,
@@ -67,16 +107,18 @@ export function decodeRequestSliced<T>(
   method: string,
   maxElements?: number,
 ): T | Promise<T> {
-  try {
-    if (checkRequestCounts(method, bytes, maxElements) <= MAX_ITEMS_AT_ONCE) return type.decode(bytes);
-  } catch (error) {
-    throw undecodableRequest(error, bytes, method);
-  }
-  return Promise.resolve(runSliced(timers, decodeLargeRequest(type, bytes, method)));
+  if (!needsScan(bytes)) return decodeRequest(type, bytes, method);
+  return runSliced(timers, decodeLargeRequest(type, bytes, method, maxElements));
 }
 
-function* decodeLargeRequest<T>(type: MessageType<T>, bytes: Uint8Array, method: string): Steps<T> {
+function* decodeLargeRequest<T>(
+  type: MessageType<T>,
+  bytes: Uint8Array,
+  method: string,
+  maxElements?: number,
+): Steps<T> {
   try {
+    if ((yield* countInSteps(method, bytes, maxElements)) <= MAX_ITEMS_AT_ONCE) return type.decode(bytes);
     yield;
     return (yield* decodeInSteps(
       type,

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { v1 } from '@barnabas/protocol';
 import { Writer } from 'protobufjs/minimal.js';
 import { ManualSlicer } from '../../../../test/support/manual-slicer.js';
-import { decodeRequestSliced } from './codec.js';
+import { decodeRequestSliced, encodeMessageSliced } from './codec.js';
 
 const field = (number: number, ...content: Uint8Array[]): Uint8Array =>
   Writer.create()
@@ -47,4 +47,16 @@ test('rejects a request whose decoding fails in a later slice', async () => {
   const decoded = decode(Buffer.concat([field(3, many), field(3, field(4, field(1, timestampBeyond53Bits)))]), slicer);
   slicer.finish();
   await expect(decoded).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
+});
+
+test('a response with a long list is encoded in steps, within the size limit', async () => {
+  const slicer = new ManualSlicer();
+  const topics = Array.from({ length: 650 }, (_, index) => ({ name: `t${index}` }));
+  const message = v1.GetMetadataResponse.create({ clusterId: 'c', topics, brokers: [{}] });
+  const whole = v1.GetMetadataResponse.encode(message).finish();
+  const fitting = encodeMessageSliced({ slicer }, v1.GetMetadataResponse, message, whole.length);
+  const tooLarge = encodeMessageSliced({ slicer }, v1.GetMetadataResponse, message, whole.length - 1);
+  expect(slicer.finish()).toBe(14);
+  await expect(tooLarge).rejects.toMatchObject({ errorName: 'MESSAGE_TOO_LARGE' });
+  expect(v1.GetMetadataResponse.decode(await fitting)).toEqual(v1.GetMetadataResponse.decode(whole));
 });

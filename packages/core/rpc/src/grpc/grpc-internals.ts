@@ -49,6 +49,7 @@ interface ServerInternals {
 /** The call that grpc-js passes to the first server interceptor. */
 export interface BaseCall extends ServerInterceptingCallInterface {
   readonly stream: ServerHttp2Stream;
+  readonly metadata: { get(name: string): readonly unknown[] };
   readonly incomingEncoding: string;
   readonly cancelled: boolean;
   handleDataFrame(chunk: Buffer): void;

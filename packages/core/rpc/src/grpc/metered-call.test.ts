@@ -7,6 +7,7 @@ import { connect } from 'node:http2';
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { gzipSync } from 'node:zlib';
 import { until } from '../../../../../test/support/until.js';
+import { NODE_HEADERS } from '../caller.js';
 import { service } from '../role.js';
 import { record, TestDefinition } from '../test-kit/index.js';
 import type { TestHandlers } from '../test-kit/index.js';
@@ -66,12 +67,12 @@ const encoded = (bytes: number): Uint8Array => v1.Record.encode(record(Buffer.al
 const message = (bytes: number): Buffer => framed(encoded(bytes));
 
 /** Opens a call on a new connection. */
-function open(method: string): ClientHttp2Stream {
+function open(method: string, more = {}): ClientHttp2Stream {
   const session = connect(`http://127.0.0.1:${server?.port}`).on('error', () => {});
   sessions.push(session);
   const path = method.startsWith('/') ? method : `/barnabas.${method}`;
   const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc', 'grpc-encoding': 'gzip' };
-  return session.request(headers).on('error', () => {});
+  return session.request({ ...headers, ...more }).on('error', () => {});
 }
 
 /** Resolves with the error's name, or with gRPC's status code. */
@@ -250,4 +251,18 @@ test('a malformed reflection request is rejected as invalid', async () => {
   await start();
   const method = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
   expect(await call(method, framed(Buffer.from('edff', 'hex')))).toBe('INVALID_REQUEST');
+});
+
+test("at the connection limit, a gateway's connection is served and kept, and a client's is closed", async () => {
+  await start();
+  other.charge('connections', 16 * MiB);
+  const setTimer = jest.spyOn(globalThis, 'setTimeout');
+  expect(await outcomeOf(open(CHAT, NODE_HEADERS).end(message(1)))).toBe('0');
+  expect(await call(CHAT, message(1))).toBe(REJECTED);
+  const probations = setTimer.mock.calls.filter(([callback]) => callback.name === 'review');
+  setTimer.mockRestore();
+  const { rejections } = budget.counts;
+  for (const [review] of probations) review();
+  await until(() => sessions[1]?.destroyed === true);
+  expect([probations.length, budget.counts.rejections - rejections, sessions[0]?.destroyed]).toEqual([2, 1, false]);
 });

@@ -13,6 +13,7 @@ import type { ServerInterceptingCallInterface, status as Status } from '@grpc/gr
 import type { ServerHttp2Stream } from 'node:http2';
 import { constants } from 'node:http2';
 import { memoryExhausted, writesInterrupted } from '../call-errors.js';
+import { NODE_HEADER } from '../caller.js';
 import { decodeRequest, decodeRequestSliced } from '../codec.js';
 import type { Route } from '../dispatch.js';
 import type { ServerLimits } from '../limits.js';
@@ -36,6 +37,8 @@ const UNARY_BYTES = 8 * 1024;
 const STREAM_BYTES = 40 * 1024;
 /** The largest reservation that a call may take from the reserve before its connection is known to be a node's. */
 const MAX_RESERVED_BYTES = 256 * 1024;
+/** Up to this size, a gateway's connection can open streams when other clients cannot. */
+const MAX_GATEWAY_BYTES = 2 * 1024 * 1024;
 const LARGE_MESSAGE_BYTES = 64 * 1024;
 const FETCH_METHOD = 'barnabas.v1.LogService/Fetch';
 
@@ -97,7 +100,8 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     const { connection, route } = this;
     if (route.isReserved || route.isOpen || this.#isClosed) return;
     if (connection.isIdentified && route.kind === 'unary') return;
-    const { address, principal, clientId, gateway } = context.caller;
+    const { address, principal, clientId, gateway, isNode } = context.caller;
+    connection.isGateway ||= gateway !== undefined || isNode === true;
     const client = { protocol: 'grpc', address, principal, clientId };
     if (gateway === undefined) {
       this.account.client = client;
@@ -208,6 +212,17 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     return true;
   }
 
+  /** A gateway's first streams carry the writes of all its clients. The claim to be one is verified by `identify`. */
+  #tryReserveForGateway(): boolean {
+    const { connection, account } = this;
+    if (this.#fixedUse !== 'connections' || !connection.budget.hasReserve) return false;
+    const isClaimed = !connection.isIdentified && this.base.metadata.get(NODE_HEADER).length > 0;
+    const maxBytes = connection.isGateway ? MAX_GATEWAY_BYTES : isClaimed ? MAX_RESERVED_BYTES : 0;
+    if (account.bytesOf('connections') + this.#fixedBytes > maxBytes) return false;
+    account.charge('connections', this.#fixedBytes);
+    return true;
+  }
+
   onMessage(message: Buffer): void {
     this.#requestBytes += encodedCost(message.length);
     // The call has been cancelled, or its deadline has passed.
@@ -237,7 +252,7 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     this.stream.on('close', () => this.#close());
     this.stream.resume();
     if (!(this.route.isInternal && this.connection.isNode)) this.connection.budget.watch(this);
-    if (this.tryReserve(this.#fixedBytes, this.#fixedUse)) {
+    if (this.tryReserve(this.#fixedBytes, this.#fixedUse) || this.#tryReserveForGateway()) {
       if (this.route.kind === 'unary' || this.route.isReserved) this.base.start(listener);
       else streamStarts.add(() => this.base.start(listener));
       return;

@@ -1,8 +1,8 @@
 /**
  * The memory account of one gRPC connection, and its fixed cost.
  *
- * A connection that does not fit in the budget may still come from a follower or a health probe. It is served on the
- * reserve for a short time, and then closed unless it has turned out to be a node's.
+ * A connection that does not fit in the budget may still come from a follower, a gateway or a health probe. It is served
+ * on the reserve for a short time, and then closed unless it has turned out to be a node's.
  */
 import { ConcurrencyLimit } from '@barnabas/common';
 import type { MemoryAccount, MemoryBudget } from '@barnabas/common';
@@ -24,6 +24,8 @@ export class MeteredConnection {
   readonly window: StreamWindow;
   /** An internal call has passed authentication and authorization. */
   isNode = false;
+  /** A call has come from a gateway, or from a broker that uses the public API. */
+  isGateway = false;
   isIdentified = false;
   #largeWrites: ConcurrencyLimit | undefined;
 
@@ -41,7 +43,7 @@ export class MeteredConnection {
     account.charge('connections', bytes);
     const fits = (): boolean => account.canReserve('connections', budget.limitBytes * STREAM_HEADROOM);
     const review = (): void => {
-      if (this.isNode || fits()) return;
+      if (this.isNode || (this.isGateway && budget.hasReserve) || fits()) return;
       budget.counts.rejections += 1;
       session.destroy();
     };

@@ -19,7 +19,7 @@ import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import { ListenerAdmission } from '../admission.js';
 import type { CallAdmission, ListenerIdentity } from '../admission.js';
 import { callContext, Cancellation } from '../call-context.js';
-import { asBytes, encodeMessage } from '../codec.js';
+import { asBytes, encodeMessageSliced } from '../codec.js';
 import { routesOf } from '../dispatch.js';
 import type { DispatchOptions, Route } from '../dispatch.js';
 import { Health } from '../health.js';
@@ -219,7 +219,14 @@ function unaryHandler(route: Route, { limits, admission }: RouteParts) {
     metered.isHandling = true;
     route
       .unary(request, context, route.isOpen ? undefined : admitted)
-      .then((response) => encodeMessage(route.method.responseType, response, limits.maxMessageBytes))
+      .then((response) =>
+        encodeMessageSliced(
+          route.isReserved ? {} : systemTimers,
+          route.method.responseType,
+          response,
+          limits.maxMessageBytes,
+        ),
+      )
       .then(
         (bytes) => {
           responded = true;

@@ -3,12 +3,15 @@
  * supports, and is independent of the wire encoding (messages/codec.ts).
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { runSliced } from '@barnabas/common';
+import { systemTimers } from '@barnabas/common/system';
 import { budgetOf } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import { groupByTopic } from './apis.js';
 import type { AdminPorts } from './apis.js';
-import { readRequest, writeResponse } from '../messages/codec.js';
+import { readRequest, writeResponse, writeResponseInSteps } from '../messages/codec.js';
 import type { MessageInput } from '../messages/codec.js';
+import { isLongList } from '../messages/encoder.js';
 import type { Requests, Responses } from '../messages/types.js';
 
 export type RequestKey = keyof Requests & keyof Responses;
@@ -38,7 +41,9 @@ export function handlerEntry<Key extends RequestKey, Ports extends { readonly ve
       if (isLarge) await nextTurn();
       const response = await handler(ports, request);
       if (isLarge) await nextTurn();
-      return writeResponse(key, ports.version, writer, response);
+      return Object.values(response).some(isLongList)
+        ? runSliced(systemTimers, writeResponseInSteps(key, ports.version, writer, response))
+        : writeResponse(key, ports.version, writer, response);
     },
   ];
 }

@@ -4,10 +4,10 @@
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { SeededRandom } from '@barnabas/common';
+import { runToEnd, SeededRandom } from '@barnabas/common';
 import { BarnabasError, KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import { runs } from '../../../../../test/support/run-count.js';
-import { readRequest, readResponse, writeRequest, writeResponse } from './codec.js';
+import { readRequest, readResponse, writeRequest, writeResponse, writeResponseInSteps } from './codec.js';
 import { MESSAGES } from './table.js';
 import type { Requests, Responses } from './types.js';
 
@@ -136,4 +136,15 @@ test('decoding random bytes either fails or yields a message whose size is propo
       if (!(error instanceof BarnabasError)) throw error;
     }
   }
+});
+
+test.each([1, 4])('a long response of version %i has the same bytes if it is encoded in steps', (version) => {
+  const results = Array.from({ length: 650 }, (_, index) => ({ resourceName: `t${index}`, configs: [{ name: 'a' }] }));
+  const steps = writeResponseInSteps(32, version, new KafkaWriter(), { results });
+  expect(steps.next().done).toBe(false);
+  expect(
+    runToEnd(steps)
+      .build()
+      .equals(writeAny('response', 32, version, { results })),
+  ).toBe(true);
 });

@@ -11,6 +11,7 @@
  *
  * Headers are not part of a message. Protocol: kafka.apache.org/protocol.
  */
+import type { Steps } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import type { MessageSchema } from './schema.js';
@@ -18,7 +19,7 @@ import { readerOf } from './decoder.js';
 import type { Read } from './decoder.js';
 import { MESSAGES } from './table.js';
 import type { Requests, Responses } from './types.js';
-import { writerOf } from './encoder.js';
+import { encodeLongLists, writerOf } from './encoder.js';
 import type { Write } from './encoder.js';
 
 /**
@@ -71,6 +72,19 @@ export function writeResponse<Key extends keyof Responses>(
   response: MessageInput<Responses[Key]>,
 ): KafkaWriter {
   cachedWriter('response', key, version)(writer, response);
+  return writer;
+}
+
+/** Like `writeResponse`, for a response with long lists. */
+export function* writeResponseInSteps<Key extends keyof Responses>(
+  key: Key,
+  version: number,
+  writer: KafkaWriter,
+  response: MessageInput<Responses[Key]>,
+): Steps<KafkaWriter> {
+  const encoding = { version, isFlexible: isFlexible(key, version) };
+  const prepared = yield* encodeLongLists(supportedSchema(key, version).response, encoding, response);
+  cachedWriter('response', key, version)(writer, prepared);
   return writer;
 }
 

@@ -1,5 +1,7 @@
 /** Builds the encoder for one version of a message from its field definitions (codec.ts). */
-import { KafkaWriter, writePlainString } from '@barnabas/protocol';
+import { KEEP_TURN } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
+import { KafkaWriter, piecesOf, writePlainString } from '@barnabas/protocol';
 import { emptyOf, defaultOf, isInVersion } from './fields.js';
 import type { Encoding } from './fields.js';
 import type { FieldSchema, FieldType } from './schema.js';
@@ -56,6 +58,36 @@ export function writerOf(fields: readonly FieldSchema[], encoding: Encoding): Wr
   };
 }
 
+/** The items of a list, which have been encoded in advance. */
+class EncodedList {
+  constructor(
+    readonly length: number,
+    readonly pieces: readonly Buffer[],
+  ) {}
+}
+
+const LONG_LIST = { items: 500, itemsPerStep: 100 };
+
+export const isLongList = (value: unknown): value is readonly unknown[] =>
+  Array.isArray(value) && value.length > LONG_LIST.items;
+
+/** Encodes the message's long lists. The result is valid only as input for the message's writer. */
+export function* encodeLongLists(fields: readonly FieldSchema[], encoding: Encoding, message: object): Steps<object> {
+  const values: Record<string, unknown> = { ...message };
+  for (const field of fields) {
+    const [name, type, , itemFields] = field;
+    const items = values[name];
+    if (!type.includes('struct') || !isLongList(items) || !isInVersion(field, encoding)) continue;
+    const [writer, write] = [new KafkaWriter(), writerOf(itemFields ?? [], encoding)];
+    for (const [index, item] of items.entries()) {
+      if (index % LONG_LIST.itemsPerStep === 0) yield KEEP_TURN;
+      write(writer, item);
+    }
+    values[name] = new EncodedList(items.length, piecesOf(writer));
+  }
+  return values;
+}
+
 const partOf = (field: FieldSchema, encoding: Encoding) => ({
   name: field[0],
   initial: defaultOf(field),
@@ -92,9 +124,10 @@ function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldS
   if (item !== type) {
     const write = item === 'struct' ? writerOf(fields, encoding) : fieldWriter(['', item], encoding);
     return orNull((writer, value) => {
-      const items = value as readonly unknown[];
+      const items = value as readonly unknown[] | EncodedList;
       writeLength(writer, items.length);
-      for (const currentItem of items) write(writer, currentItem);
+      if (items instanceof EncodedList) for (const piece of items.pieces) writer.raw(piece);
+      else for (const currentItem of items) write(writer, currentItem);
     });
   }
   switch (item) {
