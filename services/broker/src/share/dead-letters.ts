@@ -14,6 +14,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { DeadLetter, SharePartitionId, ShareShard } from './core/index.js';
 import type { RecordLookup } from './record-lookup.js';
 import { toWaiting } from './record-conversion.js';
+import type { RereadMemory } from './reread-memory.js';
 
 /** Appends a record to a topic. Resolves once all in-sync replicas have acknowledged it. */
 export type SendDeadLetter = (
@@ -28,6 +29,7 @@ export interface DeadLetterOptions {
   /** Returns up to `max` dead letters once their state is committed. Otherwise a record could be dead and accepted. */
   readonly deadLetters: (max: number) => Promise<readonly DeadLetter[]>;
   readonly lookup: RecordLookup;
+  readonly memory: RereadMemory;
   readonly send: SendDeadLetter;
   readonly markDeadLettered: (sharePartition: SharePartitionId, offsets: readonly number[]) => Promise<void>;
   readonly image: () => MetadataImage;
@@ -121,12 +123,16 @@ export class DeadLetters {
   /** The first letters of each group. Their sizes are not stored, so each counts as its partition's largest record. */
   #withinSizeLimit(letters: readonly DeadLetter[]): DeadLetter[] {
     const bytesByGroup = new Map<string, number>();
-    return letters.filter(({ sharePartition: { groupId, topicId, partition } }) => {
+    return letters.filter(({ sharePartition }) => {
+      const { groupId } = sharePartition;
       const bytes = bytesByGroup.get(groupId) ?? 0;
-      const source = this.options.shard.group(groupId)?.partition(topicId, partition);
-      bytesByGroup.set(groupId, bytes + (source?.maxRecordBytes || UNKNOWN_RECORD_BYTES));
+      bytesByGroup.set(groupId, bytes + this.#recordBytes(sharePartition));
       return bytes < MAX_BATCH_BYTES;
     });
+  }
+
+  #recordBytes({ groupId, topicId, partition }: SharePartitionId): number {
+    return this.options.shard.group(groupId)?.partition(topicId, partition)?.maxRecordBytes || UNKNOWN_RECORD_BYTES;
   }
 
   async #writeDeadLetters(sharePartition: SharePartitionId, letters: readonly DeadLetter[]): Promise<void> {
@@ -137,19 +143,22 @@ export class DeadLetters {
     const offsets = letters.map(({ offset }) => offset);
     const wanted = letters.filter(({ dueMs }) => dueMs > 0 || deadLetterTopic !== '');
     if (wanted.length > 0 && topic !== undefined) {
-      const result = await lookup.find(
-        { topic, topicId, partition },
-        wanted.map(({ offset }) => offset),
-      );
-      await Promise.all(
-        wanted.map(async (letter) => {
-          const record = result.get(letter.offset);
-          if (record === undefined) return;
-          if (letter.dueMs > 0 && record.error === undefined) {
-            await send(topic, toWaiting(record, { ...letter, groupId }), [], partition);
-          } else if (deadLetterTopic !== '') await this.#sendLetter(deadLetterTopic, record, headersOf(letter, topic));
-        }),
-      );
+      await this.options.memory.during(wanted.length * this.#recordBytes(sharePartition), async () => {
+        const result = await lookup.find(
+          { topic, topicId, partition },
+          wanted.map(({ offset }) => offset),
+        );
+        await Promise.all(
+          wanted.map(async (letter) => {
+            const record = result.get(letter.offset);
+            if (record === undefined) return;
+            if (letter.dueMs > 0 && record.error === undefined) {
+              await send(topic, toWaiting(record, { ...letter, groupId }), [], partition);
+            } else if (deadLetterTopic !== '')
+              await this.#sendLetter(deadLetterTopic, record, headersOf(letter, topic));
+          }),
+        );
+      });
     }
     await markDeadLettered(sharePartition, offsets);
   }

@@ -5,12 +5,13 @@
  */
 import { FetchSession } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
-import type { ReadAheadMemory } from '@barnabas/common';
+import { runSliced } from '@barnabas/common';
+import type { ReadAheadMemory, Steps } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError, ConsumedChunk } from '@barnabas/protocol';
 import type { SharePartition } from './core/index.js';
 import { RecordCache } from './record-cache.js';
-import { decodeBatches, isAddressedTo, toReadRecord } from './record-conversion.js';
+import { decodeBatches, isAddressedTo, mayDecodeSlowly, toReadRecord } from './record-conversion.js';
 
 export interface ReadingPorts {
   readonly router: ClusterRouter;
@@ -21,6 +22,8 @@ export interface ReadingPorts {
   /** Called when the partition can no longer be read. */
   readonly onError: (error: BarnabasError) => void;
 }
+
+type NextChunk = IteratorResult<ConsumedChunk, void>;
 
 const WINDOW_BYTES = 1024 * 1024;
 const MESSAGE_BYTES = 256 * 1024;
@@ -41,6 +44,9 @@ export class PartitionReadAhead {
   #subscription: FetchSubscription;
   /** The rest of the first fetched message, if it has been decoded in part. */
   #chunks: Iterator<ConsumedChunk, void> | undefined;
+  #isSliced = false;
+  /** The next chunk, if it had to wait for a later turn of the event loop. */
+  #postponed: 'decoding' | PromiseSettledResult<NextChunk> | undefined;
   /** The offset at which the first fetched message begins. */
   #messageOffset = 0;
   #evictedAtMs = 0;
@@ -69,6 +75,7 @@ export class PartitionReadAhead {
    * cached records may belong to other groups, or wait for an earlier record with their key.
    */
   get canFeed(): boolean {
+    if (this.#postponed !== undefined) return this.#postponed !== 'decoding';
     if (this.#isSuspended) return this.partition.canBufferMore && this.partition.ready === 0;
     return (
       this.#fetched.length > 0 && this.partition.canBufferMore && (this.partition.ready === 0 || !this.#cache.isFull)
@@ -90,13 +97,34 @@ export class PartitionReadAhead {
       const data = this.#fetched[0] as FetchedData;
       const { topic } = this;
       const { sharePartition, readOffset } = this.partition;
+      if (this.#chunks === undefined) this.#isSliced = mayDecodeSlowly(data.batches);
       this.#chunks ??= decodeBatches({ topic, partition: sharePartition.partition, from: readOffset }, data.batches);
-      const chunk = this.#chunks.next();
+      const chunk = this.#isSliced ? this.#nextInTurn(this.#chunks) : this.#chunks.next();
+      if (chunk === undefined) break;
       if (chunk.done === true) this.#finishMessage(data, nowMs);
       else this.#offer(chunk.value, nowMs, ordersByKey);
     }
     // The budget reclaims memory only after this turn, in which every partition may decompress a batch of 64 MiB.
     if (this.#cache.isOverdrawn) this.shrink();
+  }
+
+  /** Returns undefined if this turn of the event loop has no time left. `onData` then announces the chunk. */
+  #nextInTurn(chunks: Iterator<ConsumedChunk, void>): NextChunk | undefined {
+    const postponed = this.#postponed;
+    this.#postponed = undefined;
+    if (typeof postponed === 'object') {
+      if (postponed.status === 'rejected') throw postponed.reason;
+      return postponed.value;
+    }
+    const chunk = runSliced(this.ports.router.environment.timers, nextOf(chunks));
+    if (!(chunk instanceof Promise)) return chunk;
+    this.#postponed = 'decoding';
+    void Promise.allSettled([chunk]).then(([outcome]) => {
+      if (this.#isClosed || this.#chunks !== chunks) return;
+      this.#postponed = outcome;
+      this.ports.onData();
+    });
+    return undefined;
   }
 
   /** Removes and returns a cached record. A redelivery reads it from the log again. */
@@ -112,7 +140,7 @@ export class PartitionReadAhead {
 
   shrink(): void {
     // The partition is about to use its data. Without this exception, it might never make progress.
-    if (this.canFeed && this.partition.ready === 0) return;
+    if ((this.canFeed || this.#postponed !== undefined) && this.partition.ready === 0) return;
     this.#cache.evict(() => true);
     if (this.#fetched.length === 0) return;
     this.#unsubscribe();
@@ -124,12 +152,14 @@ export class PartitionReadAhead {
     this.#session.close();
     this.#cache.close();
     this.#isClosed = true;
+    this.#postponed = undefined;
     for (const { batches } of this.#fetched.splice(0)) this.ports.memory.add(-batches.length);
     this.ports.memory.remove(this);
   }
 
   #unsubscribe(): void {
     this.#subscription.close();
+    this.#postponed = undefined;
     this.#chunks = undefined;
     for (const data of this.#fetched.splice(0)) this.#release(data);
   }
@@ -181,4 +211,9 @@ export class PartitionReadAhead {
     this.#unsubscribe();
     this.#subscription = this.#subscribe();
   }
+}
+
+function* nextOf(chunks: Iterator<ConsumedChunk, void>): Steps<NextChunk> {
+  yield;
+  return chunks.next();
 }

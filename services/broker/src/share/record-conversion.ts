@@ -1,6 +1,6 @@
 /** Converts log records into the forms that share groups use: records for consumers, and metadata for the shard. */
 import { murmur2, toPositive } from '@barnabas/client';
-import { DELIVER_AT_HEADER, consumedRecords } from '@barnabas/protocol';
+import { DELIVER_AT_HEADER, consumedRecords, splitBatches } from '@barnabas/protocol';
 import type { ConsumedChunk, v1 } from '@barnabas/protocol';
 import type { ReadRecord } from './core/index.js';
 
@@ -30,6 +30,15 @@ export function decodeBatches(
 ): Generator<ConsumedChunk, void, undefined> {
   const wanted = { topic, partition, from, until };
   return consumedRecords(wanted, batches, { checkCrcs: true, maxRecordBytes: MAX_RECORD_BYTES });
+}
+
+const MAX_SHORT_BYTES = 512 * 1024;
+
+/** Whether decoding may take long enough to be worth slicing. */
+export function mayDecodeSlowly(batches: Buffer): boolean {
+  if (batches.length > MAX_SHORT_BYTES) return true;
+  for (const { header } of splitBatches(batches)) if (header.compression !== 'none') return true;
+  return false;
 }
 
 export function isAddressedTo(groupId: string, { headers }: v1.ConsumedRecord): boolean {

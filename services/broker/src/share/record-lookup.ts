@@ -3,12 +3,13 @@
  * read.
  */
 import { FetchSession } from '@barnabas/client/internals';
-import type { ClusterRouter, FetchSubscription } from '@barnabas/client/internals';
-import { deferred } from '@barnabas/common';
+import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
+import { deferred, KEEP_TURN, runSliced } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { SHARE_FETCH_LIMITS } from './partition-read-ahead.js';
 import { copyOf } from './record-cache.js';
-import { decodeBatches } from './record-conversion.js';
+import { decodeBatches, mayDecodeSlowly } from './record-conversion.js';
 
 export interface LookupTarget {
   readonly topic: string;
@@ -31,8 +32,9 @@ const LIMITS = { ...SHARE_FETCH_LIMITS, isolationLevel: v1.IsolationLevel.READ_U
 export class RecordLookup {
   readonly #session: FetchSession;
   readonly #waiting = new Set<(error: Error) => void>();
+  #closedWith: Error | undefined;
 
-  constructor(router: ClusterRouter) {
+  constructor(private readonly router: ClusterRouter) {
     this.#session = new FetchSession(router, { ...LIMITS, windowBytes: WINDOW_BYTES });
   }
 
@@ -61,16 +63,32 @@ export class RecordLookup {
   }
 
   close(error: Error): void {
+    this.#closedWith = error;
     this.#session.close();
     for (const reject of this.#waiting) reject(error);
   }
 
   async #run(target: LookupTarget, offsets: readonly number[], onRecord: OnRecord): Promise<void> {
+    if (this.#closedWith !== undefined) throw this.#closedWith;
     const from = offsets[0] as number;
     const last = offsets.at(-1) as number;
     const wanted = new Set(offsets);
     const done = deferred<void>();
     this.#waiting.add(done.reject);
+    function* decode({ batches, nextOffset, release }: FetchedData): Steps {
+      const { topic, partition } = target;
+      try {
+        const isSliced = mayDecodeSlowly(batches);
+        if (isSliced) yield;
+        for (const { records } of decodeBatches({ topic, partition, from, until: last + 1 }, batches)) {
+          for (const record of records) if (wanted.delete(record.offset)) onRecord(record);
+          if (isSliced) yield KEEP_TURN;
+        }
+      } finally {
+        release();
+      }
+      if (nextOffset > last) done.resolve();
+    }
     let isRemoved = false;
     let subscription: FetchSubscription | undefined;
     try {
@@ -78,13 +96,9 @@ export class RecordLookup {
         target,
         { offset: from },
         {
-          onData: ({ batches, nextOffset, release }) => {
-            const { topic, partition } = target;
-            for (const { records } of decodeBatches({ topic, partition, from, until: last + 1 }, batches)) {
-              for (const record of records) if (wanted.delete(record.offset)) onRecord(record);
-            }
-            release();
-            if (nextOffset > last) done.resolve();
+          onData: (data) => {
+            const decoding = runSliced(this.router.environment.timers, decode(data), done);
+            if (decoding instanceof Promise) decoding.catch(done.reject);
           },
           onError: (error) => {
             isRemoved = error.errorName === 'OFFSET_OUT_OF_RANGE';

@@ -16,6 +16,8 @@ import type { ShareDefaults, TopicRetention } from './core/index.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { SHARE_RECORDS, ShareRunner } from './share-runner.js';
+import { RereadMemory } from './reread-memory.js';
+import type { ShareRunnerOptions } from './share-runner.js';
 
 export interface ShareCoordinatorOptions extends CoordinatorOptions {
   readonly defaults: ShareDefaults;
@@ -31,10 +33,15 @@ export interface ShareCoordinatorOptions extends CoordinatorOptions {
 
 export class ShareCoordinator extends Coordinator<ShareRunner> {
   readonly #readAheadMemory: ReadAheadMemory;
+  readonly #rereadMemory: ShareRunnerOptions['rereadMemory'];
 
   constructor(private readonly options: ShareCoordinatorOptions) {
     super(options, 'shareGroups');
     this.#readAheadMemory = new ReadAheadMemory(options.memory);
+    this.#rereadMemory = {
+      deliveries: new RereadMemory(options.memory, 'queue-deliveries'),
+      deadLetters: new RereadMemory(options.memory, 'queue-dead-letters'),
+    };
     options.metrics.sample({
       groups: () => this.sum(({ size }) => size),
       consumers: () => this.sum(({ consumers }) => consumers),
@@ -51,7 +58,13 @@ export class ShareCoordinator extends Coordinator<ShareRunner> {
     );
     if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isCancelled: location.isCancelled })))
       return undefined;
-    return new ShareRunner({ ...this.options, shard, log, readAheadMemory: this.#readAheadMemory });
+    return new ShareRunner({
+      ...this.options,
+      shard,
+      log,
+      readAheadMemory: this.#readAheadMemory,
+      rereadMemory: this.#rereadMemory,
+    });
   }
 
   protected recordLoadTime(): void {}

@@ -44,6 +44,7 @@ import { RecordLookup } from './record-lookup.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { toReadRecord } from './record-conversion.js';
 import { RetryingWrites } from './retrying-writes.js';
+import type { RereadMemory } from './reread-memory.js';
 
 export const SHARE_RECORDS: RecordCodec<ShareRecord> = {
   topic: SHARE_GROUP_STATE_TOPIC,
@@ -57,6 +58,7 @@ export interface ShareRunnerOptions {
   readonly commitTimeoutMs: number;
   readonly router: ClusterRouter;
   readonly readAheadMemory: ReadAheadMemory;
+  readonly rereadMemory: Readonly<Record<'deliveries' | 'deadLetters', RereadMemory>>;
   readonly sendDeadLetter: SendDeadLetter;
   readonly image: () => MetadataImage;
   readonly clock: Clock;
@@ -127,6 +129,7 @@ export class ShareRunner implements Runner {
     this.#deadLetters = new DeadLetters({
       shard,
       lookup: this.#lookup,
+      memory: options.rereadMemory.deadLetters,
       send: sendDeadLetter,
       timers,
       image,
@@ -504,29 +507,41 @@ export class ShareRunner implements Runner {
   }
 
   /** Sends the records once the coordinator's log is committed up to `endOffset`. */
-  async #deliver({ member, partition, entries }: Delivery, endOffset: number): Promise<void> {
-    const { metrics } = this.options;
+  async #deliver(delivery: Delivery, endOffset: number): Promise<void> {
+    const { member, partition, entries } = delivery;
     // Snapshot the delivery counts, because the entries may be reassigned during the wait.
     const counts = new Map(entries.map(({ offset, deliveries }) => [offset, deliveries]));
     const readAhead = this.#readings.get(partition);
     const records = new Map<number, v1.ConsumedRecord>();
-    const missing: number[] = [];
     for (const offset of counts.keys()) {
       const record = readAhead?.take(offset);
-      if (record === undefined) missing.push(offset);
-      else records.set(offset, record);
+      if (record !== undefined) records.set(offset, record);
     }
     await this.#runtime.committed(
       { kind: 'response', response: undefined, endOffset, wrote: false },
       { isPatient: true, acceptsLease: true },
     );
-    if (missing.length > 0) {
+    if (records.size === counts.size) return this.#send(delivery, counts, records);
+    const reread = async (): Promise<void> => {
+      if (!this.#consumers.has(member)) return;
+      const missing = [...counts.keys()].filter((offset) => !records.has(offset));
       const result = await this.#lookup.find(this.#lookupTarget(partition), missing);
       for (const [offset, record] of result) records.set(offset, record);
       const removed = missing.filter((offset) => !result.has(offset));
       if (removed.length > 0)
         await this.#writes.request((shard) => shard.markDeadLettered(partition.sharePartition, removed));
-    }
+      await this.#send(delivery, counts, records);
+    };
+    const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
+    await this.options.rereadMemory.deliveries.during(bytes, reread, () => records.clear());
+  }
+
+  async #send(
+    { member, partition, entries }: Delivery,
+    counts: ReadonlyMap<number, number>,
+    records: ReadonlyMap<number, v1.ConsumedRecord>,
+  ): Promise<void> {
+    const { metrics } = this.options;
     const consumer = this.#consumers.get(member);
     if (consumer === undefined || records.size === 0) return;
     // Locks start when the records are sent. Records that this consumer no longer holds are skipped.
