@@ -4,7 +4,8 @@
  * Only leaders know log end offsets, so each scrape reports the values that the previous scrape requested. No requests
  * are made between scrapes. If there are too many groups and topics, those with the largest lag are reported.
  */
-import type { Metrics, Sample } from '@barnabas/common';
+import { runSliced } from '@barnabas/common';
+import type { Metrics, Sample, Steps } from '@barnabas/common';
 import { listEachOffset } from '@barnabas/client';
 import type { FoundOffset, OffsetQuery } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
@@ -26,12 +27,19 @@ interface Lag {
 
 interface Commit {
   readonly group: string;
+  readonly position: Position;
+}
+
+interface Position {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
   readonly offset: number;
+  /** The number of records from there on. NaN if the leader has not responded. */
+  records: number;
 }
 
+const COMMITS_PER_STEP = 2_000;
 const MAX_LAGS = 1_000;
 /** Maximum number of offset lookups in one request to a leader. */
 const MAX_OFFSET_QUERIES = 5_000;
@@ -83,28 +91,20 @@ export function sampleGroupLag(metrics: Metrics, parts: GroupLagParts): void {
 }
 
 /** Returns the lags, largest first. */
-export async function groupLags(
-  { groups, router }: GroupLagParts,
-  times: TimestampCache = new Map(),
-): Promise<readonly Lag[]> {
-  const commits = commitsOf(groups);
-  const recordLags = await recordsBehind(router, commits);
-  const waiting = recordLags.filter(({ records }) => records > 0);
+export async function groupLags(parts: GroupLagParts, times: TimestampCache = new Map()): Promise<readonly Lag[]> {
+  const { router } = parts;
+  const commits = (await commitsOf(parts)).filter(({ position }) => !Number.isNaN(position.records));
+  const waiting = [...new Set(commits.map(({ position }) => position))].filter(({ records }) => records > 0);
   const now = router.environment.clock.now();
-  await lookUp(
-    router,
-    waiting.map(({ commit }) => commit),
-    times,
-    now,
-  );
+  await lookUp(router, waiting, times, now);
   const lags = new Map<string, Lag>();
-  for (const { commit, records } of recordLags) {
-    const { group, topic } = commit;
+  for (const { group, position } of commits) {
+    const { topic, records } = position;
     const key = `${topic}/${group}`;
     const lag = lags.get(key) ?? { group, topic, records: 0, ms: 0 };
     lag.records += records;
     // The clock of the record's producer may be ahead.
-    if (records > 0) lag.ms = Math.max(lag.ms, now - (times.get(keyOf(commit))?.timestamp ?? now));
+    if (records > 0) lag.ms = Math.max(lag.ms, now - (times.get(keyOf(position))?.timestamp ?? now));
     lags.set(key, lag);
   }
   return [...lags.values()].sort((one, other) => other.records - one.records).slice(0, MAX_LAGS);
@@ -120,51 +120,60 @@ export interface GroupProgress {
 }
 
 /** Omits timestamps, which need disk reads. A group is omitted while any of its partitions' leaders is unresponsive. */
-export async function groupProgress({ groups, router }: GroupLagParts): Promise<readonly GroupProgress[]> {
-  const commits = commitsOf(groups);
-  const recordLags = new Map((await recordsBehind(router, commits)).map(({ commit, records }) => [commit, records]));
+export async function groupProgress(parts: GroupLagParts): Promise<readonly GroupProgress[]> {
   const all = new Map<string, GroupProgress>();
-  for (const commit of commits) {
-    const { group, offset } = commit;
+  for (const { group, position } of await commitsOf(parts)) {
     const progress = all.get(group) ?? { group, lag: 0, committed: 0 };
-    progress.lag += recordLags.get(commit) ?? Number.NaN;
-    progress.committed += offset;
+    progress.lag += position.records;
+    progress.committed += position.offset;
     all.set(group, progress);
   }
   return [...all.values()].filter(({ lag }) => !Number.isNaN(lag));
 }
 
-/** Omits partitions whose leaders do not respond. */
-async function recordsBehind(
-  router: ClusterRouter,
-  commits: readonly Commit[],
-): Promise<readonly { readonly commit: Commit; readonly records: number }[]> {
+/** Each position is looked up once. All groups that have caught up with a partition have the same one. */
+async function commitsOf({ groups, router }: GroupLagParts): Promise<readonly Commit[]> {
+  const byKey = new Map<string, Position>();
+  const commits = await runSliced(router.environment.timers, collectCommits(groups, byKey));
+  const positions = [...byKey.values()];
   const ends = await queryOffsets(
     router,
-    commits.map((commit) => ({ ...partitionOf(commit), spec: 'latest', lagFrom: commit.offset })),
+    positions.map(({ topic, topicId, partition, offset }) => ({
+      topic,
+      topicId,
+      partition,
+      spec: 'latest',
+      lagFrom: offset,
+    })),
   );
-  return commits.flatMap((commit, index) => {
+  positions.forEach((position, index) => {
     const end = ends[index];
-    if (end === undefined || end instanceof BarnabasError) return [];
+    if (end === undefined || end instanceof BarnabasError) return;
     // After an unclean election, a truncated log may end before the committed offset.
-    return [{ commit, records: end.lag ?? Math.max(0, end.offset - commit.offset) }];
+    position.records = end.lag ?? Math.max(0, end.offset - position.offset);
   });
+  return commits;
 }
 
-function commitsOf(groups: Pick<GroupCoordinator, 'runners'>): readonly Commit[] {
+function* collectCommits(groups: GroupLagParts['groups'], positions: Map<string, Position>): Steps<readonly Commit[]> {
   const commits: Commit[] = [];
-  for (const shard of groups.runners()) {
-    if (shard.kind !== 'active') continue;
-    for (const { id: group, offsets } of shard.runner.shard.groups()) {
-      for (const { topic, topicId, partition, offset } of offsets.values()) {
-        commits.push({ group, topic, topicId, partition, offset });
-      }
+  const all = [...groups.runners()].flatMap((shard) =>
+    shard.kind === 'active' ? [...shard.runner.shard.groups()] : [],
+  );
+  for (const { id: group, offsets } of all) {
+    for (const committed of offsets.values()) {
+      const { topic, topicId, partition, offset } = committed;
+      const key = keyOf(committed);
+      let position = positions.get(key);
+      if (position === undefined)
+        positions.set(key, (position = { topic, topicId, partition, offset, records: Number.NaN }));
+      if (commits.push({ group, position }) % COMMITS_PER_STEP === 0) yield;
     }
   }
   return commits;
 }
 
-function partitionOf({ topic, topicId, partition }: Commit): Omit<OffsetQuery, 'spec'> {
+function partitionOf({ topic, topicId, partition }: Position): Omit<OffsetQuery, 'spec'> {
   return { topic, topicId, partition };
 }
 
@@ -180,12 +189,13 @@ async function queryOffsets(
   return responses;
 }
 
-const keyOf = ({ topicId, partition, offset }: Commit): string => `${topicId}/${partition}/${offset}`;
+const keyOf = ({ topicId, partition, offset }: Omit<Position, 'records'>): string =>
+  `${topicId}/${partition}/${offset}`;
 
 /** Updates `times` to hold exactly the timestamps of the records at the committed offsets. */
 async function lookUp(
   router: ClusterRouter,
-  commits: readonly Commit[],
+  commits: readonly Position[],
   times: TimestampCache,
   now: number,
 ): Promise<void> {
