@@ -60,6 +60,7 @@ export function logService(
         partitionsOf: async (topic) => reads.topic(topic).partitionCount,
         principal: requestScope(context.caller.principal, view),
         now: () => clock.now(),
+        timers: produce.timers,
         produce: (one) => produce.produce(one, context),
       });
     },

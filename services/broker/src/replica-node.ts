@@ -475,7 +475,17 @@ export class ReplicaNode {
         timers,
         metrics,
         tracer: environment.tracer,
-        port: new ReplicaWriter({ driver, lookup, configs, clock, metrics, tenants, schemas, transactions: this.gate }),
+        port: new ReplicaWriter({
+          driver,
+          lookup,
+          configs,
+          clock,
+          metrics,
+          tenants,
+          schemas,
+          transactions: this.gate,
+          mayWait: timers.slicer !== undefined,
+        }),
         limits: { maxRequestBytes: config['socket.request.max.bytes'] },
         budget: new WriteBudget({
           totalBytes: config['queued.max.request.bytes'],

@@ -43,6 +43,7 @@ export class GatewayLogService {
           partitionsOf: async (topic) => (await fetch.view.ensureTopic(topic, options)).partitions.length,
           principal: requestScope(context.caller.principal, fetch.view),
           now: () => log.clock.now(),
+          timers: produce.timers,
           produce: (one) => produce.produce(one, context),
         });
       },

@@ -123,6 +123,24 @@ function consume(topic: string, filter?: v1.RecordFilter): Request {
   );
 }
 
+function produceRecords(requestId: string | undefined, payload: v1.ProduceEntry['payload']): Request[] {
+  const topic = requestId ?? 'conditional';
+  const entries = [{ ...v1.ProduceEntry.create({ topic, partition: 0 }), payload }];
+  return [
+    ...produce('gateway', topic, 1, validBatch(), { 'key.index.enable': 'true' }),
+    rpc('LogService/Produce', v1.ProduceRequest.encode({ ...v1.ProduceRequest.create({ requestId }), entries })),
+  ];
+}
+
+const keyedRecords = () => {
+  const keyed = records(100_000, 8).map((record, index) => ({ ...record, key: Buffer.from(`${index}`) }));
+  return { $case: 'records', records: { records: keyed } } as const;
+};
+const postgres = (text: string): Request => ({
+  port: 'postgres',
+  name: '',
+  body: postgresSession([postgresMessage('Q', text)]),
+});
 const records = (count: number, headers = 0, timestampMs?: number): v1.Record[] =>
   new Array(count).fill(v1.Record.create({ timestampMs, headers: times(headers, () => ({ key: 'h' })) }));
 const repeated = (count: number, batch: Buffer): Buffer => Buffer.concat(times(count, () => batch));
@@ -160,16 +178,27 @@ const schemas = (subject: string, schemaType: string, count: number, schema: (co
       ),
     );
 const NO_MATCH = v1.RecordFilter.create({ keyPrefix: Buffer.from('x') });
-const { produceEntries } = REQUEST_LIMITS;
+const { entryBatches, produceEntries } = REQUEST_LIMITS;
 
 export const LARGE_CASES: Readonly<Record<string, LargeCase>> = {
   'produce records to a gateway': () => produce('gateway', 'p', 1, records(100_000, 8)),
   'produce invalid records to a gateway': () => produce('gateway', 'p', 1, records(100_000, 0, 2 ** 50)),
   'produce records to a broker': () => produce('broker', 'p', 1, records(999_000)),
+  'produce with a request id': () => produceRecords('once', keyedRecords()),
+  'produce with a condition': () =>
+    produceRecords(undefined, {
+      $case: 'conditional',
+      conditional: {
+        expectedEndOffset: undefined,
+        keys: [{ key: Buffer.from('none'), lastOffset: -1 }],
+        payload: keyedRecords(),
+      },
+    }),
   'produce entries to a gateway': () => produce('gateway', 'p', produceEntries, validBatch()),
   'produce entries to a broker': () => produce('broker', 'p', produceEntries, validBatch()),
-  'produce small batches': () => produce('broker', 'p', 1, repeated(100_000, validBatch())),
-  'produce small gzip batches': () => produce('broker', 'p', 1, repeated(30_000, batchOf('gzip', 1, 200))),
+  'produce small batches': () => produce('broker', 'p', 5, repeated(entryBatches, validBatch())),
+  'produce too many batches': () => produce('broker', 'p', 1, repeated(100_000, validBatch())),
+  'produce small gzip batches': () => produce('broker', 'p', 2, repeated(15_000, batchOf('gzip', 1, 200))),
   'produce gzip bytes': () => produce('broker', 'p', 4, batchOf('gzip', 60, MiB)),
   'produce gzip records': () => produce('broker', 'p', 4, batchOf('gzip', 999_000)),
   'produce gzip headers': () => produce('broker', 'p', 1, repeated(5, batchOf('gzip', 1_000, 0, 998))),
@@ -194,16 +223,19 @@ export const LARGE_CASES: Readonly<Record<string, LargeCase>> = {
   'sql list': () => sql(`SELECT 1 IN (${times(100_000, String)})`),
   'sql long text': () => sql(`SELECT 1 IN (${'1,'.repeat(2_000_000)}1)`),
   'sql columns': () => sql(`SELECT ${times(20_000, (index) => `1 AS c${index}`)}`),
+  'sql star': () => sql(`SELECT * FROM (SELECT ${times(5_000, (index) => `1 AS c${index}`)}) t`),
+  'sql insert': () => [
+    sql("CREATE STREAM inserted (a INT, b VARCHAR) WITH (topic = 'inserted', partitions = 1)"),
+    sql(`INSERT INTO inserted VALUES ${times(50_000, (index) => `(${index}, 'b')`)}`),
+  ],
   'sql statements': () => sql('SELECT 1;'.repeat(10_000)),
   'sql sort': () =>
     sql('SELECT max(a) FROM (SELECT a FROM generate_series(1, 300000) AS a ORDER BY a * 7919 % 100003) t'),
   'sql regular expression': () => sql("SELECT repeat('ab', 70000) ~ '(a|b)*a(a|b){100}[cd]'"),
   'sql like': () => sql("SELECT repeat('a', 200000) LIKE '%' || repeat('a_', 1000) || 'b%'"),
-  'postgres statements': () => ({
-    port: 'postgres',
-    name: '',
-    body: postgresSession([postgresMessage('Q', 'SELECT 1;'.repeat(10_000))]),
-  }),
+  'postgres statements': () => postgres('SELECT 1;'.repeat(10_000)),
+  'postgres long text': () => postgres(`SELECT 1 IN (${'1,'.repeat(2_000_000)}1)`),
+  'postgres open comments': () => postgres(`SELECT 1 ${'/* '.repeat(300_000)}`),
   'postgres messages': () => ({
     port: 'postgres',
     name: '',

@@ -155,8 +155,15 @@ export interface PlacedRecord {
 
 export function toJsonRecord({ topic, partition, offset, timestamp, key, value, headers }: PlacedRecord): object {
   const namedHeaders = headers.map((header) => ({ key: header.key, ...jsonBytes('value', header.value) }));
-  const recordPosition = { topic, partition, offset, timestamp };
-  return { ...recordPosition, ...jsonBytes('key', key), ...jsonBytes('value', value), headers: namedHeaders };
+  return {
+    topic,
+    partition,
+    offset,
+    timestamp,
+    ...jsonBytes('key', key),
+    ...jsonBytes('value', value),
+    headers: namedHeaders,
+  };
 }
 
 export function shortenedJson(value: unknown): string {

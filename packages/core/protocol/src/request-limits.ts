@@ -6,12 +6,16 @@
  * The limits apply to requests only. Stored and replicated batches are read without them.
  * Protocol: docs/protocols/wire.md, section 6.
  */
+import { KEEP_TURN, runToEnd } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import { BarnabasError } from './errors.js';
 
 /** The limits on the contents of one request. */
 export const REQUEST_LIMITS = {
   /** The entries of a produce request. */
   produceEntries: 10_000,
+  /** The batches of one entry, which are appended in one step. Clients usually send one. */
+  entryBatches: 20_000,
   /** List items that each cause work, such as topics, partitions and spans. */
   entries: 250_000,
   /** The topics plus partitions of a Kafka request for records or offsets, which is served for at most 10,000 partitions. */
@@ -67,16 +71,23 @@ export class RequestBudget {
 
 /** Checks a JSON or JSON Lines body against `REQUEST_LIMITS` without parsing it. Throws INVALID_REQUEST. */
 export function checkJsonLimits(text: string): void {
+  runToEnd(checkJsonLimitsInSteps(text));
+}
+
+const STEP_CHARACTERS = 256 * 1024;
+
+/** Like `checkJsonLimits`, for `runSliced`. */
+export function* checkJsonLimitsInSteps(text: string): Steps {
   if (text.length <= REQUEST_LIMITS.elements) return;
-  let containers = 0;
-  let commas = 0;
-  let isInString = false;
-  for (let at = 0; at < text.length; at++) {
-    const code = text.charCodeAt(at);
-    if (code === QUOTE) isInString = !isInString;
-    else if (isInString) at += code === BACKSLASH ? 1 : 0;
-    else if (code === COMMA) commas++;
-    else if (code === OPEN_ARRAY || code === OPEN_OBJECT) containers++;
+  let [at, containers, commas, isInString] = [0, 0, 0, false];
+  for (; at < text.length; yield KEEP_TURN) {
+    for (const end = Math.min(text.length, at + STEP_CHARACTERS); at < end; at++) {
+      const code = text.charCodeAt(at);
+      if (code === QUOTE) isInString = !isInString;
+      else if (isInString) at += code === BACKSLASH ? 1 : 0;
+      else if (code === COMMA) commas++;
+      else if (code === OPEN_ARRAY || code === OPEN_OBJECT) containers++;
+    }
   }
   const budget = new RequestBudget();
   budget.charge('elements', containers);

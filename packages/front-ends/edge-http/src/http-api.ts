@@ -18,7 +18,7 @@ import type { Steps, Timers } from '@barnabas/common';
 import type { HttpSite } from '@barnabas/common/node';
 import {
   BarnabasError,
-  checkJsonLimits,
+  checkJsonLimitsInSteps,
   errorFromProto,
   readJsonRecord,
   RecordInputError,
@@ -181,8 +181,9 @@ export class HttpApi implements HttpSite {
             if (lines !== '' || startsAt === 'first-message') begin();
             if (lines === '' || writeChunk(response, lines)) return;
             stream.pause();
+            // A fast reader's socket drains within the same turn of the event loop.
             once(response, 'drain').then(
-              () => stream.resume(),
+              () => setImmediate(() => stream.resume()),
               () => undefined,
             );
           },
@@ -315,7 +316,7 @@ function* recordsOf(
   defaultKey: v1.Record['key'],
 ): Steps<{ readonly partition: number | undefined; readonly record: v1.Record }[]> {
   const content = textOf(body);
-  checkJsonLimits(content);
+  yield* checkJsonLimitsInSteps(content);
   const lines = content.split('\n', MAX_LINES + 2);
   if (lines.length > MAX_LINES + 1) {
     throw new BarnabasError(

@@ -4,11 +4,11 @@
  * requests are rejected (guards.ts). Errors are returned as a google.rpc.Status in the request's encoding.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { runSliced } from '@barnabas/common';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, otlp, toBarnabasError } from '@barnabas/protocol';
 import type { LocalServer } from '@barnabas/edge/local-server';
 import { OriginGuard, readBody, reserveForBody, send, setErrorHeaders } from '@barnabas/edge/http';
+import { requestFromJson } from './json-conversion.js';
 
 export interface OtlpSitesOptions {
   readonly localServer: LocalServer;
@@ -67,7 +67,7 @@ async function exportTelemetry(
     const body = await readBody(request, MAX_BODY_BYTES, 'MESSAGE_TOO_LARGE');
     await reserveForBody(request, body, isJson ? 0 : PROTOBUF_EXPANSION * body.length);
     const sent = isJson
-      ? await runSliced(localServer.environment.timers, otlp.requestFromJsonInSteps(signal, body.toString()))
+      ? await requestFromJson(localServer.environment.timers, signal, body)
       : otlp.requestFromBytes(signal, body);
     return await channel.client(otlp.SERVICES[signal]).export(sent);
   } finally {

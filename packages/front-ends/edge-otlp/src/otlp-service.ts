@@ -8,13 +8,14 @@
  * which can create duplicates.
  */
 import { mapInSteps, runSliced } from '@barnabas/common';
-import type { Clock } from '@barnabas/common';
+import type { Clock, Steps } from '@barnabas/common';
 import { timeToTry } from '@barnabas/api/log';
 import { BarnabasError, errorFromProto, otlp, REQUEST_LIMITS, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, FaultListener, ServiceClient, ServiceRegistration } from '@barnabas/rpc';
 import type { LocalServer } from '@barnabas/edge/local-server';
-import { countOf, splitInHalf, OTLP_SIGNALS, PARTS_PER_STEP, partsOf, valueOf } from './records.js';
+import { valuesToJson } from './json-conversion.js';
+import { countOf, splitInHalf, OTLP_SIGNALS, PARTS_PER_STEP, partsOf } from './records.js';
 import type { OtlpEncoding, TelemetryPart } from './records.js';
 
 export interface OtlpSettings {
@@ -66,24 +67,17 @@ async function write(
   let hasWritten = false;
   try {
     const { timers } = localServer.environment;
-    const recordOf = (part: TelemetryPart): v1.Record =>
-      v1.Record.create({ key: part.key, value: valueOf(signal, part, settings.encoding) });
+    const encode = (part: TelemetryPart): Buffer => otlp.encodeResources(part.resources);
     let waiting = await runSliced(timers, partsOf(signal, resources, settings.keyed.includes(signal)));
     while (waiting.length > 0) {
-      const records = await runSliced(timers, mapInSteps(waiting, PARTS_PER_STEP, recordOf));
+      const encoded = await runSliced(timers, mapInSteps(waiting, PARTS_PER_STEP, encode));
+      const values = settings.encoding === 'otlp_proto' ? encoded : await valuesToJson(timers, signal, encoded);
+      const records = waiting.map(({ key }, index) => v1.Record.create({ key, value: values[index] }));
       const timeoutMs = Math.max(1, Math.round(deadline - clock.monotonic()));
       const failed = await produce(log, { topic: settings.topics[signal], records, timeoutMs }, context.signal);
       hasWritten ||= failed.size < waiting.length;
       if (failed.size === 0) break;
-      await timers.slicer?.pause();
-      waiting = waiting.flatMap((part, index) => {
-        const error = failed.get(index);
-        if (error === undefined) return [];
-        if (error.retriable) throw error;
-        const halves = error.errorName === 'MESSAGE_TOO_LARGE' ? splitInHalf(part) : undefined;
-        if (halves === undefined) rejections.push({ part, error });
-        return halves ?? [];
-      });
+      waiting = await runSliced(timers, partsToRetry(waiting, failed, rejections));
     }
   } finally {
     connector.close();
@@ -93,6 +87,24 @@ async function write(
   if (!hasWritten) throw first.error;
   const rejected = rejections.reduce((sum, { part }) => sum + countOf(signal, part), 0);
   return { partialSuccess: { rejected, errorMessage: first.error.message } };
+}
+
+/** Splits the parts that were too large, and adds the other failed ones to `rejections`. Throws a retriable error. */
+function* partsToRetry(
+  parts: readonly TelemetryPart[],
+  failed: ReadonlyMap<number, BarnabasError>,
+  rejections: Rejection[],
+): Steps<TelemetryPart[]> {
+  const retried: TelemetryPart[] = [];
+  for (const [index, part] of parts.entries()) {
+    const error = failed.get(index);
+    if (error === undefined) continue;
+    if (error.retriable) throw error;
+    const halves = error.errorName === 'MESSAGE_TOO_LARGE' ? yield* splitInHalf(part) : undefined;
+    if (halves === undefined) rejections.push({ part, error });
+    else retried.push(...halves);
+  }
+  return retried;
 }
 
 interface Rejection {

@@ -57,17 +57,14 @@ function keyOfResource(resource: Uint8Array): Buffer {
   return hash.digest().subarray(0, 16);
 }
 
-export function valueOf(signal: otlp.Signal, { resources }: TelemetryPart, encoding: OtlpEncoding): Buffer {
-  const bytes = otlp.encodeResources(resources);
-  return encoding === 'otlp_proto' ? bytes : Buffer.from(otlp.toOtlpJson(signal, bytes));
-}
-
 /** Splits a part across two records. Returns undefined for a single item, which cannot be split. */
-export function splitInHalf({ key, resources }: TelemetryPart): readonly TelemetryPart[] | undefined {
-  const items = otlp.itemsOf(resources);
+export function* splitInHalf({ key, resources }: TelemetryPart): Steps<readonly TelemetryPart[] | undefined> {
+  const items: otlp.TelemetryItem[] = [];
+  for (const item of otlp.eachItem(resources)) if (items.push(item) % PARTS_PER_STEP === 0) yield KEEP_TURN;
   if (items.length < 2) return undefined;
   const middle = Math.ceil(items.length / 2);
-  return [items.slice(0, middle), items.slice(middle)].map((half) => ({ key, resources: otlp.resourcesOf(half) }));
+  const halves = [items.slice(0, middle), items.slice(middle)];
+  return yield* mapInSteps(halves, 1, (half) => ({ key, resources: otlp.resourcesOf(half) }));
 }
 
 /** Counts log records, spans or data points, the units in which OTLP reports rejected data. */

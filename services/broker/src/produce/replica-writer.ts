@@ -7,10 +7,11 @@
  * leader-lookup.ts, POLICY_VIOLATION (the tenant is over its storage limit) and INVALID_RECORD (schema-validation.ts). For
  * individual records, MESSAGE_TOO_LARGE and INVALID_TIMESTAMP reject the whole entry.
  */
-import { runToEnd } from '@barnabas/common';
+import { runToEnd, waitFor } from '@barnabas/common';
 import type { Clock, Steps } from '@barnabas/common';
 import { endOfStep, toBatchRecord } from '@barnabas/api/log';
 import type { Receipt, WritePort, Writer, WriteTerms } from '@barnabas/api/log';
+import { recompressAhead } from '@barnabas/log';
 import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import type { TopicConfig } from '@barnabas/metadata';
 import { BarnabasError, BatchBudget, BatchBuilder, v1 } from '@barnabas/protocol';
@@ -30,7 +31,9 @@ import type { TransactionGate } from '../transaction/transaction-verifier.js';
 export interface ReplicaWriterParts {
   readonly driver: Pick<ReplicaDriver, 'produce'>;
   readonly lookup: Pick<LeaderLookup, 'partition'>;
-  readonly configs: Pick<TopicConfigs, 'topicConfig'>;
+  readonly configs: Pick<TopicConfigs, 'topicConfig' | 'logConfig'>;
+  /** Whether a slicer runs the steps of an append, so that they can wait for a worker thread. */
+  readonly mayWait?: boolean;
   readonly clock: Clock;
   readonly metrics: BrokerMetrics;
   readonly tenants?: Pick<TenantMeter, 'check' | 'hasFull'> | undefined;
@@ -81,9 +84,16 @@ export class ReplicaWriter implements WritePort, Writer {
       ? data
       : yield* batchRecords(data, configs.topicConfig(entry.topic), clock.now());
     const ids = schemas !== undefined && wantsSchemas(leader) ? new SchemaIds(leader) : undefined;
+    const { budget = new BatchBudget() } = terms;
+    const bytesBefore = budget.decompressedBytes;
     // Without schemas, the log reports an error in the records, after those in the batch's size and CRC.
-    if (ids !== undefined) yield* ids.collect(batches, terms.budget);
-    else if (terms.budget !== undefined) yield* terms.budget.checkInSteps(batches);
+    const error = ids === undefined ? yield* budget.checkInSteps(batches) : void (yield* ids.collect(batches, budget));
+    if (error?.errorName === 'RECORD_LIST_TOO_LARGE') throw error;
+    if (error === undefined && this.parts.mayWait === true) {
+      const bytes = batches.length + budget.decompressedBytes - bytesBefore;
+      const recompression = recompressAhead(batches, bytes, configs.logConfig(entry.topic));
+      if (recompression !== undefined) yield* waitFor(recompression);
+    }
     // The leadership may have changed in the meantime.
     this.#append(this.#leader(entry), batches, terms.isHandedOver || batches !== data, terms, receipt, ids);
   }
@@ -168,6 +178,7 @@ function* batchRecords(records: readonly v1.Record[], config: TopicConfig, now: 
     const input = toBatchRecord(records[index] as v1.Record, now);
     if (builder.tryAppend(input)) continue;
     batches.push(builder.build());
+    yield;
     builder = newBuilder(config);
     builder.tryAppend(input);
   }

@@ -10,8 +10,9 @@
 import { partitionForKey } from '@barnabas/client';
 import { callLeaders, ConditionalAppends } from '@barnabas/client/internals';
 import type { BatchForwarder, ClusterRouter, PartitionForwarder, TopicMetadata } from '@barnabas/client/internals';
-import type { Clock } from '@barnabas/common';
-import { placeOf, toBatchRecord } from '@barnabas/api/log';
+import { runToEnd } from '@barnabas/common';
+import type { Clock, Steps } from '@barnabas/common';
+import { endOfStep, placeOf, toBatchRecord, visitInSteps } from '@barnabas/api/log';
 import type { Receipt, WriteCondition, WritePort, Writer, WriteTerms } from '@barnabas/api/log';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
@@ -35,6 +36,7 @@ export function leaderWriters(given: LeaderWriterParts): WritePort {
   return { writer: (caller) => new LeaderWriter(parts, caller) };
 }
 
+type ConditionalBatch = ReturnType<ConditionalAppends['newBatch']>;
 type Parts = LeaderWriterParts & { readonly conditional: ConditionalAppends };
 
 /** The largest batch that fits in an RPC message. Leaders enforce max.message.bytes. */
@@ -109,7 +111,35 @@ class LeaderWriter implements Writer {
       .catch((error: unknown) => receipt.answer({ kind: 'refused', error: toBarnabasError(error) }));
   }
 
-  appendRecords(entry: v1.ProduceEntry, records: readonly v1.Record[], terms: WriteTerms, receipt: Receipt): void {
+  /** The caller's queues slice all other records themselves. */
+  appendInSteps(
+    entry: v1.ProduceEntry,
+    data: Buffer | readonly v1.Record[],
+    terms: WriteTerms,
+    receipt: Receipt,
+  ): Steps | undefined {
+    if (terms.condition === undefined || Buffer.isBuffer(data) || endOfStep(data, 0) === data.length) return undefined;
+    return this.#batchAndAppend(entry, data, terms, receipt);
+  }
+
+  *#batchAndAppend(entry: v1.ProduceEntry, records: readonly v1.Record[], terms: WriteTerms, receipt: Receipt): Steps {
+    this.appendRecords(entry, records, terms, receipt, yield* this.#conditionalBatch(records));
+  }
+
+  *#conditionalBatch(records: readonly v1.Record[]): Steps<ConditionalBatch> {
+    const batch = this.#parts.conditional.newBatch({ maxBytes: MAX_BATCH_BYTES, compression: 'none' });
+    const now = this.#parts.clock.now();
+    yield* visitInSteps(records, (record) => batch.add(toBatchRecord(record, now)));
+    return batch;
+  }
+
+  appendRecords(
+    entry: v1.ProduceEntry,
+    records: readonly v1.Record[],
+    terms: WriteTerms,
+    receipt: Receipt,
+    batch?: ConditionalBatch,
+  ): void {
     const { partition, currentLeaderEpoch } = entry;
     this.#runInOrder(entry.topic, terms, receipt, (topic) => {
       if (partition !== undefined) {
@@ -118,7 +148,7 @@ class LeaderWriter implements Writer {
       }
       if (terms.condition === undefined) {
         this.#parts.records.append(this.#caller, { topic, partition, records }, terms, receipt);
-      } else this.#appendOnCondition(topic, partition, records, terms.condition, terms, receipt);
+      } else this.#appendOnCondition(topic, partition, records, terms.condition, terms, receipt, batch);
     });
   }
 
@@ -130,8 +160,9 @@ class LeaderWriter implements Writer {
     condition: WriteCondition,
     { acks, deadlineMs }: WriteTerms,
     receipt: Receipt,
+    batch: ConditionalBatch | undefined,
   ): void {
-    const { clock, conditional } = this.#parts;
+    const { clock } = this.#parts;
     if (acks !== v1.Acks.ALL) throw new BarnabasError('INVALID_REQUEST', 'A conditional append requires acks ALL');
     const routingKey = placeOf(condition, records);
     if (requestedPartition === undefined && routingKey === undefined && partitions.length > 1) {
@@ -139,15 +170,8 @@ class LeaderWriter implements Writer {
     }
     const partition =
       requestedPartition ?? (routingKey === undefined ? 0 : partitionForKey(routingKey, partitions.length));
-    conditional
-      .append({
-        at: { topic, partition },
-        records: records.map((record) => toBatchRecord(record, clock.now())),
-        condition,
-        timeoutMs: deadlineMs - clock.monotonic(),
-        maxBytes: MAX_BATCH_BYTES,
-        compression: 'none',
-      })
+    (batch ?? runToEnd(this.#conditionalBatch(records)))
+      .append({ at: { topic, partition }, condition, timeoutMs: deadlineMs - clock.monotonic() })
       .then(
         (result) =>
           receipt.respondToParts([{ partition, outcome: { kind: 'appended', ...result }, recordIndexes: [] }]),

@@ -89,9 +89,11 @@ export function* eachItem(resources: readonly Uint8Array[]): Generator<Telemetry
 /** Reassembles items into encoded resources. The items must be in the order that `itemsOf` returned. */
 export function resourcesOf(items: readonly TelemetryItem[]): Uint8Array[] {
   return runs(items, ({ resource }) => resource).map(([resource, ofResource]) => {
-    const scopes = runs(ofResource, ({ scope }) => scope).map(([scope, ofScope]) =>
-      Buffer.concat([scope, ...ofScope.flatMap(({ bytes }) => lengthDelimited(INNER, bytes))]),
-    );
+    const scopes = runs(ofResource, ({ scope }) => scope).map(([scope, ofScope]) => {
+      const writer = protobuf.Writer.create();
+      for (const { bytes } of ofScope) writer.uint32((INNER << 3) | LENGTH_DELIMITED).bytes(bytes);
+      return Buffer.concat([scope, writer.finish()]);
+    });
     return Buffer.concat([resource, ...scopes.flatMap((scope) => lengthDelimited(INNER, scope))]);
   });
 }

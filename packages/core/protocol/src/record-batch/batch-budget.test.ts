@@ -5,6 +5,7 @@ import { checkRecords } from './check-records.js';
 import { DELIVER_AT_HEADER } from './delayed-records.js';
 import { readBatchHeader } from './header.js';
 import { RecordReader } from './records.js';
+import { REQUEST_LIMITS } from '../request-limits.js';
 
 /** The first record is delayed, and is the only one without a key. */
 function batchOf(count: number): Buffer {
@@ -37,4 +38,13 @@ test('keeps an error for the batch that caused it', () => {
   expect(error).toMatchObject({ errorName: 'INVALID_RECORD' });
   expect(budget.check(batches, 0, readBatchHeader(valid)).hasNullKey).toBe(true);
   expect(() => budget.check(batches, valid.length, readBatchHeader(valid))).toThrow(error);
+});
+
+test('limits the batches of an entry', () => {
+  const builder = new BatchBuilder({ maxBytes: 100 });
+  builder.tryAppend({ key: null, value: null, headers: [], timestamp: 1 });
+  const batch = builder.build();
+  const check = (count: number) => runToEnd(new BatchBudget().checkInSteps(Buffer.alloc(count * batch.length, batch)));
+  expect(check(REQUEST_LIMITS.entryBatches)).toBeUndefined();
+  expect(check(REQUEST_LIMITS.entryBatches + 1)).toMatchObject({ errorName: 'RECORD_LIST_TOO_LARGE' });
 });

@@ -47,6 +47,11 @@ export class BatchBudget {
     );
   }
 
+  /** The size of the compressed batches that have been checked, after decompression. */
+  get decompressedBytes(): number {
+    return this.#bytes;
+  }
+
   /** Like `checkRecords`, within the limits. Returns or throws the outcome of `checkInSteps`, if there is one. */
   check(batches: Buffer, at: number, header: BatchHeader): RecordsSummary {
     const outcome = this.#checked?.get(batches)?.get(at);
@@ -64,6 +69,7 @@ export class BatchBudget {
     let at = 0;
     try {
       while (at < batches.length) {
+        if (outcomes.size === REQUEST_LIMITS.entryBatches) throw tooManyBatches();
         const header = readBatchHeader(batches, at);
         outcomes.set(
           at,
@@ -148,6 +154,15 @@ export class BatchBudget {
       ? new BarnabasError('MESSAGE_TOO_LARGE', `${text} Send fewer batches in one entry.`)
       : new BarnabasError('THROTTLING_QUOTA_EXCEEDED', `${text} This entry was not written. Retry it.`);
   }
+}
+
+function tooManyBatches(): BarnabasError {
+  const limit = REQUEST_LIMITS.entryBatches;
+  return new BarnabasError(
+    'RECORD_LIST_TOO_LARGE',
+    `An entry can have at most ${limit} batches. Put more records in each batch, or split the entry.`,
+    { limit },
+  );
 }
 
 function isExhausted(bytes: number, elements: number): boolean {

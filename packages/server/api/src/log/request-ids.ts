@@ -11,6 +11,8 @@
  */
 import { createHash } from 'node:crypto';
 import { partitionForKey } from '@barnabas/client';
+import { runSliced } from '@barnabas/common';
+import type { Steps, Timers } from '@barnabas/common';
 import {
   BarnabasError,
   BatchBuilder,
@@ -22,13 +24,15 @@ import {
   v1,
 } from '@barnabas/protocol';
 import type { ProducerState } from '@barnabas/protocol';
-import { payloadOf, placeOf, recordsOf, toBatchRecord } from './produce/entries.js';
+import { payloadOf, placeOf, recordsOf, toBatchRecord, visitInSteps } from './produce/entries.js';
 
 export interface RequestIdPorts {
   /** How many partitions the topic has; may create it. */
   readonly partitionsOf: (topic: string) => Promise<number>;
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number;
+  /** Slices the work for a large request. */
+  readonly timers?: Pick<Timers, 'slicer'>;
   readonly produce: (request: v1.ProduceRequest) => Promise<v1.ProduceResponse>;
   /**
    * The caller. Omit it below ACCESS_METADATA_VERSION: a retry may then reach a node of an earlier release, which
@@ -47,6 +51,8 @@ interface Part {
 
 const MAX_ID_LENGTH = 255;
 const MAX_BATCH_BYTES = 15 * 1024 * 1024;
+/** A request may yield once it has this many batches or bytes. */
+const SHORT = { parts: 200, bytes: 128 * 1024 };
 const EPOCHS = 32_768;
 
 /** Requests without an id are passed through unchanged. */
@@ -54,16 +60,14 @@ export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPo
   const { requestId = '' } = request;
   if (requestId === '') return ports.produce(request);
   check(request, requestId);
-  const parts = (await Promise.all(request.entries.map((entry, at) => split(entry, at, requestId, ports)))).flat();
-  const entries = parts.map((part): v1.ProduceEntry => {
-    const { topic, currentLeaderEpoch, traceparent, payload: asked } = request.entries[part.entry] as v1.ProduceEntry;
-    const batch = { $case: 'batch', batch: batchOf(part, requestId, ports) } as const;
-    const payload: v1.ProduceEntry['payload'] =
-      asked?.$case === 'conditional'
-        ? { $case: 'conditional', conditional: { ...asked.conditional, payload: batch } }
-        : batch;
-    return { topic, partition: part.partition, payload, currentLeaderEpoch, traceparent };
-  });
+  const counts = await Promise.all(
+    request.entries.map((entry) => {
+      const isRouted = entry.partition === undefined && recordsOf(entry).length > 0;
+      return isRouted ? ports.partitionsOf(entry.topic) : 0;
+    }),
+  );
+  const built = runSliced(ports.timers ?? {}, batchEntries(request, counts, requestId, ports));
+  const { parts, entries } = built instanceof Promise ? await built : built;
   const { results } = await ports.produce({ ...request, entries, requestId: undefined });
   return {
     results: results.map((result) => {
@@ -90,58 +94,79 @@ function check({ entries, acks, transactionalId = '' }: v1.ProduceRequest, reque
   if (problem !== undefined) throw new BarnabasError('INVALID_REQUEST', problem);
 }
 
-async function split(
-  asked: v1.ProduceEntry,
-  entry: number,
+/** Returns one entry for each part. `counts` has the partition count for each entry that names no partition. */
+function* batchEntries(
+  request: v1.ProduceRequest,
+  counts: readonly number[],
   requestId: string,
-  { partitionsOf }: RequestIdPorts,
-): Promise<Part[]> {
-  const { topic, partition, payload } = asked;
+  ports: RequestIdPorts,
+): Steps<{ parts: Part[]; entries: v1.ProduceEntry[] }> {
+  const parts: Part[] = [];
+  const entries: v1.ProduceEntry[] = [];
+  let bytes = 0;
+  for (const [index, entry] of request.entries.entries()) {
+    const { topic, currentLeaderEpoch, traceparent, payload: asked } = entry;
+    for (const part of yield* split(entry, index, requestId, counts[index] ?? 0)) {
+      if (parts.length >= SHORT.parts || bytes >= SHORT.bytes) yield;
+      const batch = { $case: 'batch', batch: yield* batchOf(part, requestId, ports) } as const;
+      const payload: v1.ProduceEntry['payload'] =
+        asked?.$case === 'conditional'
+          ? { $case: 'conditional', conditional: { ...asked.conditional, payload: batch } }
+          : batch;
+      bytes += batch.batch.length;
+      parts.push(part);
+      entries.push({ topic, partition: part.partition, payload, currentLeaderEpoch, traceparent });
+    }
+  }
+  return { parts, entries };
+}
+
+function* split(asked: v1.ProduceEntry, entry: number, requestId: string, count: number): Steps<Part[]> {
+  const { partition, payload } = asked;
   const records = recordsOf(asked);
   if (records.length === 0) throw new BarnabasError('INVALID_REQUEST', 'An entry must contain at least one record');
-  const count = partition === undefined ? await partitionsOf(topic) : 0;
   const parts = new Map<number, Part>();
   if (payload?.$case === 'conditional') {
     const at = partition ?? partitionForKey(placeOf(payload.conditional, records) ?? Buffer.from(requestId), count);
     return [{ entry, partition: at, indexes: [...records.keys()], records: [...records] }];
   }
   const defaultKey = Buffer.from(requestId);
-  for (const [index, record] of records.entries()) {
+  yield* visitInSteps(records, (record, index) => {
     const key = record.key ?? defaultKey;
     const at = partition ?? partitionForKey(key, count);
     const part = parts.get(at) ?? { entry, partition: at, indexes: [], records: [] };
     parts.set(at, part);
     part.indexes.push(index);
     part.records.push(record);
-  }
+  });
   return [...parts.values()];
 }
 
-function batchOf({ entry, records }: Part, requestId: string, ports: RequestIdPorts): Buffer {
+function* batchOf({ entry, records }: Part, requestId: string, ports: RequestIdPorts): Steps<Buffer> {
   const { principal } = ports;
   const now = ports.now();
   const builder = new BatchBuilder({ maxBytes: MAX_BATCH_BYTES, maxBatchBytes: MAX_BATCH_BYTES });
-  for (const record of records) {
-    if (builder.tryAppend(toBatchRecord(record, now))) continue;
+  yield* visitInSteps(records, (record) => {
+    if (builder.tryAppend(toBatchRecord(record, now))) return;
     throw new BarnabasError(
       'MESSAGE_TOO_LARGE',
       'The records of a request with an id must fit in one batch. Send fewer records.',
     );
-  }
+  });
   if (principal === undefined) return builder.build(producerOf(`${entry}/${requestId}`));
-  const baseSequence = FIRST_CONTENT_SEQUENCE + (checksumOf(records) >>> 3);
+  const baseSequence = FIRST_CONTENT_SEQUENCE + ((yield* checksumOf(records)) >>> 3);
   return builder.build({ ...producerOf(JSON.stringify([principal, requestId, entry])), baseSequence });
 }
 
 /** Covers keys, values and headers. Timestamps and trace contexts are left out: a retry may renew them. */
-function checksumOf(records: readonly v1.Record[]): number {
+function* checksumOf(records: readonly v1.Record[]): Steps<number> {
   let crc = 0;
   const add = (bytes: Uint8Array | undefined): void => {
     // The length separates the fields, and distinguishes an absent field from an empty one.
     crc = (Math.imul(crc, 31) + (bytes?.length ?? -1) + 2) >>> 0;
     if (bytes !== undefined) crc = crc32c(bytes, crc);
   };
-  for (const { key, value, headers } of records) {
+  yield* visitInSteps(records, ({ key, value, headers }) => {
     add(key);
     add(value);
     for (const header of headers) {
@@ -149,7 +174,7 @@ function checksumOf(records: readonly v1.Record[]): number {
       add(Buffer.from(header.key));
       add(header.value);
     }
-  }
+  });
   return crc;
 }
 

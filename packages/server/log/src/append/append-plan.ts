@@ -62,7 +62,10 @@ export function planLeaderAppend(
   const given = readAll(batches, config.maxMessageBytes);
   const checked = options.origin === 'coordinator' ? batches : checkProduced(batches, given, config, options);
   const stamped = isAppendTime ? stampDelayed(checked, config, options.now) : checked;
-  const conforming = config.compressionType === 'producer' ? stamped : conformBatches(stamped, config);
+  const conforming =
+    config.compressionType === 'producer'
+      ? stamped
+      : conformBatches(stamped, config, stamped === checked ? batches : stamped);
   const headers = conforming === batches ? given : readAll(conforming, config.maxMessageBytes);
   const { logEndOffset } = state;
   if (headers.every((header) => hasEnded(state, header))) {

@@ -4,6 +4,8 @@ import type { CompressionType } from '@barnabas/protocol';
 import fc from 'fast-check';
 import type { LogConfig } from '../index.js';
 import { batchOf, World } from '../test-support.js';
+import { DEFAULT_LOG_CONFIG } from '../log-config.js';
+import { recompressAhead } from './recompress-ahead.js';
 
 const NOW = 1_700_000_000_000;
 const CODECS: readonly CompressionType[] = ['none', 'gzip', 'snappy', 'lz4', 'zstd'];
@@ -100,4 +102,20 @@ test('a batch that was corrupted in transit does not get a new checksum', async 
   setMaxTimestamp(batch, 0, -1);
   batch.write('b', batch.length - 2);
   expect(() => append(batch)).toThrow(expect.objectContaining({ errorName: 'CORRUPT_MESSAGE' }));
+});
+
+test('an append uses batches that were recompressed in advance, unless the codec has changed', async () => {
+  const config: LogConfig = { ...DEFAULT_LOG_CONFIG, compressionType: 'gzip' };
+  for (const compression of ['gzip', 'lz4'] as const) {
+    const { store } = await open({ compressionType: compression });
+    const batch = batchOf(['a', 'b'], { timestamps: [NOW, NOW + 1] });
+    setMaxTimestamp(batch, 0, -1);
+    await recompressAhead(batch, Infinity, config);
+    const build = jest.spyOn(BatchBuilder.prototype, 'build');
+    expect(await store(batch)).toMatchObject({ compression, recordCount: 2, maxTimestamp: NOW + 1 });
+    expect(build).toHaveBeenCalledTimes(compression === 'gzip' ? 0 : 1);
+    build.mockRestore();
+  }
+  const corrupt = batchOf(['a']).fill(0, AT.crc, AT.attributes);
+  await expect(recompressAhead(corrupt, Infinity, config)).rejects.toMatchObject({ errorName: 'CORRUPT_MESSAGE' });
 });

@@ -1,12 +1,12 @@
 /**
- * Re-encodes batches before an append to match the topic's configuration. Pure, and the only part of the log that
+ * Re-encodes batches before an append to match the topic's configuration. It is the only part of the log that
  * re-encodes a producer's records. It is needed in only two cases:
  *   - compression.type is not 'producer'.
  *   - message.timestamp.type is LogAppendTime and the batch has delayed records. A LogAppendTime batch stores its
  *     single timestamp in the field that holds their retention deadline (delayed-records.ts in @barnabas/protocol), so
  *     each record is stamped individually instead.
  */
-import { BarnabasError, BatchBuilder, decodeRecords, splitBatches, validateBatch } from '@barnabas/protocol';
+import { BarnabasError, BatchBuilder, iterateRecords, splitBatches, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader, CompressionType } from '@barnabas/protocol';
 import type { LogConfig } from '../log-config.js';
 
@@ -18,16 +18,35 @@ function conforms(header: BatchHeader, config: LogConfig): boolean {
   return config.compressionType === 'producer' || header.isControl || header.compression === wanted(config);
 }
 
+export function needsRecompression(batches: Buffer, config: LogConfig): boolean {
+  return (
+    config.compressionType !== 'producer' && [...splitBatches(batches)].some(({ header }) => !conforms(header, config))
+  );
+}
+
+/** Results of `conformBatches` that were computed before the append, by the producer's buffer. */
+const recompressed = new WeakMap<Buffer, Buffer>();
+
+export function rememberRecompressed(produced: Buffer, result: Buffer): void {
+  recompressed.set(produced, result);
+}
+
 /**
  * Returns the same buffer if no change is needed. Throws CORRUPT_MESSAGE or INVALID_RECORD if a batch cannot be
- * decoded, and MESSAGE_TOO_LARGE if it exceeds the decompression limit.
+ * decoded, and MESSAGE_TOO_LARGE if it exceeds the decompression limit. `produced` must have the same records.
  */
-export function conformBatches(batches: Buffer, config: LogConfig): Buffer {
+export function conformBatches(batches: Buffer, config: LogConfig, produced: Buffer = batches): Buffer {
   const slices = [...splitBatches(batches)];
   if (slices.every(({ header }) => conforms(header, config))) return batches;
+  const ready = recompressed.get(produced);
+  recompressed.delete(produced);
+  const readySlices = ready === undefined ? [] : [...splitBatches(ready)];
   return Buffer.concat(
-    slices.map(({ header, bytes }) => {
+    slices.map(({ header, bytes }, index) => {
       if (conforms(header, config)) return bytes;
+      const slice = readySlices[index];
+      // The topic's codec may have changed since.
+      if (slice !== undefined && conforms(slice.header, config)) return slice.bytes;
       validateBatch(bytes, 0, { maxBatchBytes: config.maxMessageBytes });
       return reencode(header, bytes, config);
     }),
@@ -76,7 +95,7 @@ function reencode(
     maxBytes: MAX_DECOMPRESSED_BYTES,
     maxBatchBytes: MAX_DECOMPRESSED_BYTES,
   });
-  for (const record of decodeRecords(batch, 0, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES })) {
+  for (const record of iterateRecords(batch, 0, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES })) {
     if (!builder.tryAppend(timestamp === undefined ? record : { ...record, timestamp })) {
       throw new BarnabasError(
         'MESSAGE_TOO_LARGE',

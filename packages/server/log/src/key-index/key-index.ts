@@ -44,6 +44,8 @@ export interface KeyIndexParts {
 }
 
 const READ_BYTES = 512 * 1024;
+/** A compressed batch can have a million keys. The event loop is free during each write. */
+const CHANGES_PER_WRITE = 5_000;
 const OFFSETS_PER_READ = 64;
 /** The mark advances every this many offsets, which bounds the reindexing after a crash. */
 const MARK_INTERVAL = 10_000;
@@ -219,7 +221,7 @@ export class KeyIndex {
     const { logStartOffset, logEndOffset } = this.parts.log();
     const removed = this.#removed.splice(0);
     const offset = Math.max(this.#indexedTo, logStartOffset);
-    const added: StoreOperation[] = [];
+    let changes: StoreOperation[] = [...removed];
     let nextOffset = offset;
     if (offset < logEndOffset) {
       const result = await this.parts.read({
@@ -228,13 +230,17 @@ export class KeyIndex {
         maxOffset: logEndOffset,
         minOneBatch: true,
       });
-      for (const batch of result.batches) addEntries(batch, added);
+      for (const entry of entriesIn(result.batches)) {
+        if (changes.push(entry) < CHANGES_PER_WRITE) continue;
+        await this.parts.store.use((store) => store.write(changesIn(store, changes), { sync: false }));
+        changes = [];
+      }
       ({ nextOffset } = result);
       if (nextOffset === offset) throw new Error(`Cannot read a batch at offset ${offset}`);
     }
     const firstBucket = bucketOf(logStartOffset);
     await this.parts.store.use(async (store) => {
-      await store.write(changesIn(store, [...removed, ...added]), { sync: false });
+      await store.write(changesIn(store, changes), { sync: false });
       if (firstBucket > this.#firstBucket) await store.clear(entriesBefore(firstBucket));
     });
     this.#firstBucket = firstBucket;
@@ -306,17 +312,19 @@ export class KeyIndex {
   }
 }
 
-function addEntries(batch: Buffer, entries: StoreOperation[]): void {
-  try {
-    const reader = new RecordReader(batch);
-    if (reader.header.isControl) return;
-    while (reader.remaining > 0) {
-      const { key, offset } = reader.read();
-      if (key !== null) entries.push({ type: 'put', key: entryKey(hashOf(key), offset), value: NOTHING });
+function* entriesIn(batches: readonly Buffer[]): Generator<StoreOperation, void> {
+  for (const batch of batches) {
+    try {
+      const reader = new RecordReader(batch, 0, { headerNames: [] });
+      if (reader.header.isControl) continue;
+      while (reader.remaining > 0) {
+        const { key, offset } = reader.read();
+        if (key !== null) yield { type: 'put', key: entryKey(hashOf(key), offset), value: NOTHING };
+      }
+    } catch (error) {
+      // The batch predates the index, so it was never validated. No reader can decode it either.
+      if (!(error instanceof BarnabasError)) throw error;
     }
-  } catch (error) {
-    // The batch predates the index, so it was never validated. No reader can decode it either.
-    if (!(error instanceof BarnabasError)) throw error;
   }
 }
 

@@ -16,6 +16,10 @@ const MAX_KEY_BYTES = 64;
 /** The heap memory of an entry with a long key. */
 const ENTRY_BYTES = 140;
 
+/** After an append of more records, looking the keys up again is cheaper than reading them all at once. */
+const MAX_SCANNED_RECORDS = 50_000;
+const WITHOUT_HEADERS = { headerNames: [] };
+
 /** A key lookup in progress, which tracks appends to that key in the meantime. */
 interface Search {
   appended: number;
@@ -39,9 +43,12 @@ export class KnownKeys {
   /** Updates the cache after an append. */
   appended(batches: readonly PlannedBatch[]): void {
     if (this.#last.size + this.#searches.size === 0) return;
+    const records = batches.reduce((sum, { header }) => sum + header.recordCount, 0);
+    // A search must not be restarted, or a series of large appends would keep it from ending.
+    if (records > MAX_SCANNED_RECORDS && this.#searches.size === 0) return this.clear();
     for (const { header, bytes } of batches) {
       if (header.isControl) continue;
-      const reader = new RecordReader(bytes);
+      const reader = new RecordReader(bytes, 0, WITHOUT_HEADERS);
       while (reader.remaining > 0) {
         const { key, offset } = reader.read();
         if (key !== null) this.#note(idOf(key), offset);

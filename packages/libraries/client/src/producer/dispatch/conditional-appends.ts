@@ -32,6 +32,14 @@ export interface ConditionalAppend {
   readonly compression: CompressionType;
 }
 
+type Target = Pick<ConditionalAppend, 'at' | 'condition' | 'timeoutMs'>;
+
+export interface ConditionalBatch {
+  /** Throws MESSAGE_TOO_LARGE or INVALID_TIMESTAMP. */
+  add(record: BatchRecord): void;
+  append(target: Target): Promise<AppendResult>;
+}
+
 interface Session {
   readonly forward: PartitionForwarder;
   state: ProducerState;
@@ -53,13 +61,27 @@ export class ConditionalAppends {
 
   /** Rejects with APPEND_CONFLICT if the condition fails, and otherwise like a PartitionForwarder. */
   async append(append: ConditionalAppend): Promise<AppendResult> {
-    const { at, records, condition, timeoutMs, maxBytes, compression } = append;
+    const batch = this.newBatch(append);
+    for (const record of append.records) batch.add(record);
+    return batch.append(append);
+  }
+
+  /** Like `append`, for a caller that adds the records over time. */
+  newBatch({ maxBytes, compression }: Pick<ConditionalAppend, 'maxBytes' | 'compression'>): ConditionalBatch {
     const builder = new BatchBuilder({ compression, maxBytes, maxBatchBytes: maxBytes });
-    for (const record of records) if (!builder.tryAppend(record)) throw tooLarge(maxBytes);
+    return {
+      add(record) {
+        if (!builder.tryAppend(record)) throw tooLarge(maxBytes);
+      },
+      append: (target) => this.#send(builder, target),
+    };
+  }
+
+  async #send(builder: BatchBuilder, { at, condition, timeoutMs }: Target): Promise<AppendResult> {
     const session = this.#take(at);
     try {
       const result = await session.forward.append(builder.build(session.state), timeoutMs, condition);
-      session.state = { ...session.state, baseSequence: (session.state.baseSequence + records.length) % 2 ** 31 };
+      session.state = { ...session.state, baseSequence: (session.state.baseSequence + builder.recordCount) % 2 ** 31 };
       this.#giveBack(at, session);
       return result;
     } catch (thrown) {

@@ -5,6 +5,7 @@
  * The whole request is validated before any of it is written. It is rejected with INVALID_REQUIRED_ACKS,
  * INVALID_REQUEST (no entries, too many entries or records, a negative timeout) or RECORD_LIST_TOO_LARGE.
  */
+import type { Steps } from '@barnabas/common';
 import { BarnabasError, REQUEST_LIMITS, toStoredHeader, v1 } from '@barnabas/protocol';
 import type { Record, RecordHeader } from '@barnabas/protocol';
 import type { WriteCondition } from './write-port.js';
@@ -139,12 +140,23 @@ export function toBatchRecord({ key, value, headers, timestampMs }: v1.Record, n
 }
 
 const STEP_ELEMENTS = 10_000;
+/** Compressing this many bytes takes about as long as encoding a record. */
+const BYTES_PER_ELEMENT = 256;
 
 /** The end of the records from `start` on that can be batched without yielding. It includes at least one. */
 export function endOfStep(records: readonly v1.Record[], start: number): number {
   let end = start;
   for (let elements = 0; end < records.length && elements < STEP_ELEMENTS; end++) {
-    elements += 1 + (records[end] as v1.Record).headers.length;
+    const { value, headers } = records[end] as v1.Record;
+    elements += 1 + headers.length + Math.floor((value?.length ?? 0) / BYTES_PER_ELEMENT);
   }
   return end;
+}
+
+/** Visits the records in order, with a step for each range that `endOfStep` gives. */
+export function* visitInSteps(records: readonly v1.Record[], visit: (record: v1.Record, index: number) => void): Steps {
+  for (let index = 0; index < records.length; ) {
+    if (index > 0) yield;
+    for (const end = endOfStep(records, index); index < end; index++) visit(records[index] as v1.Record, index);
+  }
 }

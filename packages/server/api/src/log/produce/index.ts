@@ -1,5 +1,5 @@
 /** The write path: Produce and ProduceStream, on top of the interface in write-port.ts. */
-export { endOfStep, placeOf, toBatchRecord } from './entries.js';
+export { endOfStep, placeOf, toBatchRecord, visitInSteps } from './entries.js';
 export type { ProduceMetrics } from './produce-call.js';
 export { ProduceHandler } from './produce-handler.js';
 export type { ProduceHandlerParts, WriteContext } from './produce-handler.js';

@@ -69,6 +69,10 @@ export class ProduceHandler {
     return this.#streams.size;
   }
 
+  get timers(): Timers {
+    return this.#parts.timers;
+  }
+
   get budget(): WriteBudget {
     return this.#parts.budget;
   }
