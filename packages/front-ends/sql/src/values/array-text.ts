@@ -6,8 +6,11 @@ export function arrayItems(text: string): readonly (string | null)[] | undefined
   if (inner === undefined) return undefined;
   const items = inner.match(/"(?:[^"\\]|\\[\s\S])*"?|[^,"]+/g) ?? [];
   if (items.some((item) => item.startsWith('"') && !/^"(?:[^"\\]|\\[\s\S])*"$/.test(item))) return undefined;
-  return items.map((item) => {
-    if (item.startsWith('"')) return item.slice(1, -1).replace(/\\([\s\S])/g, '$1');
-    return /^null$/i.test(item.trim()) ? null : item.trim();
-  });
+  // Blanks around a quoted item are not an item.
+  return items
+    .filter((item) => item.trim() !== '')
+    .map((item) => {
+      if (item.startsWith('"')) return item.slice(1, -1).replace(/\\([\s\S])/g, '$1');
+      return /^null$/i.test(item.trim()) ? null : item.trim();
+    });
 }
