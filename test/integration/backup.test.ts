@@ -221,8 +221,14 @@ test('a restore warns if retention is about to delete the restored records', asy
   const restore = (name: string) =>
     command(['backup', 'restore', directory, '--topic', 'orders', '--as', name], { bootstrap });
   expect(await restore('recent')).toMatchObject({ code: 0, err: expect.not.stringContaining('retention.ms') });
-  const manifest = path.join(directory, 'generations', '1.json');
-  writeFileSync(manifest, readFileSync(manifest, 'utf8').replace(/"takenAt":"\d{4}/, '"takenAt":"2020'));
+  await run(bootstrap, 'topics', 'delete', 'orders');
+  await run(bootstrap, 'topics', 'create', 'orders', '--partitions', '2', '--config', 'retention.ms=86400000');
+  const client = nodes.client(node);
+  const producer = client.producer();
+  await producer.send({ topic: 'orders', partition: 1, value: 'old', timestamp: Date.now() - 2 * 86_400_000 });
+  await producer.close();
+  await send(client, 0, 2);
+  await run(bootstrap, 'backup', 'create', directory);
   expect(await restore('late')).toMatchObject({ code: 0, err: expect.stringContaining('retention.ms of topic late') });
 }, 240_000);
 

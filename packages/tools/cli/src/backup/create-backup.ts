@@ -1,6 +1,6 @@
 /**
  * Adds a generation to a backup directory. Group offsets are read first, then the end offsets of all partitions. The
- * generation contains everything below those, so each group resumes with the record after the last one it consumed.
+ * generation contains everything below those, so no group skips a record. The cut is not atomic across partitions.
  *
  * Invariant:
  *   BAK4  a generation continues the cluster, metadata history and logs of the one before it, unless --adopt is given

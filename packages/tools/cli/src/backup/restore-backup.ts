@@ -37,12 +37,16 @@ export async function restoreBackup(
       clusters: [generation.id],
     });
   }
+  for (const topic of pending.filter(({ name }) => source.damageOf(name) === undefined))
+    await reportRetention(context, admin, source, generation, topic);
   await waitForRecords(context, admin, link, source, pending);
   const complete = pending.filter(({ name }) => source.damageOf(name) === undefined);
   const names = new Set(complete.filter(({ name, target }) => name === target).map(({ name }) => name));
-  for (const topic of complete) await reportRetention(context, admin, generation, topic);
   if (restoresCluster) {
-    await admin.incrementalAlterConfigs(changesOf({ ...generation, topics: complete }));
+    // Topics are created with their settings, unless an earlier release began the restore. Setting them again would
+    // undo a retention.ms that the operator has raised since the warning.
+    const topics = complete.filter(({ target }) => generation.version === 1 && started.has(target));
+    await admin.incrementalAlterConfigs(changesOf({ ...generation, topics }));
     await admin.alterClientQuotas(generation.quotas);
     await restoreShareGroups(admin, generation, names);
   }
@@ -86,26 +90,24 @@ async function restorePositions(
   }
 }
 
-/** Records keep their timestamps, so those of an old backup expire as soon as they are restored. */
+/** Records keep their timestamps, so old ones expire as soon as they are restored. */
 async function reportRetention(
   context: CommandContext,
   admin: Admin,
+  source: RecordSource,
   { takenAt }: Generation,
-  { target: name, ends, partitions }: RestoredTopic,
+  { name: sourceName, target: name, ends, partitions }: RestoredTopic,
 ): Promise<void> {
   if (ends.every((end, index) => end <= (partitions[index]?.startOffset ?? 0))) return;
   const [described] = await admin.describeConfigs([{ type: 'topic', name }]);
   const setting = (wanted: string): string => described?.entries.find(({ key }) => key === wanted)?.value ?? '';
   const retentionMs = Number(setting('retention.ms'));
-  if (
-    setting('cleanup.policy').includes('delete') &&
-    retentionMs >= 0 &&
-    Date.now() - Date.parse(takenAt) > retentionMs
-  ) {
-    context.note(
-      `The backup is older than retention.ms of topic ${name} (${retentionMs}), so the next retention check deletes the restored records. To keep them, raise retention.ms now. They remain in the backup.`,
-    );
-  }
+  if (!setting('cleanup.policy').includes('delete') || retentionMs < 0) return;
+  const oldestMs = (await source.oldestTimestampOf?.(sourceName)) ?? Date.parse(takenAt);
+  if (Date.now() - oldestMs <= retentionMs) return;
+  context.note(
+    `The backup has records that are older than retention.ms of topic ${name} (${retentionMs}), so the next retention check may delete them, even during the restore. To keep them, run "barnabas configs alter --topic ${name} --set retention.ms=-1" now. They remain in the backup.`,
+  );
 }
 
 async function reportReplication(

@@ -24,6 +24,8 @@ export interface RecordSource {
   topicIdOf(name: string): string;
   /** Why the topic's records cannot be read, once that is known. */
   damageOf(name: string): string | undefined;
+  /** The earliest timestamp among the first batches of the topic's partitions, or Infinity if they have none. */
+  oldestTimestampOf?(name: string): Promise<number>;
   close(): Promise<void>;
 }
 

@@ -85,8 +85,25 @@ export async function serveSegments(
     address: formatAddress({ host, port }),
     topicIdOf: (name) => topics.get(name)?.topicId ?? '',
     damageOf: (name) => damage.get(name),
+    async oldestTimestampOf(name) {
+      let oldest = Infinity;
+      for (const partition of topics.get(name)?.partitions ?? [])
+        oldest = Math.min(oldest, await firstTimestamp(directory, partition));
+      return oldest;
+    },
     close: () => server.stop(0),
   };
+}
+
+async function firstTimestamp(directory: BackupDirectory, { segments, startOffset }: PartitionBackup): Promise<number> {
+  for (const segment of segments) {
+    // The copy reports a damaged segment.
+    for (const { header } of splitBatches((await directory.readSegment(segment)) ?? Buffer.alloc(0))) {
+      if (header.lastOffset < startOffset || header.isControl || header.recordCount === 0) continue;
+      return header.maxTimestamp === -1 ? Infinity : header.maxTimestamp;
+    }
+  }
+  return Infinity;
 }
 
 function describe(name: string, topic: TopicBackup | undefined): v1.Topic {
