@@ -10,6 +10,7 @@ import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
 import { StoredPartitionLog } from '../stored-partition-log.js';
 import type { LogEnvironment } from '../stored-partition-log.js';
+import { recoverFromTier } from '../tier/recover-from-tier.js';
 import type { LogId, LogSummary, OpenLogOptions, TopicPartition } from '../types.js';
 import { decideRecovery } from './decide-recovery.js';
 import type { RecoveryFacts } from './decide-recovery.js';
@@ -186,16 +187,20 @@ export class LogOpener {
   }
 
   /** Fills the gaps in a log, so that the remaining records can be opened. */
-  async #repair({ partition, options, storage, environment }: Opening): Promise<void> {
+  async #repair({ partition, config, options, storage, environment }: Opening): Promise<void> {
     const expected = await this.#expected(partition);
     const stored = await this.directory.find(partition);
     if (stored !== undefined) await this.directory.stores.salvage(stored.directory);
     // The index may point to lost records.
     await storage.keyIndex.destroy();
     const repair = repairOf(expected, options, stored !== undefined);
+    const localStartOffset =
+      config.remoteStorageEnable === true
+        ? await recoverFromTier(partition, { ...environment, storage }, repair, stored !== undefined)
+        : repair.localStartOffset;
     const accept = (offset: number): Promise<void> =>
       storage.checkpoint({ losses: [...expected.losses, { leaderEpoch: options.leaderEpoch ?? 0, offset }] });
-    const lost = await storage.database.use((store) => repairLog(store, repair, accept));
+    const lost = await storage.database.use((store) => repairLog(store, { ...repair, localStartOffset }, accept));
     environment.logger.warn('Brought a partition log back online without its lost records', {
       partition: nameOf(partition),
       lost: lost.map(({ fromOffset, toOffset }) => `${fromOffset} to ${toOffset - 1}`).join(', ') || 'unknown',

@@ -292,8 +292,12 @@ export class StoredLogTier implements LogTier {
   async read(request: ReadRequest): Promise<ReadResult> {
     const { offset, maxBytes, maxOffset, minOneBatch } = request;
     const remote = this.#requireRemote();
+    // The empty batches that replace a lost end keep its leader epoch, so objects with the lost records still match the
+    // log, which no longer knows their aborted transactions. The object with the empty batches reaches further, and wins.
     const holding = (known: readonly RemoteSegment[]): RemoteSegment | undefined =>
-      known.find((segment) => segment.baseOffset <= offset && offset < segment.endOffset && this.#isOwned(segment));
+      known
+        .filter((segment) => segment.baseOffset <= offset && offset < segment.endOffset && this.#isOwned(segment))
+        .sort((a, b) => b.endOffset - a.endOffset)[0];
     const segment = holding(await this.#known(remote)) ?? holding(await this.#refreshed(remote));
     if (segment === undefined) {
       const name = nameOf(this.parts.log);
@@ -302,11 +306,15 @@ export class StoredLogTier implements LogTier {
         `Remote storage has no object that contains offset ${offset} of ${name}`,
       );
     }
+    const next = this.#segments?.find(
+      (other) => other.baseOffset > offset && other.endOffset > segment.endOffset && this.#isOwned(other),
+    );
     const batches: Buffer[] = [];
     let nextOffset = offset;
     let bytes = 0;
     for (const batch of await remote.read(segment, offset, maxBytes)) {
-      const { lastOffset } = readBatchHeader(batch);
+      const { baseOffset, lastOffset } = readBatchHeader(batch);
+      if (baseOffset >= (next?.baseOffset ?? Infinity)) break;
       bytes += batch.length;
       if (lastOffset >= maxOffset || (bytes > maxBytes && !(minOneBatch && batches.length === 0))) break;
       batches.push(batch);

@@ -1,0 +1,116 @@
+/**
+ * Rebuilds a log from tiered storage before its loss is repaired, if the objects reach further than the local files.
+ * Objects hold only batches, so each is read once to derive epochs, timestamps, producers and aborted transactions.
+ * An interrupted recovery can be repeated. Protocol: docs/protocols/partition-log.md, section 10.
+ */
+import { partitionDataId } from '@barnabas/common';
+import { BarnabasError, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
+import { outcomeOf } from '../append/log-transactions.js';
+import type { AbortedTransaction } from '../append/log-transactions.js';
+import { LogDestruction } from '../log-destruction.js';
+import { LeaderEpochs, LogState } from '../log-state.js';
+import { scanLog } from '../recovery/scan-log.js';
+import type { ScanOptions } from '../recovery/scan-log.js';
+import { nameOf } from '../storage-errors.js';
+import type { PartitionStorage } from '../storage/partition-storage.js';
+import type { LogEnvironment } from '../stored-partition-log.js';
+import type { RemoteSegments, TopicPartition } from '../types.js';
+import type { RemoteSegment } from './remote-segment.js';
+import { segmentEndsOf } from './tiered-log-state.js';
+import type { RemotePart } from './tiered-log-state.js';
+
+const READ_BYTES = 4 * 1024 * 1024;
+
+/** Returns the local log start offset. `isStored` is false if the log has no directory. */
+export async function recoverFromTier(
+  log: TopicPartition,
+  environment: LogEnvironment & { readonly storage: PartitionStorage },
+  options: ScanOptions,
+  isStored: boolean,
+): Promise<number> {
+  const { remote, storage, logger, rule } = environment;
+  const { localStartOffset, logStartOffset = 0, maxLeaderEpoch } = options;
+  if (remote === undefined) return localStartOffset;
+  const partition = nameOf(log);
+  const fail = (cause: unknown): never => {
+    const message = `Cannot recover ${partition} from tiered storage: ${toBarnabasError(cause).message}. Repair remote storage, or move a damaged object out of it, and restart the broker.`;
+    throw new BarnabasError('KAFKA_STORAGE_ERROR', message, {}, { cause });
+  };
+  const listed = await remote.segments(log).catch(fail);
+  const objects = listed.filter((one) => one.endOffset > logStartOffset && one.leaderEpoch <= maxLeaderEpoch);
+  if (objects.length === 0) return localStartOffset;
+  const local = await (isStored
+    ? storage.database.use((database) => scanLog(database, options))
+    : scanLog(undefined, options));
+  if (objects.every(({ endOffset }) => endOffset <= local.endOffset)) return localStartOffset;
+
+  logger.info('Reading tiered storage to recover a partition log', { partition, objects: objects.length });
+  const part = await replay(remote, objects, environment).catch(fail);
+  const endOffset = part.segments.at(-1)?.endOffset ?? 0;
+  const span = { baseOffset: Math.max(logStartOffset, localStartOffset), endOffset: local.endOffset };
+  const copies = [{ holder: 'tiered storage', id: partitionDataId(log), startOffset: part.logStartOffset, endOffset }];
+  const hasSameHistory = local.epochs.at(-1)?.leaderEpoch === new LeaderEpochs(part.epochs).epochAt(span.endOffset - 1);
+  const mayReplace =
+    endOffset > local.endOffset &&
+    (span.baseOffset >= span.endOffset ||
+      (hasSameHistory && new LogDestruction(log, rule).permit(span, { kind: 'held-elsewhere', copies }) !== undefined));
+  const unused = objects.filter((one) => one.endOffset > (mayReplace ? endOffset : local.endOffset));
+  if (unused.length > 0) {
+    logger.warn('Ignoring tiered objects that do not continue the recovered log', {
+      partition,
+      objects: unused.length,
+      first: unused[0]?.name,
+      action: 'copy them if you need their records; they are deleted once the log start offset passes them',
+    });
+  }
+  if (!mayReplace) return localStartOffset;
+
+  await storage.checkpoint({ localStartOffset: endOffset });
+  await storage.restartAt(part.logStartOffset);
+  for (const entries of segmentEndsOf(part)) {
+    await storage.rewrite(entries);
+    await storage.sync();
+  }
+  logger.info('Recovered a partition log from tiered storage', { partition, from: part.logStartOffset, to: endOffset });
+  return endOffset;
+}
+
+/** Follows the objects up to the first gap. Where they overlap, the latest leader's upload is the log's history. */
+async function replay(
+  remote: RemoteSegments,
+  objects: readonly RemoteSegment[],
+  { clock, limits }: LogEnvironment,
+): Promise<RemotePart> {
+  const state = LogState.at(objects[0]?.baseOffset ?? 0, undefined, []);
+  const latestFirst = objects.toSorted((a, b) => b.leaderEpoch - a.leaderEpoch || b.endOffset - a.endOffset);
+  const aborted: AbortedTransaction[] = [];
+  for (;;) {
+    const offset = state.logEndOffset;
+    const object = latestFirst.find(({ baseOffset, endOffset }) => baseOffset <= offset && offset < endOffset);
+    if (object === undefined) break;
+    await replayObject(remote, object, state, clock.now());
+    if (state.logEndOffset === offset) break;
+    state.transactions.committed(state.logEndOffset);
+    state.producers.expire(clock.now(), limits.producerIdExpirationMs, state.transactions);
+    for (const one of state.closeSegment().transactions?.aborted ?? []) aborted.push(one);
+  }
+  const { logStartOffset, closed: segments, epochs, producers, transactions } = state.snapshot();
+  return { logStartOffset, segments, epochs, producers, open: transactions.open, aborted };
+}
+
+/** Stops at a batch that does not continue the state, because it belongs to a replaced history. */
+async function replayObject(
+  remote: RemoteSegments,
+  object: RemoteSegment,
+  state: LogState,
+  now: number,
+): Promise<void> {
+  while (state.logEndOffset < object.endOffset) {
+    for (const batch of await remote.read(object, state.logEndOffset, READ_BYTES)) {
+      const header = readBatchHeader(batch);
+      if (header.baseOffset !== state.logEndOffset || header.partitionLeaderEpoch < state.epochs.latest) return;
+      const appendedMs = header.maxTimestamp === -1 ? now : Math.min(now, header.maxTimestamp);
+      state.appended(header, appendedMs, outcomeOf(header, batch));
+    }
+  }
+}
