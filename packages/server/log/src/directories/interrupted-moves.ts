@@ -52,11 +52,17 @@ async function copiesOf(id: LogId, disks: readonly StoredLogManager[]): Promise<
 }
 
 async function dropIncomplete({ disk, log }: Copy, source: Copy | undefined, rule: DestructionRule): Promise<void> {
-  const copies = source === undefined ? [] : [{ holder: source.log.directory, id: partitionDataId(source.log) }];
+  const isHeld = source !== undefined && (await reachesHighWatermark(source));
+  const copies = isHeld ? [{ holder: source.log.directory, id: partitionDataId(source.log) }] : [];
   await disk.deleted.removeCopy(
     log,
     rule.decide(destructionTarget('replica', log), { kind: 'held-elsewhere', copies }),
   );
+}
+
+async function reachesHighWatermark(copy: Copy): Promise<boolean> {
+  const { highWatermark } = await copy.disk.checkpoints.readLog(copy.log);
+  return ((await endOf(copy))?.endOffset ?? -1) >= (highWatermark ?? 0);
 }
 
 /** The source is the newer copy if the broker has run without the target's disk in the meantime. */

@@ -242,6 +242,20 @@ test('an incomplete copy is set aside if the disk of its source is lost', async 
   await logs.close();
 });
 
+test.each([true, false])(
+  'an incomplete copy is set aside only if its source is unreadable: %s',
+  async (isUnreadable) => {
+    await crashDuringMove('copy');
+    const openStore: Disk['open'] = (location, ...rest) =>
+      isUnreadable && location.startsWith('/a/orders')
+        ? Promise.reject(new Error('EIO'))
+        : memory.open(location, ...rest);
+    const logs = await open(changed({ open: openStore }));
+    expect((await memory.list('/b')).some((name) => name.includes('.aside-'))).toBe(isUnreadable);
+    await logs.close();
+  },
+);
+
 test('the source of a move is kept if it received records while the disk of the target was away', async () => {
   await crashDuringMove('destroy');
   const alone = await open(memory, ['/a']);
