@@ -23,6 +23,10 @@ export class Wire {
     this.#session.on('error', () => {});
   }
 
+  get isClosed(): boolean {
+    return this.#session.closed || this.#session.destroyed;
+  }
+
   /** Starts a call. The caller writes frames to it or aborts it. */
   open(method: string, headers: Readonly<Record<string, string>> = {}): ClientHttp2Stream {
     const stream = this.#session.request({

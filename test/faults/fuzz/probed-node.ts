@@ -184,6 +184,8 @@ export class ProbedNode {
         done(all.includes('\0CXX000\0') ? 'internal error' : all.includes('SELECT ') ? 'accepted' : 'rejected', [all]);
       });
     }
+    // On a busy machine, building a large request can outlast the node's keepalive timeout.
+    if (this.#wires.get(port)?.isClosed === true) this.#wires.delete(port);
     const wire = this.#wires.get(port) ?? new Wire(`${HOST}:${port}`);
     this.#wires.set(port, wire);
     const stream = wire.open(name, headers);

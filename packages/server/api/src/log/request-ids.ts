@@ -61,7 +61,7 @@ export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPo
   if (requestId === '') return ports.produce(request);
   check(request, requestId);
   const counts = await Promise.all(
-    request.entries.map((entry) => {
+    request.entries.map(async (entry) => {
       const isRouted = entry.partition === undefined && recordsOf(entry).length > 0;
       return isRouted ? ports.partitionsOf(entry.topic) : 0;
     }),
