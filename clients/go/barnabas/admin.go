@@ -231,7 +231,11 @@ func consumerLag(call adminCall, group *pb.DescribedGroup) (*GroupLag, error) {
 		request, ends := &pb.ListOffsetsRequest{}, &pb.ListOffsetsResponse{}
 		for _, name := range names {
 			latest := &pb.ListOffsetsEntry_Latest{Latest: true}
-			request.Entries = append(request.Entries, &pb.ListOffsetsEntry{Topic: name.Topic, Partition: name.Partition, Spec: latest})
+			entry := &pb.ListOffsetsEntry{Topic: name.Topic, Partition: name.Partition, Spec: latest}
+			if offset := committed[name]; offset >= 0 {
+				entry.LagFrom = &offset
+			}
+			request.Entries = append(request.Entries, entry)
 		}
 		if err := call(pb.LogService_ListOffsets_FullMethodName, request, ends); err != nil {
 			return nil, err
@@ -241,7 +245,9 @@ func consumerLag(call adminCall, group *pb.DescribedGroup) (*GroupLag, error) {
 				return nil, err
 			}
 			p := PartitionLag{names[i], committed[names[i]], end.Offset, -1}
-			if p.CommittedOffset >= 0 {
+			if end.Lag != nil {
+				p.Lag = *end.Lag
+			} else if p.CommittedOffset >= 0 { // Older brokers do not count records.
 				p.Lag = max(0, p.EndOffset-p.CommittedOffset)
 			}
 			lag.add(p)

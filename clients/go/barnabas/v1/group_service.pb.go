@@ -1931,7 +1931,7 @@ type SubscribeRecords struct {
 	Records []*ConsumedRecord `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	// The position after this message. Acknowledge it once the records are processed.
 	Position *SubscribePosition `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
-	// The end of the readable log (the last stable offset with READ_COMMITTED). Consumer lag is this minus
+	// The end of the readable log (the last stable offset with READ_COMMITTED). Consumer lag is at most this minus
 	// `position.offset`.
 	HighWatermark int64 `protobuf:"varint,5,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	// The first offset that the partition still retains.

@@ -2138,7 +2138,8 @@ type ListOffsetsEntry struct {
 	// The expected topic id; absent or empty accepts any topic with this name. A mismatch is INCONSISTENT_TOPIC_ID, as in
 	// FetchSubscribe.
 	TopicId *string `protobuf:"bytes,9,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
-	// With `latest`: a consumer's next offset, for which the result reports `lag`. Ignored with other specs.
+	// With `latest`: a consumer's next offset, for which the result reports `lag`. With `at_offset`: if present, aborted
+	// records are skipped, because they are not lag. Ignored with other specs.
 	LagFrom       *int64 `protobuf:"varint,14,opt,name=lag_from,json=lagFrom,proto3,oneof" json:"lag_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2430,9 +2431,9 @@ type ListOffsetsResult struct {
 	LeaderEpoch int32 `protobuf:"varint,5,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
 	// Absent on success.
 	Error *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
-	// The number of records from `lag_from`, or from the log start if that is later, to `offset`. Transaction markers and
-	// aborted records are not counted; beyond the first megabyte their share is estimated. Absent without `lag_from`, and
-	// from older brokers: subtract the offsets then.
+	// The number of records from `lag_from`, or from the log start if that is later, to `offset`. Offset gaps, transaction
+	// markers and aborted records are not counted. A part of a long backlog may be estimated. Absent without `lag_from`,
+	// and from older brokers: subtract the offsets then.
 	Lag           *int64 `protobuf:"varint,7,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

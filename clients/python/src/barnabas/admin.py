@@ -181,7 +181,10 @@ class Admin:
             check(offset)
             if offset.offset >= 0:
                 committed[offset.partition.topic, offset.partition.partition] = offset.offset
-        entries = [logs.ListOffsetsEntry(topic=topic, partition=at, latest=True) for topic, at in sorted(committed)]
+        entries = [
+            logs.ListOffsetsEntry(topic=topic, partition=at, latest=True, lag_from=committed[topic, at])
+            for topic, at in sorted(committed)
+        ]
         partitions = []
         for first in range(0, len(entries), 5000):
             request = logs.ListOffsetsRequest(entries=entries[first : first + 5000])
@@ -189,6 +192,8 @@ class Admin:
                 check(end)
                 position = committed[end.topic, end.partition]
                 lag = None if position is None else max(0, end.offset - position)
+                if end.HasField("lag"):  # Older brokers do not count records.
+                    lag = end.lag
                 partitions.append(PartitionLag(end.topic, end.partition, position, end.offset, lag))
         return GroupLag(group.group_id, len(group.members), partitions)
 

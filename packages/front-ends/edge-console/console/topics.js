@@ -141,7 +141,7 @@ export async function topicPage([name], { signal, reload }) {
     heading(name, { within: link('Topics', 'topics'), actions: topicActions(topic, reload) }),
     cards(
       ['Partitions', count(partitions.length)],
-      ['Records', count(sum(({ logStartOffset, highWatermark }) => Math.max(0, highWatermark - logStartOffset)))],
+      ['Records', count(sum((partition) => partition.records))],
       ['Size', sizes ? bytes(sum(({ sizeBytes }) => sizeBytes)) : '?'],
       ['Offline', count(offline), offline > 0 ? 'bad' : undefined],
       ['In sync', `${partitions.filter(isInSync).length} of ${partitions.length}`],
@@ -161,7 +161,7 @@ export async function topicPage([name], { signal, reload }) {
 
 /** If one partition has far more than its share of the records, shows a notice with its most frequent keys. */
 function skew(topic, partitions, signal) {
-  const records = partitions.map(({ logStartOffset, highWatermark }) => Math.max(0, highWatermark - logStartOffset));
+  const records = partitions.map((partition) => partition.records);
   const all = records.reduce((sum, record) => sum + record, 0);
   const max = Math.max(...records);
   const evenShare = 1 / partitions.length;

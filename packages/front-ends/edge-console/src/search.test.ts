@@ -85,3 +85,41 @@ test('a record search fails when the caller’s credentials expire', async () =>
   };
   await expect(search(view, CRITERIA, () => {}, new AbortController().signal)).rejects.toBe(rejected);
 });
+
+test.each(['oldest', 'newest'] as const)(
+  'a search from the %s record skips gaps of billions of offsets',
+  async (order) => {
+    const offsets = [1e10, 1e10 + 1, 2e10];
+    let reads = 0;
+    const consume = ({ start }: v1.ConsumeRequest) => ({
+      handle(listener: { onMessage(message: unknown): void; onClose(): void }) {
+        if (++reads > 10) throw new Error('the search walks through a gap');
+        const from = start?.position?.$case === 'offset' ? start.position.offset : 0;
+        const records = offsets
+          .filter((offset) => offset >= from)
+          .map((offset) => v1.ConsumedRecord.create({ offset }));
+        listener.onMessage({ records });
+        listener.onClose();
+      },
+      pause() {},
+      resume() {},
+      cancel() {},
+    });
+    const listOffsets = async ([{ spec }]: [{ spec: string | { atOffset: number } }]) => {
+      if (typeof spec === 'string') return [{ offset: spec === 'earliest' ? 0 : 3e10 }];
+      return [{ offset: offsets.find((offset) => offset >= spec.atOffset) ?? -1 }];
+    };
+    const view = endless(() => undefined);
+    Object.assign(view.client.admin(), { listOffsets });
+    Object.assign(view.log, { consume });
+    const events: SearchEvent[] = [];
+    await search(
+      view,
+      { ...CRITERIA, text: undefined, order },
+      (event) => events.push(event),
+      new AbortController().signal,
+    );
+    const found = events.flatMap((event) => ('records' in event ? event.records : [])).map(({ offset }) => offset);
+    expect(found).toEqual(order === 'oldest' ? offsets : offsets.toReversed());
+  },
+);

@@ -9,6 +9,7 @@
  * To bound memory, a window retains at most the requested number of records, each truncated to its preview.
  */
 import type { BarnabasClient } from '@barnabas/client';
+import { endOfRecords } from '@barnabas/client/internals';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { CallerView } from './gateway-access.js';
 import { matcherOf, withFields } from './matcher.js';
@@ -181,10 +182,15 @@ async function readWindow(
     to: isNewest ? cursor.to : Math.min(cursor.to, cursor.from + reading.size),
   };
   const shownRecords: ShownRecord[] = [];
-  let [at, isFull] = [window.from, false];
+  let [at, isFull, isDeleted] = [window.from, false, false];
   let [firstMs, lastMs]: (number | undefined)[] = [];
+  /** The first record after the window, if the read has reached it. */
+  let nextRecord: number | undefined;
   const isRead = (record: v1.ConsumedRecord): boolean => {
-    if (record.offset >= window.to) return true;
+    if (record.offset >= window.to) {
+      nextRecord = record.offset;
+      return true;
+    }
     reading.passed(record.offset + 1 - at);
     at = record.offset + 1;
     firstMs ??= record.timestampMs;
@@ -206,6 +212,7 @@ async function readWindow(
   } catch (error) {
     // Retention has deleted the records since the search started.
     if (!(error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE')) throw error;
+    isDeleted = true;
   }
   if (isNewest || !isFull) reading.passed(window.to - at);
   if (isNewest) shownRecords.reverse();
@@ -215,6 +222,12 @@ async function readWindow(
   cursor.edgeMs = last?.timestamp ?? (isNewest ? firstMs : lastMs) ?? cursor.edgeMs;
   if (isNewest) cursor.to = last?.offset ?? window.from;
   else cursor.from = last === undefined ? window.to : last.offset + 1;
+  if (firstMs !== undefined || isDeleted || reading.signal.aborted) return;
+  // The window is in a gap, which may span billions of offsets.
+  const { partition, from, to } = cursor;
+  if (isNewest) cursor.to = await endOfRecords(view.client.admin(), { topic, partition }, from, to);
+  else cursor.from = Math.min(to, nextRecord ?? to);
+  reading.passed(to - from - (cursor.to - cursor.from));
 }
 
 interface OffsetRange {

@@ -49,3 +49,4 @@ export type { MembershipListener, MembershipOptions } from './group/membership.j
 export { MemberOffsets, NOBODYS_MEMBER } from './group/member-offsets.js';
 export type { CommitOptions, MemberPorts, PartitionToFetch } from './group/member-offsets.js';
 export { isSupportTopic, listUserTopics, supportTopicsAmong } from './admin/component-topics.js';
+export { countRecordsFrom, endOfRecords, startOfNewestRecords } from './admin/offset-gaps.js';

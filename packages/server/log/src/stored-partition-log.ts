@@ -460,9 +460,13 @@ export class StoredPartitionLog implements PartitionLog {
 
   recordAtOrAfter(
     offset: number,
-    { maxOffset }: { readonly maxOffset: number },
+    { maxOffset, committedOnly }: Pick<ReadRequest, 'maxOffset' | 'committedOnly'>,
   ): Promise<TimestampAndOffset | undefined> {
-    return this.#reader.recordAtOrAfter(offset, maxOffset);
+    return this.#reader.recordAtOrAfter(offset, maxOffset, committedOnly);
+  }
+
+  countRecords(from: number, to: number): Promise<number> {
+    return this.#reader.countRecords(from, to, this.losses);
   }
 
   offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined> {

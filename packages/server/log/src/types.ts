@@ -105,7 +105,7 @@ export interface ReadRequest {
   readonly maxOffset: number;
   /** Returns the first batch even if it is larger than maxBytes. */
   readonly minOneBatch: boolean;
-  /** Strips the records from batches of aborted transactions. For readers below the last stable offset. */
+  /** Replaces the batches of aborted transactions with gaps. For readers below the last stable offset. */
   readonly committedOnly?: boolean;
 }
 
@@ -207,7 +207,12 @@ export interface PartitionLog extends TopicPartition {
     options: { readonly maxOffset: number },
   ): Promise<TimestampAndOffset | undefined>;
   /** The first record at or after the offset, below maxOffset, wherever the log starts; undefined when there is none. */
-  recordAtOrAfter(offset: number, options: { readonly maxOffset: number }): Promise<TimestampAndOffset | undefined>;
+  recordAtOrAfter(
+    offset: number,
+    options: Pick<ReadRequest, 'maxOffset' | 'committedOnly'>,
+  ): Promise<TimestampAndOffset | undefined>;
+  /** Counts the records from `from` up to `to`, without gaps, markers and aborted records. See read/record-counter.ts. */
+  countRecords(from: number, to: number): Promise<number>;
   /** The record with the largest timestamp, the first of them if there are several. */
   offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined>;
   /** Returns the end offset of the largest epoch that does not exceed the given one, or undefined if there is none. */

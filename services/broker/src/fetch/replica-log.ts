@@ -19,7 +19,6 @@ import type { Caller, StreamMemory } from '@barnabas/rpc';
 import { replicaErrors } from '../core/index.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 import type { RequireCurrentLeader } from './current-leader.js';
-import { recordLag } from './record-lag.js';
 import { ReplicaReads } from './replica-reads.js';
 import type { ReplicaReadParts } from './replica-reads.js';
 
@@ -121,9 +120,9 @@ export class ReplicaLog implements LogReads {
       const { offset, timestamp, leaderEpoch } = found ?? NOTHING;
       const result = { topic, partition, offset, timestampMs: timestamp, leaderEpoch, error: undefined };
       if (entry.lagFrom === undefined || entry.spec?.$case !== 'latest') return result;
-      const lag = await recordLag(log, entry.lagFrom, offset, replica.lastStableOffset).catch((error: unknown) => {
+      const lag = await log.countRecords(entry.lagFrom, offset).catch((error: unknown) => {
         if (!(error instanceof BarnabasError)) throw error;
-        // Retention may delete the records during the count. The end offset is still valid.
+        // A batch could not be read. The end offset is still valid.
         return undefined;
       });
       return { ...result, lag };
@@ -143,7 +142,7 @@ const NO_SPEC = 'Each entry must specify an offset to look up: earliest, latest,
 const NOTHING: TimestampAndOffset = { offset: -1, timestamp: -1, leaderEpoch: -1 };
 
 async function find(
-  { spec }: v1.ListOffsetsEntry,
+  { spec, lagFrom }: v1.ListOffsetsEntry,
   isolationLevel: v1.IsolationLevel,
   replica: ReplicaPartition,
   log: PartitionLog,
@@ -173,7 +172,7 @@ async function find(
       return belowLimit(await log.offsetOfMaxTimestamp(), limit);
     case 'atOffset':
       if (spec.atOffset < 0) throw new BarnabasError('INVALID_REQUEST', 'at_offset must not be negative');
-      return log.recordAtOrAfter(spec.atOffset, { maxOffset: limit });
+      return log.recordAtOrAfter(spec.atOffset, { maxOffset: limit, committedOnly: lagFrom !== undefined });
     case 'endOfEpoch': {
       const end = log.endOffsetForEpoch(spec.endOfEpoch);
       if (end !== undefined) return { offset: end.endOffset, timestamp: -1, leaderEpoch: end.leaderEpoch };

@@ -205,7 +205,11 @@ async function lookUp(
   const requested = [...wanted].filter(([key]) => !times.has(key));
   const offsets = await queryOffsets(
     router,
-    requested.map(([, commit]) => ({ ...partitionOf(commit), spec: { atOffset: commit.offset } })),
+    requested.map(([, commit]) => ({
+      ...partitionOf(commit),
+      spec: { atOffset: commit.offset },
+      lagFrom: commit.offset,
+    })),
   );
   requested.forEach(([key], index) => {
     const record = offsets[index];

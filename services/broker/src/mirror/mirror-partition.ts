@@ -86,6 +86,8 @@ export class MirrorPartition {
   #error: BarnabasError | undefined;
   #sourceStartOffset = -1;
   #sourceEndOffset = -1;
+  /** The source's latest count of the records to copy. Apache Kafka and older brokers do not count. */
+  #countedLag: { readonly endOffset: number; readonly lag: number } | undefined;
   readonly #sourceEnds = new EndOffsetHistory();
   readonly #startedAt: number;
   #unfollowEnds: (() => void) | undefined;
@@ -116,12 +118,20 @@ export class MirrorPartition {
   progress(): v1.MirrorProgress {
     const { partition, mirror } = this.#parts;
     const sourceEndOffset = this.#sourceEndOffset;
-    const lag = sourceEndOffset < 0 ? -1 : Math.max(0, sourceEndOffset - partition.logEndOffset);
+    const lag = sourceEndOffset < 0 ? -1 : this.#lag;
     const topicId = this.source.router.view.topic(mirror.topic)?.topicId ?? mirror.topicId;
     // The source does not end a subscription when its topic is deleted and created again.
     const isDifferentTopic = mirror.topicId !== '' && mirror.topicId !== topicId;
     const error = isDifferentTopic ? recreatedTopicError(mirror.topic, partition.topic) : this.#error;
     return { sourceEndOffset, lag, lagMs: this.#lagMs ?? -1, error: error && errorToProto(error) };
+  }
+
+  /** At least 1 while any offset is missing, because 0 means that the mirror is complete. */
+  get #lag(): number {
+    const offsets = Math.max(0, this.#sourceEndOffset - this.#parts.partition.logEndOffset);
+    if (this.#countedLag === undefined) return offsets;
+    const { endOffset, lag } = this.#countedLag;
+    return Math.min(offsets, Math.max(1, lag + this.#sourceEndOffset - endOffset));
   }
 
   /** How long the mirror has been behind its source, as far as this leader knows. */
@@ -173,8 +183,14 @@ export class MirrorPartition {
     const topic = await this.#topic();
     if (this.#isStopped) return;
     this.#unfollowEnds ??= this.source.ends.follow(
-      { topic: topic.name, topicId: topic.topicId, partition: partition.partition },
-      (endOffset, requestedAt) => {
+      {
+        topic: topic.name,
+        topicId: topic.topicId,
+        partition: partition.partition,
+        position: () => partition.logEndOffset,
+      },
+      (endOffset, requestedAt, lag) => {
+        this.#countedLag = lag === undefined ? undefined : { endOffset, lag };
         this.#sourceEndOffset = endOffset;
         this.#sourceEnds.record(requestedAt, endOffset, partition.logEndOffset);
       },

@@ -5,14 +5,7 @@
  * therefore start before the mirror's end. Offsets for which the source sends nothing are filled with an empty batch.
  * If the source's log start falls inside a batch, the mirror takes the whole batch.
  */
-import {
-  BarnabasError,
-  MAX_OFFSET_DELTA,
-  buildTransactionMarker,
-  fillerBatch,
-  isFiller,
-  splitBatches,
-} from '@barnabas/protocol';
+import { BarnabasError, buildTransactionMarker, gapBatches, isFiller, splitBatches } from '@barnabas/protocol';
 
 export interface Continuation {
   /** A newly allocated buffer. Empty if the mirror already has everything. */
@@ -84,13 +77,7 @@ export function withAbortMarkers(
 
 /** Builds empty batches that cover the offsets from `from` up to `to`. */
 export function fillers(from: number, to: number): Buffer {
-  const chunks: Buffer[] = [];
-  for (let baseOffset = from; baseOffset < to; ) {
-    const lastOffset = Math.min(to - 1, baseOffset + MAX_OFFSET_DELTA);
-    chunks.push(fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch: 0 }));
-    baseOffset = lastOffset + 1;
-  }
-  return Buffer.concat(chunks);
+  return Buffer.concat(gapBatches(from, to, 0));
 }
 
 function misalignedBatch(baseOffset: number, logEndOffset: number): BarnabasError {

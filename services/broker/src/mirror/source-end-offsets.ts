@@ -15,10 +15,12 @@ export interface FollowedPartition {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
+  /** The mirror's log end offset, from which the source counts the lag. */
+  readonly position?: () => number;
 }
 
 /** `requestedAt` is the time at which the request was sent, in monotonic milliseconds. */
-type EndOffsetListener = (endOffset: number, requestedAt: number) => void;
+type EndOffsetListener = (endOffset: number, requestedAt: number, lag: number | undefined) => void;
 
 const PAUSE_MS = 1_000;
 /** On a slow connection, a response queues behind all the data sent before it. */
@@ -71,8 +73,9 @@ export class SourceEndOffsets {
 
   async #queryLeader(address: string, partitions: readonly FollowedPartition[]): Promise<void> {
     const { router, clock } = this.parts;
-    const entries = partitions.map((followed) => ({
+    const entries = partitions.map(({ position, ...followed }) => ({
       ...followed,
+      lagFrom: position?.(),
       spec: { $case: 'latest', latest: true } as const,
       currentLeaderEpoch: -1,
     }));
@@ -83,7 +86,7 @@ export class SourceEndOffsets {
     for (const [index, followed] of partitions.entries()) {
       const result = results[index];
       if (result !== undefined && result.error === undefined)
-        this.#followed.get(followed)?.(result.offset, requestedAt);
+        this.#followed.get(followed)?.(result.offset, requestedAt, result.lag);
     }
   }
 }

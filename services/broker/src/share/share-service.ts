@@ -189,22 +189,31 @@ async function describePartitions(
     const topic = coordinator.image.topics.withId(partition.sharePartition.topicId)?.name;
     return topic === undefined || partition.startOffset < 0 ? [] : [{ topic, partition }];
   });
-  const queries = known.map(({ topic, partition: { sharePartition, progress } }) => ({
-    topic,
-    topicId: sharePartition.topicId,
-    partition: sharePartition.partition,
-    spec: 'latest' as const,
-    lagFrom: progress.finishedTo,
-  }));
-  const isolationLevel = v1.IsolationLevel.READ_UNCOMMITTED;
-  const ends = await listOffsets(router, queries, { isolationLevel, timeoutMs: END_OFFSETS_MS }).catch(() => []);
-  return known.map(({ topic, partition }, index) => {
-    const { offset = -1, lag } = ends[index] ?? {};
-    const lagFrom = queries[index]?.lagFrom ?? 0;
-    // Markers that the group has read past are finished already. Those after them are counted by the leader.
-    const markers =
-      lag === undefined || partition.progress.finishedTo !== lagFrom ? 0 : Math.max(0, offset - lagFrom - lag);
-    return describePartition(topic, partition, offset, markers);
+  // Consumers make progress during the lookup, so the depth is computed from this state.
+  const states = known.map(({ topic, partition }) => {
+    const { startOffset, finishedTo, finishedAhead } = partition.progress;
+    return { topic, partition, startOffset, finishedTo, unfinished: finishedTo - startOffset - finishedAhead };
+  });
+  const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs: END_OFFSETS_MS };
+  const countFrom = (from: 'startOffset' | 'finishedTo') => {
+    const queries = states.map((state) => {
+      const { topicId, partition } = state.partition.sharePartition;
+      return { topic: state.topic, topicId, partition, spec: 'latest' as const, lagFrom: state[from] };
+    });
+    return listOffsets(router, queries, options).catch(() => []);
+  };
+  const hasUnfinished = states.some(({ unfinished }) => unfinished > 0);
+  const [ends, totals] = await Promise.all([countFrom('finishedTo'), hasUnfinished ? countFrom('startOffset') : []]);
+  return states.map(({ topic, partition, finishedTo, unfinished }, index) => {
+    const { offset = -1, lag = offset - finishedTo } = ends[index] ?? {};
+    // A new coordinator takes the gaps between finished records for unfinished until it has reread them.
+    const atMost = Math.max(totals[index]?.lag ?? Infinity, partition.acquired);
+    return describePartition(
+      topic,
+      partition,
+      offset,
+      offset < 0 ? -1 : Math.max(0, Math.min(atMost, unfinished + lag)),
+    );
   });
 }
 
@@ -212,10 +221,9 @@ function describePartition(
   topic: string,
   partition: SharePartition,
   endOffset: number,
-  markers: number,
+  depth: number,
 ): v1.ShareGroupPartition {
-  const { startOffset, progress, acquired, waiting, oldestTimestampMs } = partition;
-  const depth = endOffset < 0 ? -1 : Math.max(0, endOffset - startOffset - progress.finishedAhead - markers);
+  const { startOffset, acquired, waiting, oldestTimestampMs } = partition;
   return {
     topic,
     partition: partition.sharePartition.partition,

@@ -1,5 +1,6 @@
 /** Console API for viewing one record in full and for producing one record manually. */
 import { createHash } from 'node:crypto';
+import { startOfNewestRecords } from '@barnabas/client/internals';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
 import type { CallerView } from '../gateway-access.js';
@@ -26,7 +27,8 @@ async function hotKeys(view: CallerView, topic: string, partition: number) {
   const specs = ['earliest', 'latest'] as const;
   const [start, end] = await view.client.admin().listOffsets(specs.map((spec) => ({ topic, partition, spec })));
   const to = end?.offset ?? 0;
-  const from = Math.max(start?.offset ?? 0, to - SAMPLED_RECORDS);
+  const range = { topic, partition, from: start?.offset ?? 0, to };
+  const from = await startOfNewestRecords(view.client.admin(), range, SAMPLED_RECORDS);
   const counts = new Map<string, { readonly key: Cell; records: number }>();
   let [sampled, bytes] = [0, 0];
   const accept = ({ key, value }: v1.ConsumedRecord): boolean => {
@@ -38,7 +40,8 @@ async function hotKeys(view: CallerView, topic: string, partition: number) {
     bytes += (key?.length ?? 0) + (value?.length ?? 0);
     return bytes > SAMPLED_BYTES;
   };
-  if (from < to) await readRecords(view, { topic, partition, from, to }, accept, new AbortController().signal);
+  const sample = { ...range, from, to: Math.min(to, from + SAMPLED_RECORDS) };
+  if (from < to) await readRecords(view, sample, accept, new AbortController().signal);
   return { sampled, keys: [...counts.values()].sort((a, b) => b.records - a.records).slice(0, HOT_KEYS) };
 }
 

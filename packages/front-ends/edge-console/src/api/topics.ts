@@ -1,7 +1,7 @@
 /** Console API for topics: shows partition health, configuration and groups, and creates, alters and deletes topics. */
 import { listEachOffset, offlineReason } from '@barnabas/client';
 import type { Admin, BarnabasClient, PartitionReplicas, TopicDescription } from '@barnabas/client';
-import { supportTopicsAmong } from '@barnabas/client/internals';
+import { countRecordsFrom, supportTopicsAmong } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
 import { z } from 'zod';
 import type { CallerView } from '../gateway-access.js';
@@ -20,7 +20,7 @@ export const pages: Readonly<Record<string, Page>> = {
     const admin = client.admin();
     const results = await mapConcurrently(parameters.names('topics', MAX_COUNTED), 2, async (name) => {
       const { partitions } = await topic(admin, name);
-      return [name, sizesOf(partitions)] as const;
+      return [name, sizesOf(partitions, ({ records }) => records)] as const;
     });
     return Object.fromEntries(results);
   },
@@ -102,30 +102,42 @@ async function topics(view: CallerView) {
     admin,
     all.map((item) => item.name),
   );
+  const recordsOf = await recordCounts(admin, 'value' in replicas ? replicas.value : []);
   return all.map((item) => {
     const states = cache.get(item.name) ?? [];
     const isOffline = (state: PartitionReplicas) => offlineReason(state) !== undefined;
     const offline = new Set(states.filter(isOffline).map(({ partition: at }) => `${item.name}-${at}`));
     const pace = 'value' in rates ? (rates.value.get(item.name) ?? { records: 0, bytes: 0 }) : undefined;
-    const sizes = states.length === item.partitions.length ? sizesOf(states) : {};
+    const sizes = states.length === item.partitions.length ? sizesOf(states, recordsOf) : {};
     return { ...summary(item, offline), internal: item.internal || support.has(item.name), ...sizes, pace };
   });
 }
 
 interface PartitionSize {
+  readonly topic: string;
+  readonly partition: number;
   readonly logStartOffset: number;
   readonly highWatermark: number;
   readonly sizeBytes?: number | undefined;
 }
 
+/** Asks the leaders, because not every offset has a record. If they do not respond in time, offsets are counted. */
+async function recordCounts(admin: Admin, partitions: readonly PartitionSize[]) {
+  const offsetsOf = (item: PartitionSize): number => Math.max(0, item.highWatermark - item.logStartOffset);
+  const used = partitions.filter((item) => offsetsOf(item) > 0);
+  const starts = used.map((item) => ({ ...item, offset: item.logStartOffset }));
+  const counts = await part(countRecordsFrom(admin, starts, { timeoutMs: LAG_TIMEOUT_MS }));
+  const known = new Map('value' in counts ? used.map((item, index) => [item, counts.value[index]]) : []);
+  return (item: PartitionSize): number => known.get(item) ?? offsetsOf(item);
+}
+
 /** If a value is unknown for one partition, it is unknown for the topic. */
-function sizesOf(partitions: readonly PartitionSize[]) {
+function sizesOf<T extends PartitionSize>(partitions: readonly T[], recordsOf: (item: T) => number) {
   const isCounted = partitions.every(({ highWatermark }) => highWatermark >= 0);
   const isSized = partitions.every(({ sizeBytes }) => sizeBytes !== undefined && sizeBytes >= 0);
-  const sum = (field: (item: PartitionSize) => number) =>
-    partitions.reduce((total, partition) => total + field(partition), 0);
+  const sum = (field: (item: T) => number) => partitions.reduce((total, partition) => total + field(partition), 0);
   return {
-    records: isCounted ? sum((item) => Math.max(0, item.highWatermark - item.logStartOffset)) : undefined,
+    records: isCounted ? sum(recordsOf) : undefined,
     sizeBytes: isSized ? sum((item) => item.sizeBytes ?? 0) : undefined,
   };
 }
@@ -163,27 +175,30 @@ async function topic(admin: Admin, topicName: string) {
   const partitionIds = unknown.map((item) => item.partition);
   const ends = partitionIds.length === 0 ? undefined : await part(endsOf(admin, topicName, partitionIds));
   const states = ends === undefined || before.size === 0 ? before : await replicasOf(admin, topicName);
+  const partitions = positions.map(({ partition: at, leader, leaderEpoch, isr, replicas }) => {
+    const state = states.get(at);
+    const known = ends !== undefined && 'value' in ends ? ends.value.get(at) : undefined;
+    return {
+      topic: topicName,
+      partition: at,
+      leader,
+      leaderEpoch,
+      isr,
+      replicas,
+      logStartOffset: known?.logStartOffset ?? state?.logStartOffset ?? -1,
+      highWatermark: known?.highWatermark ?? state?.highWatermark ?? -1,
+      sizeBytes: state?.sizeBytes,
+      lags: (state?.replicas ?? []).map(({ brokerId, lag }) => ({ brokerId, lag })),
+      error: (state?.error ?? state?.writeError)?.message,
+      isOffline: leader < 0 || (state !== undefined && offlineReason(state) !== undefined),
+    };
+  });
+  const recordsOf = await recordCounts(admin, partitions);
   return {
     name: topicName,
     topicId: found?.topicId,
     internal: found?.internal,
-    partitions: positions.map(({ partition: at, leader, leaderEpoch, isr, replicas }) => {
-      const state = states.get(at);
-      const known = ends !== undefined && 'value' in ends ? ends.value.get(at) : undefined;
-      return {
-        partition: at,
-        leader,
-        leaderEpoch,
-        isr,
-        replicas,
-        logStartOffset: known?.logStartOffset ?? state?.logStartOffset ?? -1,
-        highWatermark: known?.highWatermark ?? state?.highWatermark ?? -1,
-        sizeBytes: state?.sizeBytes,
-        lags: (state?.replicas ?? []).map(({ brokerId, lag }) => ({ brokerId, lag })),
-        error: (state?.error ?? state?.writeError)?.message,
-        isOffline: leader < 0 || (state !== undefined && offlineReason(state) !== undefined),
-      };
-    }),
+    partitions: partitions.map((item) => ({ ...item, records: recordsOf(item) })),
     configs: settings,
   };
 }

@@ -1,14 +1,14 @@
 /** How long a Kafka client's fetch waits, in virtual time, and how much data it returns. */
 import { MemoryBudget, ReadAheadMemory, VirtualTime } from '@barnabas/common';
-import { BatchBuilder, NO_PRODUCER, v1 } from '@barnabas/protocol';
+import { BatchBuilder, NO_PRODUCER, gapBatches, splitBatches, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { Fetching } from './fetching.js';
 import { ClusterView } from '../cluster/cluster-view.js';
 
-function batchOf(bytes: number): Buffer {
+function batchOf(bytes: number, baseOffset = 0): Buffer {
   const builder = new BatchBuilder({ maxBytes: Infinity, maxBatchBytes: Infinity });
   builder.tryAppend({ key: null, value: Buffer.alloc(bytes), headers: [], timestamp: 1 });
-  return builder.build({ ...NO_PRODUCER, baseOffset: 0 });
+  return builder.build({ ...NO_PRODUCER, baseOffset });
 }
 
 const BATCH = batchOf(1_000);
@@ -17,7 +17,15 @@ const WITH_BATCH = v1.FetchResponse.create({ batches: BATCH, nextOffset: 1, high
 /** `leaders` has one function per partition that pushes a message to its reader. */
 function fetch(
   count: number,
-  terms: { minBytes?: number; maxBytes?: number; maxWaitMs?: number; sessionId?: number; sessionEpoch?: number } = {},
+  terms: {
+    minBytes?: number;
+    maxBytes?: number;
+    maxWaitMs?: number;
+    sessionId?: number;
+    sessionEpoch?: number;
+    isolationLevel?: number;
+  } = {},
+  version?: number,
 ) {
   const time = new VirtualTime();
   const leaders: ((message: v1.FetchResponse) => void)[] = [];
@@ -55,7 +63,7 @@ function fetch(
   const topics = count === 0 ? [] : [{ topic: 't', topicId: '', partitions }];
   const limits = { maxWaitMs: 500, minBytes: 1, maxBytes: 1_000_000, isolationLevel: 0, rackId: '' };
   const request = { sessionId: 0, sessionEpoch: -1, topics, forgottenTopicsData: [], ...limits, ...terms };
-  const answer = fetching.fetch(request as unknown as Parameters<Fetching['fetch']>[0]);
+  const answer = fetching.fetch(request as unknown as Parameters<Fetching['fetch']>[0], version);
   const told = async () =>
     (await answer).responses?.[0]?.partitions?.map(({ records, highWatermark }) => [records?.length, highWatermark]);
   let sessionEpoch = 0;
@@ -198,4 +206,71 @@ test('under memory pressure, a fetch does not hold records to reach min_bytes', 
   leaders[0]?.(WITH_BATCH);
   budget.holder('requests').charge(budget.limitBytes);
   expect(await told()).toEqual([[1, 1]]);
+});
+
+describe('offset gaps', () => {
+  const END = 1e10;
+  const GAP = Buffer.concat(gapBatches(0, END, 0));
+  const FINAL_GAP = v1.FetchResponse.create({ batches: GAP, nextOffset: END, highWatermark: END });
+  const batchesIn = async (answer: ReturnType<typeof fetch>['answer']) => {
+    const pieces = (await answer).responses?.[0]?.partitions?.[0]?.records as readonly Buffer[];
+    return [...splitBatches(Buffer.concat(pieces))].map(({ header }) => [header.lastOffset, header.recordCount]);
+  };
+
+  test('the response waits for the record after a gap, and has no batch for any gap', async () => {
+    const { leaders, answer } = fetch(1);
+    const highWatermark = END + 9;
+    leaders[0]?.({ ...FINAL_GAP, highWatermark });
+    await new Promise(setImmediate);
+    const batches = Buffer.concat([
+      batchOf(1, END),
+      ...gapBatches(END + 1, END + 3, 0),
+      batchOf(1, END + 3),
+      ...gapBatches(END + 4, END + 8, 0),
+    ]);
+    leaders[0]?.(v1.FetchResponse.create({ batches, nextOffset: END + 8, highWatermark }));
+    expect(await batchesIn(answer)).toEqual([
+      [END, 1],
+      [END + 3, 1],
+    ]);
+  });
+
+  test('a final gap is one empty batch, which is repeated only after the maximum wait', async () => {
+    const { time, leaders, answer, next } = fetch(1, { sessionEpoch: 0 });
+    leaders[0]?.(FINAL_GAP);
+    expect(await batchesIn(answer)).toEqual([[END - 1, 0]]);
+    for (const [offset, expected] of [
+      [0, [[0, 1, 0]]],
+      [END, undefined],
+    ] as const) {
+      const response = next({ 0: offset });
+      expect(await Promise.race([response, new Promise(setImmediate).then(() => 'waiting')])).toBe('waiting');
+      await expireWait(time);
+      expect(await response).toEqual(expected);
+    }
+    expect(leaders).toHaveLength(1);
+  });
+
+  test('a gap before an open transaction is sent only if the transaction stays open', async () => {
+    const { time, leaders, answer, next } = fetch(1, { sessionEpoch: 0, isolationLevel: 1 });
+    leaders[0]?.({ ...FINAL_GAP, lastStableOffset: END, highWatermark: END + 2 });
+    await expireWait(time);
+    expect(await batchesIn(answer)).toEqual([]);
+    time.advance(5_000);
+    expect(await next({})).toEqual([[0, 1, 0]]);
+  });
+
+  test('a client that fetches with version 10 gets no empty batch', async () => {
+    const { time, leaders, answer } = fetch(1, {}, 10);
+    leaders[0]?.(FINAL_GAP);
+    await expireWait(time);
+    expect(await batchesIn(answer)).toEqual([]);
+  });
+
+  async function expireWait(time: VirtualTime): Promise<void> {
+    for (const ms of [500, 0]) {
+      await new Promise(setImmediate);
+      time.advance(ms);
+    }
+  }
 });

@@ -59,6 +59,8 @@ const SLOT_BYTES = 1024;
 const MAX_SESSION_ID = 2 ** 31 - 1;
 const READ_COMMITTED = 1;
 const NO_REPLICA = -1;
+/** kafka-go fetches with version 10 at most. After a response with only an empty batch, it restarts from offset 1. */
+const EMPTY_BATCH_MIN_VERSION = 11;
 
 type PartitionResponse = NonNullable<NonNullable<Response['responses']>[number]['partitions']>[number];
 
@@ -90,6 +92,7 @@ export class Fetching {
   readonly #directStreams: FetchStreams | undefined;
   #readers = 0;
   #isCommitted = false;
+  #acceptsEmptyBatch = true;
   #sweptAtMs: number;
   #chargedSlots = 0;
   #isClosed = false;
@@ -108,7 +111,8 @@ export class Fetching {
   }
 
   /** Rejects if the node has no memory for the session. */
-  async fetch(request: Request): Promise<Response> {
+  async fetch(request: Request, version = Infinity): Promise<Response> {
+    this.#acceptsEmptyBatch = version >= EMPTY_BATCH_MIN_VERSION;
     const { clock, timers } = this.ports;
     const round = this.#sessions.round(request);
     if ('errorCode' in round) return round;
@@ -179,7 +183,12 @@ export class Fetching {
     this.#chargeSlots();
     const opened: PartitionReader[] = [];
     for (const slot of this.#unconfirmed) {
-      if (!slot.isWanted || slot.reader?.isAt(slot.requested, isCommitted) === true) continue;
+      if (!slot.isWanted) continue;
+      if (slot.reader?.isAt(slot.requested, isCommitted) === true) {
+        slot.reader.confirm(slot.requested.offset);
+        if (slot.reader.hasFinalGap) this.#changed.add(slot);
+        continue;
+      }
       this.#open(slot, request.rackId);
       if (slot.reader !== undefined) opened.push(slot.reader);
     }
@@ -233,7 +242,7 @@ export class Fetching {
   }
 
   #newReader(slot: Slot, rack: string): PartitionReader {
-    const { cluster, open, readAhead } = this.ports;
+    const { cluster, clock, open, readAhead } = this.ports;
     const direct = this.#directStreams;
     const { requested, topic } = slot;
     if (this.#readers >= MAX_PARTITIONS) {
@@ -263,11 +272,13 @@ export class Fetching {
       lastFetchedEpoch,
       windowBytes,
       isCommitted: this.#isCommitted,
+      acceptsEmptyBatch: this.#acceptsEmptyBatch,
       checksEpoch: isDirect,
       rack: isNearest ? rack : '',
     };
     return new PartitionReader(terms, {
       streams: isDirect ? direct : this.#forwardedStreams,
+      clock,
       open,
       readAhead,
       onChange,
@@ -281,12 +292,13 @@ export class Fetching {
     this.#readers--;
   }
 
-  /** Whether enough bytes are buffered, or a partition has an error to report. */
+  /** Whether enough bytes are buffered, or a partition has an error or a gap to report. */
   #isReady(minBytes: number): boolean {
     let buffered = 0;
     for (const { reader } of this.#changed) {
       buffered += reader?.bytes ?? 0;
-      if (reader === undefined || reader.hasEnded || buffered >= Math.max(1, minBytes)) return true;
+      if (reader === undefined || reader.hasEnded || reader.hasUnreportedGap || buffered >= Math.max(1, minBytes))
+        return true;
     }
     return false;
   }
@@ -303,7 +315,7 @@ export class Fetching {
       left -= size;
       if (size > 0) served.push(slot);
       if (size > 0 || hasFailed) this.#unconfirmed.add(slot);
-      if (size > 0 || hasFailed || reader.bytes === 0) this.#changed.delete(slot);
+      if (size > 0 || hasFailed || (reader.bytes === 0 && !reader.hasFinalGap)) this.#changed.delete(slot);
       if (isIncremental && size === 0 && !hasFailed && isReported(slot, reader)) continue;
       const { highWatermark = -1, lastStableOffset = -1, logStartOffset = -1 } = reader ?? {};
       const response = {

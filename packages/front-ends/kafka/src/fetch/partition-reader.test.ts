@@ -1,4 +1,5 @@
 /** How many of the batches that a leader pushes together a Kafka client gets in one fetch. */
+import { VirtualTime } from '@barnabas/common';
 import { BatchBuilder, forEachBatch, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { FetchStreams } from './fetch-streams.js';
@@ -20,7 +21,12 @@ function readerOf(...sizes: readonly number[]): PartitionReader {
   const place = { topic: 'clicks', topicId: '', partition: 0, offset: 0, leaderEpoch: -1, lastFetchedEpoch: -1 };
   const terms = { ...place, checksEpoch: false, isCommitted: false, windowBytes: 1_000_000, rack: '' };
   const streams = new FetchStreams(channel);
-  const reader = new PartitionReader(terms, { streams, open: { count: 0 }, onChange: () => undefined });
+  const reader = new PartitionReader(terms, {
+    streams,
+    clock: new VirtualTime(),
+    open: { count: 0 },
+    onChange: () => undefined,
+  });
   const batches = Buffer.concat(sizes.map((size, offset) => batchOf(offset, size)));
   push(v1.FetchResponse.create({ subscriptionId: 1, batches, nextOffset: sizes.length }));
   return reader;

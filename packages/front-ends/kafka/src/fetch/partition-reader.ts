@@ -6,15 +6,19 @@
  * Invariants:
  *   KPR1  batches are buffered once each and in order: a new subscription starts where the last buffered message ended
  *   KPR2  the buffer exceeds the window by at most one message
+ *   KPR3  no batch without records is returned, except one for a gap at the end of the log (fetch.md, section 8)
  */
-import type { ReadAheadMemory } from '@barnabas/common';
+import type { Clock, ReadAheadMemory } from '@barnabas/common';
 import {
+  BATCH_HEADER_BYTES,
   BarnabasError,
   errorFromProto,
+  gapBatches,
   lastLeaderEpoch,
   readBatchHeader,
   toBarnabasError,
   v1,
+  withoutGaps,
 } from '@barnabas/protocol';
 import type { RequestedPartition } from './fetch-sessions.js';
 import { MAX_SHARED_MESSAGE_BYTES } from './fetch-streams.js';
@@ -24,6 +28,8 @@ interface ReaderTerms extends Omit<RequestedPartition, 'key' | 'maxBytes'> {
   /** The leader's epoch must match the one that the client knows. */
   readonly checksEpoch: boolean;
   readonly isCommitted: boolean;
+  /** The client can handle a batch without records. */
+  readonly acceptsEmptyBatch?: boolean;
   readonly windowBytes: number;
   /** If empty, the client is never redirected to another replica. */
   readonly rack: string;
@@ -31,13 +37,14 @@ interface ReaderTerms extends Omit<RequestedPartition, 'key' | 'maxBytes'> {
 
 interface ReaderPorts {
   readonly streams: FetchStreams;
+  readonly clock: Clock;
   /** The number of open readers, over all connections. */
   readonly open: { count: number };
   readonly readAhead?: ReadAheadMemory | undefined;
   readonly onChange: () => void;
 }
 
-/** Consecutive batches, and the offset after them. */
+/** Batches in order, and the offset after them. */
 interface Batches {
   readonly batches: Buffer;
   readonly nextOffset: number;
@@ -45,6 +52,11 @@ interface Batches {
 
 /** The heap memory of a buffered message. */
 const MESSAGE_OVERHEAD_BYTES = 200;
+/**
+ * A gap before an open transaction is withheld for this long, because a marker usually follows soon. librdkafka reports an
+ * error after ten responses with only an empty batch.
+ */
+const OPEN_TRANSACTION_WAIT_MS = 5_000;
 
 export class PartitionReader implements Subscriber {
   readonly #terms: ReaderTerms;
@@ -63,6 +75,12 @@ export class PartitionReader implements Subscriber {
   /** Half of the window has been full since the last call of `shareIfCaughtUp`. */
   #hasFallenBehind = false;
   #chargedBytes = 0;
+  /** The last message reached the end of the readable log. */
+  #isAtEnd = false;
+  /** The end of the last gap that the client was sent. */
+  #reportedGapEnd = -1;
+  /** The time from which a final gap is sent. */
+  #gapDueMs = -Infinity;
   bytes = 0;
   /** The reader is still waiting for the partition's state, or for the first of its existing records. */
   isOpening = true;
@@ -87,10 +105,30 @@ export class PartitionReader implements Subscriber {
     ports.open.count += 1;
   }
 
-  /** Whether the client's fetch position matches this reader's. */
+  /** Whether the client's fetch position matches this reader's, or only a gap is between them. */
   isAt({ offset, leaderEpoch }: Pick<RequestedPartition, 'offset' | 'leaderEpoch'>, isCommitted: boolean): boolean {
     const terms = this.#terms;
-    return this.#position === offset && terms.isCommitted === isCommitted && terms.leaderEpoch >= leaderEpoch;
+    if (terms.isCommitted !== isCommitted || terms.leaderEpoch < leaderEpoch) return false;
+    if (offset <= this.#position) return offset === this.#position;
+    if (this.hasEnded) return false;
+    const next = this.#messages[0];
+    return offset <= (next === undefined ? this.#nextOffset : readBatchHeader(next.batches).baseOffset);
+  }
+
+  /** The client fetches from an offset that `isAt` has accepted. */
+  confirm(offset: number): void {
+    this.#position = offset;
+  }
+
+  /** Whether only a gap remains before the end of the log, which the client needs a batch to cross. */
+  get hasFinalGap(): boolean {
+    if (this.bytes > 0 || this.#position >= this.#nextOffset) return false;
+    return this.#isAtEnd && !this.hasEnded && this.#terms.acceptsEmptyBatch === true;
+  }
+
+  /** A gap ends a request's wait only once, because kafkajs stays before it and would poll without a pause. */
+  get hasUnreportedGap(): boolean {
+    return this.#isGapDue && this.#reportedGapEnd < this.#nextOffset;
   }
 
   /**
@@ -112,7 +150,12 @@ export class PartitionReader implements Subscriber {
     }
     this.bytes -= size;
     this.#charge();
-    if (this.#stream?.isShared === false) this.#stream.topUp(this.#terms.windowBytes, this.bytes);
+    this.#topUp();
+    if (this.#isGapDue && (size + BATCH_HEADER_BYTES <= maxBytes || (isFirst && size === 0))) {
+      pieces.push(...gapBatches(this.#nextOffset - 1, this.#nextOffset, this.#lastFetchedEpoch));
+      size += BATCH_HEADER_BYTES;
+      this.#reportedGapEnd = this.#nextOffset;
+    }
     return { pieces, size };
   }
 
@@ -146,8 +189,16 @@ export class PartitionReader implements Subscriber {
     this.#ports.onChange();
   }
 
+  get #isGapDue(): boolean {
+    return this.hasFinalGap && this.#ports.clock.monotonic() >= this.#gapDueMs;
+  }
+
   get #isHalfFull(): boolean {
     return this.bytes >= this.#terms.windowBytes / 2;
+  }
+
+  #topUp(): void {
+    if (this.#stream?.isShared === false) this.#stream.topUp(this.#terms.windowBytes, this.bytes);
   }
 
   #charge(): void {
@@ -162,19 +213,24 @@ export class PartitionReader implements Subscriber {
     this.logStartOffset = message.logStartOffset;
     const { batches, nextOffset } = message;
     this.#nextOffset = nextOffset;
-    if (batches.length > 0) {
-      this.#messages.push({ batches, nextOffset });
-      this.#lastFetchedEpoch = lastLeaderEpoch(batches);
-      this.bytes += batches.length;
+    if (batches.length > 0) this.#lastFetchedEpoch = lastLeaderEpoch(batches);
+    const kept = withoutGaps(batches, nextOffset);
+    if (kept !== undefined) {
+      this.#messages.push(kept);
+      this.bytes += kept.batches.length;
       this.#charge();
     }
     const end = this.#terms.isCommitted ? message.lastStableOffset : message.highWatermark;
-    if (batches.length > 0 || nextOffset >= end) this.isOpening = false;
+    this.#isAtEnd = nextOffset >= end;
+    this.#gapDueMs = end < message.highWatermark ? this.#ports.clock.monotonic() + OPEN_TRANSACTION_WAIT_MS : -Infinity;
+    if (kept !== undefined || this.#isAtEnd) this.isOpening = false;
     if (message.ended) {
       this.diverging = message.diverging;
       this.preferredReplica = message.preferredReadReplica;
       this.#end(message.error === undefined ? gone() : errorFromProto(message.error));
     } else if (this.#isHalfFull) this.#fallBehind();
+    // Gaps use credit, but are not buffered.
+    else if ((kept?.batches.length ?? 0) < batches.length) this.#topUp();
   }
 
   /** Messages in flight are accepted while they fit, because they have been read and charged to the client's quota. */

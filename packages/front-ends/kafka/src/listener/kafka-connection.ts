@@ -186,7 +186,7 @@ export class KafkaConnection {
         return response && writeResponse(KEYS.produce, header.version, writer, response);
       }
       case KEYS.fetch: {
-        const response = await fetching.fetch(readRequest(KEYS.fetch, header.version, reader));
+        const response = await fetching.fetch(readRequest(KEYS.fetch, header.version, reader), header.version);
         return writeResponse(KEYS.fetch, header.version, writer, response);
       }
       default:

@@ -2,6 +2,7 @@
  * Finds a topic's format and columns, so that users do not have to declare them. A registered schema decides the types that
  * it states. Other columns are inferred from the newest records, and older records refine their types.
  */
+import { startOfNewestRecords } from '@barnabas/client/internals';
 import { BarnabasError, parseJson } from '@barnabas/protocol';
 import { headerOf, SchemaSerde } from '@barnabas/schemas';
 import type { FieldType } from '@barnabas/schemas';
@@ -57,11 +58,12 @@ async function sample(
   const offsets = (spec: 'earliest' | 'latest') =>
     client.admin().listOffsets(topicPartitions.map((place) => ({ ...place, spec })));
   const [starts, ends] = await Promise.all([offsets('earliest'), offsets('latest')]);
-  const read = topicPartitions.map((place, index) => ({
-    ...place,
-    stopsAtEnd: true,
-    from: Math.max(starts[index]?.offset ?? 0, (ends[index]?.offset ?? 0) - RECORDS),
-  }));
+  const read = await Promise.all(
+    topicPartitions.map(async (place, index) => {
+      const range = { ...place, from: starts[index]?.offset ?? 0, to: ends[index]?.offset ?? 0 };
+      return { ...place, stopsAtEnd: true, from: await startOfNewestRecords(client.admin(), range, RECORDS) };
+    }),
+  );
   const inTime = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
   const values: Buffer[] = [];
   let bytes = 0;

@@ -68,7 +68,7 @@ function rowsOf({ group, offsets }: GroupOffsets): readonly Row[] {
 
 function offsetQueriesOf({ partition: { topic, partition }, offset }: Row): readonly OffsetQuery[] {
   const end: OffsetQuery = { topic, partition, spec: 'latest', lagFrom: offset?.offset };
-  return offset === undefined ? [end] : [end, { topic, partition, spec: { atOffset: offset.offset } }];
+  return offset === undefined ? [end] : [end, { ...end, spec: { atOffset: offset.offset } }];
 }
 
 async function queryOffsets(

@@ -28,13 +28,13 @@ export interface OffsetQuery extends TopicPartition {
   /** The id of the intended topic. If omitted, the topic is identified by name. */
   readonly topicId?: string | undefined;
   readonly spec: OffsetSpec;
-  /** With `latest`: a consumer's next offset, for which the result reports `lag`. */
+  /** With `latest`: a consumer's next offset, for which the result reports `lag`. With `atOffset`: skips aborted records. */
   readonly lagFrom?: number | undefined;
 }
 
 /** The result of an offset lookup. The offset is -1 if no record matches. */
 export interface FoundOffset extends TopicPartition, OffsetAndTimestamp {
-  /** Records from `lagFrom` to the offset, without transaction markers and aborted records. Older brokers omit it. */
+  /** Records from `lagFrom` to the offset, without gaps, markers and aborted records. Older brokers omit it. */
   readonly lag?: number;
 }
 

@@ -5,7 +5,7 @@
  * Reads are not serialized with retention and truncation, which may remove the data being read. That is
  * OFFSET_OUT_OF_RANGE rather than corruption, and `changing` distinguishes the two.
  */
-import { BarnabasError, emptyBatch, readBatchHeader } from '@barnabas/protocol';
+import { BarnabasError, mergeGaps, readBatchHeader } from '@barnabas/protocol';
 import type { LogHealth } from '../log-health.js';
 import type { LogMetrics } from '../log-metrics.js';
 import type { LogState } from '../log-state.js';
@@ -14,11 +14,20 @@ import type { AbortedTransaction } from '../append/log-transactions.js';
 import { loadAborted } from '../segments/segment-chain.js';
 import { nameOf } from '../storage-errors.js';
 import { contiguousBatches, CorruptEntry, readBatches } from './stored-batches.js';
+import { skipAbortedRun } from './aborted-runs.js';
+import { RecordCounter } from './record-counter.js';
 import type { LogTail } from './tail-cache.js';
 import type { StoredLogTier } from '../tier/log-tier.js';
 import { findAtOrAfter, findMaxTimestamp, findTimestamp } from './timestamp-lookup.js';
 import type { LookupSource } from './timestamp-lookup.js';
-import type { ReadRequest, ReadResult, TimestampAndOffset, TopicPartition, VerifyReport } from '../types.js';
+import type {
+  AcceptedLoss,
+  ReadRequest,
+  ReadResult,
+  TimestampAndOffset,
+  TopicPartition,
+  VerifyReport,
+} from '../types.js';
 import type { LogStorage } from '../storage/log-storage.js';
 
 export interface LogReaderOptions {
@@ -52,6 +61,7 @@ export class LogReader {
   #rewriting: Promise<unknown> = Promise.resolve();
   /** The most recently loaded list, cached because a reader needs many reads per segment. */
   #listed: { readonly endOffset: number; readonly aborted: readonly AbortedTransaction[] } | undefined;
+  #counter: RecordCounter | undefined;
 
   constructor(private readonly options: LogReaderOptions) {}
 
@@ -64,6 +74,7 @@ export class LogReader {
       return await change();
     } finally {
       this.#changes++;
+      this.#counter = undefined;
     }
   }
 
@@ -73,7 +84,10 @@ export class LogReader {
    */
   async rewriting<T>(change: () => Promise<T>): Promise<T> {
     this.#rewrites++;
-    const changing = change().finally(() => this.#rewrites++);
+    const changing = change().finally(() => {
+      this.#rewrites++;
+      this.#counter = undefined;
+    });
     this.#rewriting = changing.catch(() => undefined);
     return changing;
   }
@@ -138,14 +152,37 @@ export class LogReader {
     return this.#committed(request, this.#counted(await tier.read(stored), 'remote'));
   }
 
-  /** Strips the records of aborted transactions if requested. Offsets are unchanged. */
-  async #committed({ offset, committedOnly }: ReadRequest, result: ReadResult): Promise<ReadResult> {
+  /** Replaces the batches of aborted transactions with gaps if requested. */
+  async #committed({ offset, maxOffset, committedOnly }: ReadRequest, result: ReadResult): Promise<ReadResult> {
     if (committedOnly !== true || result.batches.length === 0) return result;
     const aborted = await this.abortedIn(offset, result.nextOffset);
     if (aborted.length === 0) return result;
-    const isAborted = abortedBatches(aborted);
-    const batches = result.batches.map((batch) => (isAborted(readBatchHeader(batch)) ? emptyBatch(batch) : batch));
-    return { ...result, batches };
+    const runEnd = await skipAbortedRun((request) => this.read(request), result.batches, aborted, maxOffset);
+    return {
+      batches: mergeGaps(runEnd === undefined ? result.batches : [...result.batches, runEnd], abortedBatches(aborted)),
+      nextOffset: runEnd === undefined ? result.nextOffset : readBatchHeader(runEnd).lastOffset + 1,
+    };
+  }
+
+  async countRecords(from: number, to: number, losses: readonly AcceptedLoss[]): Promise<number> {
+    const { health, state, tier } = this.options;
+    health.checkUsable();
+    if (from >= to) return 0;
+    const { logStartOffset } = state();
+    const log = {
+      state: state(),
+      localStartOffset: tier().localStartOffset,
+      losses,
+      read: this.read.bind(this),
+      abortedIn: (first: number, end: number) => this.abortedIn(Math.max(first, logStartOffset), end),
+    };
+    try {
+      return await (this.#counter ??= new RecordCounter()).count(log, from, to);
+    } catch (error) {
+      // Records were deleted in the meantime, so count from the new log start.
+      if (!(error instanceof BarnabasError) || state().logStartOffset <= logStartOffset) throw error;
+      return this.countRecords(from, to, losses);
+    }
   }
 
   /** Aborted transactions with records in the range. */
@@ -174,16 +211,21 @@ export class LogReader {
     return findTimestamp(this.#lookupSource(), timestamp, Math.min(maxOffset, this.options.state().logEndOffset));
   }
 
-  async recordAtOrAfter(offset: number, maxOffset: number): Promise<TimestampAndOffset | undefined> {
+  async recordAtOrAfter(
+    offset: number,
+    maxOffset: number,
+    committedOnly = false,
+  ): Promise<TimestampAndOffset | undefined> {
     this.options.health.checkUsable();
     const { logStartOffset, logEndOffset } = this.options.state();
     const from = Math.max(offset, logStartOffset);
     try {
-      return await findAtOrAfter(this.#lookupSource(), from, Math.min(maxOffset, logEndOffset));
+      const read = (request: ReadRequest): Promise<ReadResult> => this.read({ ...request, committedOnly });
+      return await findAtOrAfter({ read }, from, Math.min(maxOffset, logEndOffset));
     } catch (error) {
       // The record was deleted in the meantime, so retry from the new log start.
       if (this.options.health.offline !== undefined || this.options.state().logStartOffset <= from) throw error;
-      return this.recordAtOrAfter(offset, maxOffset);
+      return this.recordAtOrAfter(offset, maxOffset, committedOnly);
     }
   }
 

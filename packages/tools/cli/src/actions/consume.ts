@@ -3,6 +3,7 @@
  * standard output is closed, or the user presses Ctrl-C. The exit status indicates an interruption by Ctrl-C.
  */
 import type {
+  Admin,
   BarnabasClient,
   Consumer,
   ConsumerBatch,
@@ -80,7 +81,7 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
         const [only = ''] = args;
         // A pattern subscription also covers topics that are created later.
         const subscribed = args.length === 1 && isPattern(only) ? { pattern: patternText(only) } : [...new Set(topics)];
-        const readOptions = { subscribed, partitions, flags, ending, flush };
+        const readOptions = { admin: client.admin(), subscribed, partitions, flags, ending, flush };
         return await (flags.group === undefined ? print : printAsMember)(
           context,
           consumer,
@@ -128,6 +129,7 @@ async function printHistory(
 }
 
 interface Reading {
+  readonly admin: Admin;
   /** The subscription, when consuming as a group member. */
   readonly subscribed: SubscribedTopics;
   readonly partitions: readonly PlacedPartition[];
@@ -141,7 +143,7 @@ async function print(
   context: CommandContext,
   consumer: Consumer,
   writer: DecodedRecords | RecordWriter,
-  { partitions, flags, ending }: Reading,
+  { admin, partitions, flags, ending }: Reading,
 ): Promise<number> {
   const { output, terminal } = context;
   const dead = partitions.filter(({ hasLeader }) => !hasLeader);
@@ -153,7 +155,7 @@ async function print(
   if (readable.length === 0) return code;
   const printer = new Printer(output, writer, flags.maxMessages);
   if (flags.last === undefined) await consumer.assign(await placed(consumer, readable, flags));
-  else await printer.printRecords(await lastRecords(consumer, readable, flags.last));
+  else await printer.printRecords(await lastRecords(admin, consumer, readable, flags.last));
   if (printer.isDone) return code;
   printFollowingHint(context, flags);
   for await (const batch of flags.exitAtEnd === true ? batchesToEnds(consumer, readable) : consumer.batches()) {

@@ -3,6 +3,7 @@
  * committed offsets identify its input topics, and the names of its internal topics start with that id.
  */
 import type { Admin } from '@barnabas/client';
+import { countRecordsFrom } from '@barnabas/client/internals';
 import type { Action } from '../command-context.js';
 import { CliError, UsageError, hasCode } from '../errors.js';
 import type { FileOffset } from '../groups/reset-file.js';
@@ -53,13 +54,12 @@ export const describeApplication: Action<object> = async (context, [applicationI
     const topics = await Promise.all(
       named.map(async ({ name, kind }, index): Promise<TopicRow> => {
         const partitions = described[index]?.partitions.length ?? 0;
-        const listOffsets = (spec: 'earliest' | 'latest') =>
-          admin.listOffsets(Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition, spec })));
-        const sum = (offsets: readonly { readonly offset: number }[]) =>
-          offsets.reduce((total, { offset }) => total + offset, 0);
-        const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
+        const starts = await admin.listOffsets(
+          Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition, spec: 'earliest' })),
+        );
+        const records = (await countRecordsFrom(admin, starts)).reduce((sum, count) => sum + count, 0);
         const lag = kind === 'changelog' ? null : (lags.get(name) ?? 0);
-        return { topic: name, kind, partitions, records: sum(ends) - sum(starts), lag };
+        return { topic: name, kind, partitions, records, lag };
       }),
     );
     const { state, members } = group;

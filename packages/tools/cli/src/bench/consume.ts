@@ -1,5 +1,6 @@
 /** Measures consumer throughput. Every record is decoded, as it would be in an application. */
 import type { Consumer, ConsumerBatch, ConsumerMetrics } from '@barnabas/client';
+import { batchesUntil } from '../consume/read-to-end.js';
 import type { Progress } from './progress.js';
 
 export interface ConsumeMeasurement {
@@ -24,10 +25,8 @@ export interface ConsumePlan {
 
 export async function measureConsume(consumer: Consumer, plan: ConsumePlan): Promise<ConsumeMeasurement> {
   const topicPartitions = plan.partitions.map((partition) => ({ topic: plan.topic, partition }));
-  const targetCount = Math.min(
-    plan.records ?? Number.POSITIVE_INFINITY,
-    await countAvailableRecords(consumer, topicPartitions),
-  );
+  const targetCount = plan.records ?? Number.POSITIVE_INFINITY;
+  const ends = await consumer.endOffsets(topicPartitions);
   const stop = () => void consumer.close();
   plan.stop.addEventListener('abort', stop);
   const started = performance.now();
@@ -37,7 +36,7 @@ export async function measureConsume(consumer: Consumer, plan: ConsumePlan): Pro
   try {
     await consumer.assign(topicPartitions.map((place) => ({ ...place, position: 'earliest' as const })));
     if (targetCount > 0) {
-      for await (const batch of consumer.batches()) {
+      for await (const batch of batchesUntil(consumer, ends)) {
         if (records === 0) firstRecordMs = performance.now() - started;
         const size = sizeOf(batch);
         bytes += size;
@@ -105,14 +104,4 @@ function sizeOf(batch: ConsumerBatch): number {
   let bytes = 0;
   for (const { key, value } of batch) bytes += (key?.length ?? 0) + (value?.length ?? 0);
   return bytes;
-}
-
-async function countAvailableRecords(
-  consumer: Consumer,
-  places: readonly { readonly topic: string; readonly partition: number }[],
-): Promise<number> {
-  const [startOffsets, ends] = await Promise.all([consumer.beginningOffsets(places), consumer.endOffsets(places)]);
-  const sum = (offsets: readonly { readonly offset: number }[]) =>
-    offsets.reduce((total, { offset }) => total + offset, 0);
-  return sum(ends) - sum(startOffsets);
 }

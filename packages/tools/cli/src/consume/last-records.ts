@@ -2,8 +2,9 @@
  * Reads the newest records across several partitions. In a compacted or transactional topic, offset ranges do not give
  * record counts, so each partition is read from progressively earlier offsets until it yields enough records.
  */
-import type { BatchRecord, Consumer, TopicPartition } from '@barnabas/client';
-import { batchesToEnds } from './read-to-end.js';
+import type { Admin, BatchRecord, Consumer, TopicPartition } from '@barnabas/client';
+import { endOfRecords } from '@barnabas/client/internals';
+import { batchesUntil } from './read-to-end.js';
 
 export interface PlacedRecord extends TopicPartition {
   readonly record: BatchRecord;
@@ -14,6 +15,7 @@ const GROWTH = 8;
 
 /** Returns the last `count` records, oldest first. Leaves the consumer assigned and positioned at the end offsets. */
 export async function lastRecords(
+  admin: Admin,
   consumer: Consumer,
   partitions: readonly TopicPartition[],
   count: number,
@@ -24,6 +26,8 @@ export async function lastRecords(
     topic,
     partition,
     end: offset,
+    /** The records from this offset on have been read. */
+    offset,
     begin: startOffsets[index]?.offset ?? 0,
     records: [] as readonly PlacedRecord[],
     isDone: false,
@@ -31,16 +35,19 @@ export async function lastRecords(
   for (let window = count; ; window *= GROWTH) {
     const unfinished = read.filter((item) => !item.isDone);
     if (unfinished.length === 0) break;
-    const starts = unfinished.map((item) => Math.max(item.begin, item.end - window));
+    const starts = unfinished.map((item) => Math.max(item.begin, item.offset - window));
     await consumer.assign(
       unfinished.map(({ topic, partition }, index) => ({ topic, partition, position: { offset: starts[index] ?? 0 } })),
     );
     const records = await readToEnds(consumer, unfinished);
     for (const [index, one] of unfinished.entries()) {
-      one.records = (records.get(`${one.topic}-${one.partition}`) ?? [])
-        .filter(({ record }) => record.offset < one.end)
-        .slice(-count);
-      one.isDone = one.records.length >= count || (starts[index] ?? 0) <= one.begin;
+      const start = starts[index] ?? 0;
+      const found = (records.get(`${one.topic}-${one.partition}`) ?? []).filter(
+        ({ record }) => record.offset < one.offset,
+      );
+      one.records = [...found, ...one.records].slice(-count);
+      one.offset = found.length > 0 ? start : await endOfRecords(admin, one, one.begin, start);
+      one.isDone = one.records.length >= count || one.offset <= one.begin;
     }
   }
   await consumer.assign(read.map(({ topic, partition, end }) => ({ topic, partition, position: { offset: end } })));
@@ -52,10 +59,10 @@ export async function lastRecords(
 
 async function readToEnds(
   consumer: Consumer,
-  partitions: readonly TopicPartition[],
+  ends: Parameters<typeof batchesUntil>[1],
 ): Promise<ReadonlyMap<string, PlacedRecord[]>> {
   const found = new Map<string, PlacedRecord[]>();
-  for await (const batch of batchesToEnds(consumer, partitions)) {
+  for await (const batch of batchesUntil(consumer, ends)) {
     const { topic, partition } = batch;
     const name = `${topic}-${partition}`;
     const records = found.get(name) ?? [];

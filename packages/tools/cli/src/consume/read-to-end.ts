@@ -11,7 +11,14 @@ export async function* batchesToEnds(
   consumer: Consumer,
   partitions: readonly TopicPartition[],
 ): AsyncGenerator<ConsumerBatch, void, undefined> {
-  const ends = await consumer.endOffsets(partitions);
+  yield* batchesUntil(consumer, await consumer.endOffsets(partitions));
+}
+
+/** Yields batches until every partition has reached its offset. */
+export async function* batchesUntil(
+  consumer: Consumer,
+  ends: readonly (TopicPartition & { readonly offset: number })[],
+): AsyncGenerator<ConsumerBatch, void, undefined> {
   const isAtEnds = (): boolean =>
     ends.every(({ topic, partition, offset }) => consumer.position({ topic, partition }) >= offset);
   if (isAtEnds()) return;

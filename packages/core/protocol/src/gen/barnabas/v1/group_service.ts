@@ -424,7 +424,7 @@ export interface SubscribeRecords {
     | SubscribePosition
     | undefined;
   /**
-   * The end of the readable log (the last stable offset with READ_COMMITTED). Consumer lag is this minus
+   * The end of the readable log (the last stable offset with READ_COMMITTED). Consumer lag is at most this minus
    * `position.offset`.
    */
   highWatermark: number;

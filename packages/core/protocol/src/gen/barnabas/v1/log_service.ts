@@ -555,7 +555,10 @@ export interface ListOffsetsEntry {
   topicId?:
     | string
     | undefined;
-  /** With `latest`: a consumer's next offset, for which the result reports `lag`. Ignored with other specs. */
+  /**
+   * With `latest`: a consumer's next offset, for which the result reports `lag`. With `at_offset`: if present, aborted
+   * records are skipped, because they are not lag. Ignored with other specs.
+   */
   lagFrom?: number | undefined;
 }
 
@@ -582,9 +585,9 @@ export interface ListOffsetsResult {
     | Error
     | undefined;
   /**
-   * The number of records from `lag_from`, or from the log start if that is later, to `offset`. Transaction markers and
-   * aborted records are not counted; beyond the first megabyte their share is estimated. Absent without `lag_from`, and
-   * from older brokers: subtract the offsets then.
+   * The number of records from `lag_from`, or from the log start if that is later, to `offset`. Offset gaps, transaction
+   * markers and aborted records are not counted. A part of a long backlog may be estimated. Absent without `lag_from`,
+   * and from older brokers: subtract the offsets then.
    */
   lag?: number | undefined;
 }

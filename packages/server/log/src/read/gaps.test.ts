@@ -1,0 +1,149 @@
+/** Reading and counting across offset gaps. */
+import { gapBatches, readBatchHeader, retainRecords } from '@barnabas/protocol';
+import type { TransactionOutcome } from '@barnabas/protocol';
+import type { LogConfig } from '../log-config.js';
+import { batchOf, markerOf, valuesOf, worldWithoutMemory } from '../test-support.js';
+import { LogReader } from './log-reader.js';
+
+afterEach(() => jest.restoreAllMocks());
+
+async function openLog(config: Partial<LogConfig> = {}) {
+  const world = worldWithoutMemory();
+  const log = await world.open(config);
+  const sequences = new Map<number, number>();
+  const at = () => ({ baseOffset: log.logEndOffset, partitionLeaderEpoch: 0 });
+  return {
+    log,
+    plain: (...values: string[]) => log.appendAsFollower(batchOf(values, at())),
+    transactional(producerId: number, ...values: string[]) {
+      const baseSequence = sequences.get(producerId) ?? 0;
+      sequences.set(producerId, baseSequence + values.length);
+      log.appendAsFollower(
+        batchOf(values, { ...at(), producerId, producerEpoch: 0, baseSequence, isTransactional: true }),
+      );
+    },
+    end: (producerId: number, outcome: TransactionOutcome) =>
+      log.appendAsFollower(markerOf({ ...at(), producerId, outcome })),
+    gap: (offsets: number) =>
+      log.appendAsFollower(Buffer.concat(gapBatches(log.logEndOffset, log.logEndOffset + offsets, 0))),
+    /** Three offsets, of which the second has a record. */
+    compacted() {
+      const batch = retainRecords(batchOf(['', 'kept', ''], at()), ({ value }) => String(value) === 'kept');
+      log.appendAsFollower(batch ?? Buffer.alloc(0));
+    },
+    async spyOnReads() {
+      await log.whenStable();
+      return jest.spyOn(LogReader.prototype, 'read');
+    },
+    lag: (from: number) => log.countRecords(from, log.logEndOffset),
+    async committed() {
+      const found: string[] = [];
+      for (let offset = 0; offset < log.logEndOffset; ) {
+        const { batches, nextOffset } = await log.read({ ...COMMITTED, offset, maxOffset: log.logEndOffset });
+        found.push(...valuesOf(batches.filter((batch) => !readBatchHeader(batch).isControl)));
+        offset = nextOffset;
+      }
+      return found;
+    },
+  };
+}
+
+const COMMITTED = { maxBytes: 200, minOneBatch: true, committedOnly: true };
+const LARGE = 'x'.repeat(20_000);
+
+function repeat(times: number, action: (index: number) => unknown): void {
+  for (let index = 0; index < times; index++) action(index);
+}
+
+test('an aborted transaction is one gap, of which only the first and last batches are read', async () => {
+  const { log, transactional, end, plain, spyOnReads, lag } = await openLog();
+  repeat(1_000, () => transactional(1, LARGE));
+  end(1, 'abort');
+  plain('last');
+  const reads = await spyOnReads();
+  const { batches, nextOffset } = await log.read({ ...COMMITTED, offset: 0, maxOffset: 1_002 });
+  expect(batches.map((batch) => readBatchHeader(batch))).toMatchObject([
+    { baseOffset: 0, lastOffset: 999, recordCount: 0 },
+  ]);
+  expect([nextOffset, reads.mock.calls.length]).toEqual([1_000, 2]);
+  expect([await lag(0), reads.mock.calls.length]).toEqual([1, 4]);
+  expect(await log.read({ ...COMMITTED, offset: 0, maxOffset: 500 })).toMatchObject({ nextOffset: 500 });
+  expect(await log.recordAtOrAfter(0, { maxOffset: 1_002, committedOnly: true })).toMatchObject({ offset: 1_001 });
+});
+
+test('a record of another producer is found at any position in an aborted transaction', async () => {
+  for (let position = 0; position < 20; position++) {
+    const { transactional, end, plain, committed, lag } = await openLog();
+    repeat(20, (index) => {
+      transactional(1, LARGE, '');
+      if (index === position) plain('between');
+    });
+    end(1, 'abort');
+    transactional(1, 'next');
+    end(1, 'commit');
+    expect([await committed(), await lag(0)]).toEqual([['between', 'next'], 2]);
+  }
+});
+
+test.each([150, 500, 1e6])('every range is counted exactly, with segments of %d bytes', async (segmentBytes) => {
+  const { log, transactional, end, plain, gap, compacted } = await openLog({ segmentBytes });
+  gap(2);
+  plain('2', '3');
+  transactional(1, 'aborted', 'aborted');
+  transactional(2, '6');
+  compacted();
+  transactional(1, 'aborted');
+  end(2, 'commit');
+  end(1, 'abort');
+  gap(3);
+  plain('16');
+  transactional(3, '17');
+  gap(2);
+  await log.whenStable();
+  const check = async (records: readonly number[]) => {
+    for (let from = 0; from < 23; from++) {
+      for (let to = 0; to < 23; to++) {
+        const expected = records.filter((offset) => offset >= from && offset < to).length;
+        expect([from, to, await log.countRecords(from, to)]).toEqual([from, to, expected]);
+      }
+    }
+  };
+  await check([2, 3, 6, 8, 16, 17]);
+  end(3, 'abort');
+  await check([2, 3, 6, 8, 16]);
+  await log.truncateTo(13);
+  plain('13', '14', '15', '16', '17');
+  await check([2, 3, 6, 8, 13, 14, 15, 16, 17]);
+  await log.deleteRecordsBefore(3);
+  await check([3, 6, 8, 13, 14, 15, 16, 17]);
+});
+
+test('a backlog without gaps is counted without reading it', async () => {
+  const { plain, spyOnReads, lag } = await openLog({ segmentBytes: 1_000 });
+  repeat(100, () => plain('a', 'b'));
+  const reads = await spyOnReads();
+  expect([await lag(7), reads.mock.calls.length]).toEqual([193, 0]);
+});
+
+test('billions of skipped offsets neither count nor hide records, however far away they are', async () => {
+  const { plain, gap, lag } = await openLog();
+  repeat(300, () => plain(LARGE));
+  gap(1e10);
+  repeat(300, () => plain(LARGE));
+  expect(await Promise.all([0, 200, 300, 9e9, 1e10 + 400].map(lag))).toEqual([600, 400, 300, 300, 200]);
+});
+
+test('a long backlog with markers is estimated with bounded reads, and later counts continue the reading', async () => {
+  const { transactional, end, spyOnReads, lag } = await openLog();
+  repeat(600, () => {
+    transactional(1, LARGE);
+    end(1, 'commit');
+  });
+  const reads = await spyOnReads();
+  expect(Math.abs((await lag(700)) - 250)).toBeLessThan(3);
+  expect(reads.mock.calls.length).toBeLessThan(15);
+  await lag(700);
+  await lag(700);
+  reads.mockClear();
+  expect([await lag(700), reads.mock.calls.length]).toEqual([250, 0]);
+});

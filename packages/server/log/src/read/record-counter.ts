@@ -1,0 +1,119 @@
+/**
+ * Counts the records in a range of offsets, without gaps, markers and aborted records. All lag is measured this way.
+ *
+ * Segment summaries give most of the count. Batches are read only for a part of a segment that has gaps or markers, and
+ * where aborted transactions are. Beyond a budget the count is estimated, and the next call continues the reading. An
+ * estimate is never 0, and never exceeds the segment's records. Protocol: docs/protocols/fetch.md, section 8.
+ */
+import type { AbortedTransaction } from '../append/log-transactions.js';
+import type { LogState } from '../log-state.js';
+import type { SegmentSummary } from '../segments/segments.js';
+import type { AcceptedLoss } from '../types.js';
+import type { ReadStored } from './aborted-runs.js';
+import { RecordScans } from './record-scans.js';
+import type { Scan, ScanContext } from './record-scans.js';
+
+export interface CountedLog {
+  readonly state: LogState;
+  /** Earlier batches are in tiered storage, and are never read. */
+  readonly localStartOffset: number;
+  readonly losses: readonly AcceptedLoss[];
+  readonly read: ReadStored;
+  abortedIn(from: number, to: number): Promise<readonly AbortedTransaction[]>;
+}
+
+interface Count {
+  readonly records: number;
+  readonly isExact: boolean;
+}
+
+/** The counted range of one segment. */
+interface Part {
+  readonly segment: SegmentSummary;
+  readonly from: number;
+  readonly to: number;
+}
+
+const MiB = 1024 * 1024;
+/** Aborted records get more, because nothing allows their number to be estimated. */
+const BUDGET = { all: 2 * MiB, aborted: 16 * MiB } as const;
+/** In records per offset. */
+const MIN_AVERAGE_DENSITY = 0.01;
+
+/** Caches counts, so it must be replaced when stored batches change. */
+export class RecordCounter {
+  readonly #scans = new RecordScans();
+  readonly #wholeSegments = new WeakMap<SegmentSummary, number>();
+
+  async count(log: CountedLog, fromOffset: number, toOffset: number): Promise<number> {
+    const { segments, transactions, logStartOffset, logEndOffset } = log.state;
+    const stableOffset = transactions.lastStableOffset(logEndOffset);
+    const localBudget = { ...BUDGET };
+    let total = 0;
+    for (const segment of segments.all()) {
+      const { baseOffset, endOffset } = segment;
+      const from = Math.max(fromOffset, logStartOffset, baseOffset);
+      const to = Math.min(toOffset, endOffset);
+      if (from >= to || segment.recordCount === 0) continue;
+      const isWhole = to - from === endOffset - baseOffset;
+      const known = isWhole ? this.#wholeSegments.get(segment) : undefined;
+      if (known !== undefined) {
+        total += known;
+        continue;
+      }
+      const mayRead = from >= log.localStartOffset && localBudget.aborted > 0;
+      const budget = mayRead ? localBudget : { all: 0, aborted: 0 };
+      const aborted = mayRead ? await log.abortedIn(baseOffset, endOffset) : [];
+      const context = { read: log.read, endOffset, aborted, stableOffset, budget };
+      const { records, isExact } = await this.#countPart(log, { segment, from, to }, context);
+      if (isWhole && isExact && mayRead && to <= stableOffset) this.#wholeSegments.set(segment, records);
+      total += Math.max(isExact ? 0 : 1, records);
+    }
+    return total;
+  }
+
+  async #countPart(log: CountedLog, part: Part, context: ScanContext): Promise<Count> {
+    const { segment, from, to } = part;
+    let stored = await this.#fromSummary(log, part, context);
+    if (stored === undefined) {
+      const scan = await this.#scans.scan('all', from, to, context);
+      if (scan.to === to) return { records: scan.records - scan.aborted, isExact: true };
+      stored = { records: extrapolate(scan, to, segment), isExact: false };
+    }
+    if (context.aborted.length === 0) return stored;
+    const scan = await this.#scans.scan('aborted', from, to, context);
+    return { records: stored.records - scan.aborted, isExact: stored.isExact && scan.to === to };
+  }
+
+  /** Subtracts the rest of the segment from its summary. Returns undefined if the part itself has to be scanned. */
+  async #fromSummary(log: CountedLog, { segment, from, to }: Part, context: ScanContext): Promise<Count | undefined> {
+    const { baseOffset, endOffset, recordCount } = segment;
+    if (recordCount === undefined || mayCountLostRecords(log, segment)) return undefined;
+    if (recordCount === endOffset - baseOffset) return { records: to - from, isExact: true };
+    if (2 * (to - from) < endOffset - baseOffset || baseOffset < log.state.logStartOffset) return undefined;
+    const after = await this.#scans.scan('all', to, endOffset, context);
+    const before = await this.#scans.scan('all', baseOffset, from, context);
+    return {
+      records: recordCount - extrapolate(before, from, segment) - extrapolate(after, endOffset, segment),
+      isExact: before.to === from && after.to === endOffset,
+    };
+  }
+}
+
+/** The summary of a segment that was closed before a loss still includes the lost records. */
+function mayCountLostRecords({ losses, state }: CountedLog, { baseOffset, endOffset }: SegmentSummary): boolean {
+  if (baseOffset >= state.segments.active.baseOffset) return false;
+  return losses.some(
+    ({ offset, leaderEpoch }) => offset < endOffset && (state.epochs.epochAt(endOffset - 1) ?? -1) < leaderEpoch,
+  );
+}
+
+/** Assumes that the offsets up to `to` are like the scanned ones, apart from the longest gap. */
+function extrapolate(scan: Scan, to: number, { baseOffset, endOffset, recordCount }: SegmentSummary): number {
+  const offsets = endOffset - baseOffset;
+  const atMost = recordCount ?? offsets;
+  // Without a sample, the segment's average applies, unless it is so low that one long gap must cause it.
+  const average = atMost / offsets < MIN_AVERAGE_DENSITY ? 1 : atMost / offsets;
+  const density = scan.records > 0 ? scan.records / (scan.to - scan.from - scan.longestGap) : average;
+  return Math.min(atMost, scan.records + Math.round((to - scan.to) * density));
+}
