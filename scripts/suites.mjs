@@ -60,6 +60,7 @@ export const suites = {
     interop: ['example clients in every installed language', ['scripts/interop.mjs']],
     'kafka-programs': ["Apache Kafka's tools and Java clients", program('compatibility/kafka-programs/main')],
     'kafka-suites': ['the test suites of Kafka client libraries', program('compatibility/kafka-suites/main')],
+    gaps: ['six Kafka clients reading across offset gaps', program('compatibility/gaps/main')],
     'from-kafka': ['migrating a cluster from Apache Kafka', program('compatibility/from-kafka/main')],
     schemas: ["the schema registry with Confluent's serializers", program('compatibility/schemas/main')],
     sql: ['SQL results compared with PostgreSQL', program('compatibility/sql/main')],

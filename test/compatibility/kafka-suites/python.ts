@@ -21,7 +21,7 @@ export interface PythonSuite {
 
 const cache = path.join(repository, '.cache/kafka-suites');
 
-function placeOf({ name }: PythonSuite): { readonly python: string; readonly sources: string } {
+export function placeOf({ name }: PythonSuite): { readonly python: string; readonly sources: string } {
   return { python: path.join(cache, name, 'environment/bin/python'), sources: path.join(cache, name, 'sources') };
 }
 
