@@ -73,7 +73,7 @@ export const clientDrills: readonly Drill[] = [
     inject: (drillCluster) => createLaggingGroup(drillCluster, 'orders', 'shipping'),
     remedy: async (_, runbook) => {
       const names = { GROUP: 'shipping', 'TOPIC:N': 'orders:0', COMMITTED: '0' };
-      expectText(await runbook.run('barnabas groups describe GROUP --members', names), 'no members');
+      expectText(await runbook.run('barnabas groups describe GROUP --members', names), 'no active members');
       await runbook.run('barnabas transactions find-hanging --topic TOPIC', { TOPIC: 'orders' });
       const record = await runbook.run('barnabas consume TOPIC:N --offset COMMITTED --max-messages 1', names);
       expectText(record, 'record 0');

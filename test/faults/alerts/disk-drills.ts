@@ -3,7 +3,8 @@ import { spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { statfsSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, statfsSync } from 'node:fs';
+import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Drill } from './drill.js';
 import type { DrillCluster } from './drill-cluster.js';
@@ -19,6 +20,13 @@ const SYNC_DELAY_MS = 700;
 function freeShare(directory: string): number {
   const { bavail, bfree, blocks } = statfsSync(directory);
   return bavail / (bavail + blocks - bfree);
+}
+
+function moveSoleLog(from: string, to: string): void {
+  const name = readdirSync(from).find((each) => each.startsWith('sole-0.'));
+  if (name === undefined) throw new Error(`${from} has no log of sole-0`);
+  rmSync(path.join(to, name), { recursive: true, force: true });
+  renameSync(path.join(from, name), path.join(to, name));
 }
 
 let tracer: ChildProcess | undefined;
@@ -51,17 +59,19 @@ export const diskDrills: readonly Drill[] = [
   },
   {
     alerts: ['BarnabasReplicasOffline'],
-    fault: 'a disk is full to the last byte',
-    problem: noMount,
-    inject: (drillCluster) => {
-      drillCluster.disks?.fill({ dataDir: drillCluster.dataDir('b3'), pid: undefined });
-      drillCluster.write('clicks');
-      return Promise.resolve();
+    fault: 'the directory of a sole replica is missing',
+    inject: async (drillCluster) => {
+      const configs = { 'min.insync.replicas': '1' };
+      await drillCluster.client.admin().createTopics([{ name: 'sole', assignments: [[2]], configs }]);
+      await drillCluster.client.producer().send({ topic: 'sole', value: 'only copy' });
+      await drillCluster.stop('b2');
+      moveSoleLog(path.join(drillCluster.dataDir('b2'), 'broker'), drillCluster.directory);
+      await drillCluster.start('b2');
     },
     remedy: async (drillCluster) => {
-      drillCluster.disks?.freeDisk({ dataDir: drillCluster.dataDir('b3'), pid: undefined });
-      await drillCluster.restart('b3');
-      await drillCluster.inSync('clicks', [1, 2, 3]);
+      await drillCluster.stop('b2');
+      moveSoleLog(drillCluster.directory, path.join(drillCluster.dataDir('b2'), 'broker'));
+      await drillCluster.start('b2');
     },
   },
   {
