@@ -32,6 +32,7 @@ export const suites = {
     healing: ['a broker is lost and another added, without an operator', program('faults/recovery/healing')],
     quorum: ['controllers while their leader is killed', program('faults/quorum/main')],
     model: ['founding, voter replacement and recovery, checked with Spin', program('faults/model/main')],
+    repair: ['a different block is overwritten on each of three replicas', program('faults/repair/main')],
     'replace-disks': ['each disk in turn is replaced under load', program('faults/chaos/replace-disks')],
     'hung-disk': ['the disks of a leader and a controller hang under load', program('faults/hung-disk/main')],
     chaos: ['a cluster under process, network and disk faults', program('faults/chaos/main')],

@@ -128,6 +128,7 @@ const GRPC_CHANGES: Readonly<Record<string, object>> = {
   AddVoter: { id: -1 },
   RemoveVoter: { id: 99 },
   TransferQuorumLeadership: { to: 99 },
+  StartScrub: { nodeIds: [99] },
   AlterHealing: { mode: v1.HealingMode.PAUSED },
   UpdateFeatures: { updates: [{ name: 'none', level: 1 }] },
   CommitOffsets: { groupId: 'g', offsets: [{ partition: topicPartition }] },

@@ -104,7 +104,7 @@ test('no acknowledged record is lost when the leader dies, and that broker later
   expect((await readAll(client, 'orders', 1)).map(({ value }) => value)).toEqual(numbers(1500));
 }, 180_000);
 
-test('a leader that reads corrupt data gives up leadership and re-replicates the log', async () => {
+test('a leader that reads corrupt data repairs it from a follower and keeps leading', async () => {
   await client
     .admin()
     .createTopics([{ name: 'rot', partitions: 1, replicationFactor: 3, configs: { 'min.insync.replicas': '2' } }]);
@@ -120,12 +120,10 @@ test('a leader that reads corrupt data gives up leadership and re-replicates the
   await nodes.stop(`broker-${leader}`, 5_000);
   await until(async () => (await partitionOf('rot')).leader === corrupted);
   const expected = numbers(300).map((n) => `record ${n}`);
-  // The reader follows to the next leader and misses nothing.
   expect((await readAll(client, 'rot', 1)).map(({ value }) => value)).toEqual(expected);
-  // The gateway may learn of the new leader after the reader does.
-  await until(async () => (await partitionOf('rot')).leader === healthy);
+  expect((await partitionOf('rot')).leader).toBe(corrupted);
 
-  // Once it has fetched the log again, it may lead.
+  // The repaired log no longer needs another replica.
   await isrIs('rot', [corrupted, healthy]);
   await nodes.stop(`broker-${healthy}`, 5_000);
   await until(async () => (await partitionOf('rot')).leader === corrupted);

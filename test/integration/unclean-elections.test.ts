@@ -26,6 +26,8 @@ function start(id: number): Promise<RunningNode> {
     'controller.quorum.voters': `1@${addressOf(front, 'controller')}`,
     'node.id': id,
     'barnabas.ready.timeout.ms': 1_000,
+    // Otherwise a damaged log would wait for its stopped follower, and lose nothing.
+    'barnabas.log.repair.timeout.ms': 0,
   };
   return nodes.start({ name: `broker-${id}`, roles: ['broker'], config });
 }

@@ -92,6 +92,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has set aside data that may be the last copy."
           runbook: docs/runbooks.md#barnabasdatasetaside
+      - alert: BarnabasScrubProblems
+        expr: barnabas_scrub_problems > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A scrub on {{ $labels.instance }} has found a log that it cannot read or repair."
+          runbook: docs/runbooks.md#barnabasscrubproblems
       - alert: BarnabasClockWrong
         expr: barnabas_clock_suspect > 0
         for: 1m

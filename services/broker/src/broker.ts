@@ -42,6 +42,8 @@ import { BrokerHistory } from './history/broker-history.js';
 import { auditService } from './handlers/append-audit-records.js';
 import { logService, whileServing } from './log-service.js';
 import type { Serving } from './log-service.js';
+import { repairHandlers } from './repair/repair-handlers.js';
+import { ReplicaPeers } from './repair/replica-peers.js';
 import { replicationService } from './replication-service.js';
 import { brokerStreams } from './replication/broker-streams.js';
 import type { OpenKafkaLink } from './mirror/source-cluster.js';
@@ -140,6 +142,10 @@ class Broker implements Role {
   readonly #transact: TransactService;
   readonly #shares: RoutedShares;
   readonly #schemas: SchemaRegistry;
+  readonly #repair = repairHandlers(
+    () => this.#node,
+    () => this.#follower.image,
+  );
   /** Set once the log directory is open. */
   #node: ReplicaNode | undefined;
   #isServing = false;
@@ -266,7 +272,12 @@ class Broker implements Role {
       service(v1.ShareServiceDefinition, this.#shares.handlers, this.#fail),
       schemaService(this.#schemas, this.#fail),
       this.#metadataService.registration,
-      replicationService(() => (this.#isServing ? this.#node : undefined), options.environment.timers, this.#fail),
+      replicationService(
+        () => (this.#isServing ? this.#node : undefined),
+        this.#repair,
+        options.environment.timers,
+        this.#fail,
+      ),
       adminForwarder({
         source,
         controller: this.#controller,
@@ -394,6 +405,14 @@ class Broker implements Role {
       router: this.#routing.router,
       mirrorController: this.#controller,
       controller: this.#controller,
+      peers: new ReplicaPeers({
+        nodeId: config['node.id'],
+        timeoutMs: config['barnabas.log.repair.timeout.ms'],
+        image: () => this.#follower.image,
+        connector: this.options.connector,
+        interBrokerListener: this.options.interBrokerListener,
+        readLocal: this.#repair.readRange,
+      }),
       replication: {
         openStream: brokerStreams(
           this.options.connector,

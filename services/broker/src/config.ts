@@ -23,6 +23,7 @@ import {
   groupLimitKeys,
   loggingKeys,
   replicationThrottleKeys,
+  scrubKeys,
   topicDefaultKeys,
 } from '@barnabas/metadata';
 
@@ -402,6 +403,11 @@ export const brokerConfig = defineConfig(
     'barnabas.log.stray.delete.delay.ms': key(long({ min: 0 }), {
       default: 7 * 24 * HOUR_MS,
       doc: 'How long to keep a stray partition: one that the broker finds on disk at startup but is not assigned to it. Its files are reused if it is assigned again. They are kept indefinitely unless the metadata shows that the partition was deleted or moved.',
+    }),
+    ...scrubKeys,
+    'barnabas.log.repair.timeout.ms': key(long({ min: 0 }), {
+      default: 300_000,
+      doc: 'How long a damaged replica waits for brokers that do not respond, if no other broker has the damaged batches. The replica then goes offline.',
     }),
     'barnabas.log.journal.bytes': key(long({ min: 0 }), {
       default: 128 * MiB,

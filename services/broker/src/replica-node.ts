@@ -51,6 +51,9 @@ import { ReplicaWriter } from './produce/replica-writer.js';
 import { SchemaGate } from './produce/schema-validation.js';
 import type { BrokerHistory } from './history/broker-history.js';
 import { HistorySampler } from './history/history-sampler.js';
+import type { DiskScrubber } from './repair/disk-scrubber.js';
+import { createScrubbers } from './repair/create-scrubbers.js';
+import type { ReplicaPeers } from './repair/replica-peers.js';
 import { FollowerSide } from './replication/follower-side.js';
 import { LogInspector } from './replication/log-inspector.js';
 import { LeaderSide } from './replication/leader-side.js';
@@ -122,6 +125,8 @@ export interface ReplicaNodeOptions {
   readonly schemas?: Pick<SchemaRegistry, 'read'>;
   readonly allocateProducerIds: () => Promise<ProducerIdBlock>;
   readonly replication: ReplicationOptions;
+  /** Without peers, any damage takes a log offline. */
+  readonly peers?: ReplicaPeers;
   readonly confirmLeadership: ConfirmLeadership;
   /** Sends the state of the disks to the controller now. */
   readonly reportDisks?: () => void;
@@ -152,6 +157,7 @@ export class ReplicaNode {
     });
     const logs = await options.openLogs({
       ...logManagerOptions(options, (log, error) => opened.node?.driver.logFailed(log.topicId, log.partition, error)),
+      peers: options.peers,
       isCordoned: (directory) => options.configs.isCordoned(directory) || diskSpace.isFull(directory),
       ...(remote === undefined ? {} : { remote }),
     });
@@ -177,6 +183,8 @@ export class ReplicaNode {
   readonly mirrors: Mirrors | undefined;
   /** Retention, compaction and tiering. */
   readonly cleanup: LogCleanup;
+  /** One for each log directory. */
+  readonly scrubbers: readonly DiskScrubber[];
   readonly #openTransactions: OpenTransactions | undefined;
   readonly #strays: StrayLogs;
   #disputes = NO_DISPUTES;
@@ -242,6 +250,7 @@ export class ReplicaNode {
       metrics: environment.metrics,
       memory: environment.memory,
     });
+    this.scrubbers = createScrubbers({ ...cleanup, environment, driver: this.driver });
     this.#lookup = new LeaderLookup(this.driver, () => follower.image);
     const { router } = options;
     const routing = router && { driver: this.driver, router, image: () => follower.image, clock, timers, onFault };
@@ -285,6 +294,7 @@ export class ReplicaNode {
     await this.#strays.quarantine();
     this.driver.startReplication(this.#followerSide);
     this.cleanup.start();
+    for (const scrubber of this.scrubbers) void scrubber.begin();
     this.groups.begin();
     this.transactions?.coordinator.begin();
     this.#openTransactions?.start();
@@ -324,6 +334,8 @@ export class ReplicaNode {
     this.shares?.close();
     this.hungDisks.stop();
     this.#sampler?.stop();
+    for (const scrubber of this.scrubbers) scrubber.stop();
+    this.options.peers?.stop();
     await this.cleanup.stop();
     this.leaderSide.stop();
     this.#followerSide.stop();

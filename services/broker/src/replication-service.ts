@@ -3,6 +3,7 @@ import type { InvariantError, Timers } from '@barnabas/common';
 import { BarnabasError, internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
+import type { RepairHandlers } from './repair/repair-handlers.js';
 import type { LeaderSide } from './replication/leader-side.js';
 import { coalescingFollowerStream } from './replication/messages.js';
 import type { LogInspector } from './replication/log-inspector.js';
@@ -15,6 +16,7 @@ interface ServingNode {
 /** `node` returns undefined until the broker is registered and unfenced, and again once it stops (race 19). */
 export function replicationService(
   node: () => ServingNode | undefined,
+  repair: RepairHandlers,
   timers: Timers,
   onFault: (fault: InvariantError) => void,
 ): ServiceRegistration {
@@ -28,6 +30,7 @@ export function replicationService(
     {
       replicate: (stream) => serving().leaderSide.replicate(coalescingFollowerStream(stream, timers)),
       inspectLogs: async (request) => serving().inspector.inspect(request),
+      ...repair,
     },
     onFault,
   );

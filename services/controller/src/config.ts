@@ -14,7 +14,7 @@ import {
   string,
 } from '@barnabas/common/config';
 import type { ConfigOf } from '@barnabas/common/config';
-import { dynamicBrokerConfig, groupLimitKeys, groupLimitRules, topicDefaultKeys } from '@barnabas/metadata';
+import { dynamicBrokerConfig, groupLimitKeys, groupLimitRules, scrubKeys, topicDefaultKeys } from '@barnabas/metadata';
 import type { ConfiguredBroker } from '@barnabas/metadata';
 import type { ControllerSettings } from './core/index.js';
 
@@ -117,6 +117,7 @@ export const controllerConfig = defineConfig(
       doc: topicDefaultKeys['unclean.leader.election.enable'].doc,
     }),
     ...groupLimitKeys,
+    ...scrubKeys,
   },
   [
     ...groupLimitRules,

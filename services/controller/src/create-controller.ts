@@ -36,6 +36,8 @@ import { CustomPolicies } from './policies.js';
 import { ControllerRuntime } from './runtime/controller-runtime.js';
 import { handOverWhileHung } from './runtime/hung-disk-handover.js';
 import { RecoveryFence, superseded } from './runtime/recovery-fence.js';
+import { MetadataScrubber } from './scrub/metadata-scrubber.js';
+import type { MetadataScrubberOptions } from './scrub/metadata-scrubber.js';
 import { setAsideLog } from './set-aside-log.js';
 import type { BrokerRoute } from './runtime/unclean-elections.js';
 
@@ -51,6 +53,8 @@ export interface ControllerOptions {
   readonly brokers?: BrokerRoute;
   /** Opens the metadata log in metadata.log.dir. */
   readonly store: StoreFactory;
+  /** Lets the scrubber verify the log's files as well as its entries. */
+  readonly checkFiles?: MetadataScrubberOptions['checkFiles'];
   /** The initial users of a new cluster, created if this controller is its first leader. */
   readonly firstUsers?: readonly FirstUser[] | undefined;
   /** Ask voters that are out of contact whether a recovery has replaced this quorum. */
@@ -79,6 +83,7 @@ class ControllerRole implements Role {
   readonly #runtime: ControllerRuntime;
   readonly #quorum: ReturnType<typeof createGrpcTransport>;
   readonly #fence: RecoveryFence;
+  readonly #scrubber: MetadataScrubber;
   readonly #fault = deferred<never>();
   readonly #stopped = deferred<never>();
   /** Resolves if the controller is ready although its startup continues, because it waits for other founders. */
@@ -118,12 +123,20 @@ class ControllerRole implements Role {
       recoveryEpoch: () => this.#fence.epoch,
       historyId: () => this.#fence.historyId,
     });
+    this.#scrubber = new MetadataScrubber({
+      directory: config['metadata.log.dir'],
+      intervalMs: config['barnabas.scrub.interval.ms'],
+      bytesPerSecond: config['barnabas.scrub.bytes.per.second'],
+      checkFiles: options.checkFiles,
+      environment,
+    });
+    const { connector, brokers = { connector } } = options;
     const admin = orderWrites(
-      adminService(this.#runtime, options.connector),
+      adminService(this.#runtime, connector, { local: this.#scrubber, controllers: connector, brokers }),
       { clock: options.environment.clock, nodeId: options.config['node.id'] },
       ADMIN_WRITES,
     );
-    this.services = [controllerService(this.#runtime, this.#fence), admin, this.#quorum.service];
+    this.services = [controllerService(this.#runtime, this.#scrubber, this.#fence), admin, this.#quorum.service];
     registerMetrics(environment.metrics, this.#runtime);
   }
 
@@ -179,6 +192,7 @@ class ControllerRole implements Role {
     const { disk, feeds } = this.#runtime;
     this.#unwatchDisk =
       disk && handOverWhileHung({ disk, raft, feeds, connector: this.options.connector, logger: environment.logger });
+    this.#scrubber.begin(log);
     if (this.options.watchesRecoveries === true) this.#fence.watch(raft, peers);
     if (isAlone(raft)) await this.#runtime.active;
     else if (part === 'observer') await this.#until(() => hasJoined(raft));
@@ -227,6 +241,7 @@ class ControllerRole implements Role {
 
   async #stop(): Promise<void> {
     this.#fence.stop();
+    this.#scrubber.stop();
     this.#stopped.reject(new BarnabasError('NOT_CONTROLLER', 'The controller was stopped during startup'));
     this.#abort.abort();
     this.#emptyLogWarning?.cancel();

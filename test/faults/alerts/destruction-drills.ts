@@ -1,6 +1,8 @@
 /** Alert drills for data that a broker keeps instead of destroying it. */
 import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { flip } from '../../support/bit-rot.js';
+import { until } from '../../support/until.js';
 import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';
 
@@ -29,6 +31,31 @@ export const destructionDrills: readonly Drill[] = [
       const DIRECTORY = findLog(drillCluster.dataDir('b1'), UNKNOWN_LOG);
       expectText(await runbook.run('barnabas log dump DIRECTORY --records', { DIRECTORY }), 'the last copy');
       rmSync(DIRECTORY, { recursive: true });
+    },
+  },
+  {
+    alerts: ['BarnabasScrubProblems'],
+    fault: "a batch of a partition's only replica is damaged",
+    inject: async (drillCluster) => {
+      const { client } = drillCluster;
+      await client.admin().createTopics([{ name: 'rot', assignments: [[1]] }]);
+      for (const value of ['damaged', 'intact']) await client.producer().send({ topic: 'rot', partition: 0, value });
+      await drillCluster.stop('b1');
+      const log = findLog(drillCluster.dataDir('b1'), 'rot-0.');
+      cpSync(log, path.join(drillCluster.directory, 'rot-copy'), { recursive: true });
+      await flip(log, 'damaged');
+      await drillCluster.start('b1');
+      await until(async () => (await client.admin().startScrub()).every(({ error }) => error === undefined));
+    },
+    remedy: async (drillCluster, runbook) => {
+      await drillCluster.stop('b1');
+      const log = findLog(drillCluster.dataDir('b1'), 'rot-0.');
+      rmSync(log, { recursive: true });
+      cpSync(path.join(drillCluster.directory, 'rot-copy'), log, { recursive: true });
+      await drillCluster.start('b1');
+      expectText(await runbook.run('barnabas scrub start'), 'clean');
+      expectText(await runbook.run('barnabas scrub status'), 'clean');
+      await drillCluster.client.admin().deleteTopics(['rot']);
     },
   },
   {

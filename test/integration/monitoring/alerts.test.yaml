@@ -12,6 +12,13 @@ tests:
         exp_samples: [{ labels: '{alertname="BarnabasDataSetAside"}', value: 1 }]
   - interval: 1m
     input_series:
+      - { series: 'barnabas_scrub_problems{instance="b0"}', values: '1x10' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasScrubProblems",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="BarnabasScrubProblems"}', value: 1 }]
+  - interval: 1m
+    input_series:
       - { series: 'barnabas_clock_suspect{instance="b0"}', values: '1x10' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertname="BarnabasClockWrong",alertstate="firing"})

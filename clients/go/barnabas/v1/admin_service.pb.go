@@ -7221,6 +7221,363 @@ func (x *ClientMemory) GetWaitingBytes() int64 {
 	return 0
 }
 
+// Requests a scrub.
+type StartScrubRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ids of the brokers and controllers to scrub. Empty for all.
+	NodeIds       []int32 `protobuf:"varint,1,rep,packed,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartScrubRequest) Reset() {
+	*x = StartScrubRequest{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartScrubRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartScrubRequest) ProtoMessage() {}
+
+func (x *StartScrubRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartScrubRequest.ProtoReflect.Descriptor instead.
+func (*StartScrubRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{105}
+}
+
+func (x *StartScrubRequest) GetNodeIds() []int32 {
+	if x != nil {
+		return x.NodeIds
+	}
+	return nil
+}
+
+// The state just after a scrub has started.
+type StartScrubResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Controllers first, then by id.
+	Nodes         []*NodeScrub `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartScrubResponse) Reset() {
+	*x = StartScrubResponse{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartScrubResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartScrubResponse) ProtoMessage() {}
+
+func (x *StartScrubResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartScrubResponse.ProtoReflect.Descriptor instead.
+func (*StartScrubResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{106}
+}
+
+func (x *StartScrubResponse) GetNodes() []*NodeScrub {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+// Requests the state of the scrubbers.
+type DescribeScrubRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ids of the brokers and controllers to describe. Empty for all.
+	NodeIds       []int32 `protobuf:"varint,1,rep,packed,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeScrubRequest) Reset() {
+	*x = DescribeScrubRequest{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeScrubRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeScrubRequest) ProtoMessage() {}
+
+func (x *DescribeScrubRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeScrubRequest.ProtoReflect.Descriptor instead.
+func (*DescribeScrubRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{107}
+}
+
+func (x *DescribeScrubRequest) GetNodeIds() []int32 {
+	if x != nil {
+		return x.NodeIds
+	}
+	return nil
+}
+
+// The state of the scrubbers.
+type DescribeScrubResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Controllers first, then by id.
+	Nodes         []*NodeScrub `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeScrubResponse) Reset() {
+	*x = DescribeScrubResponse{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeScrubResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeScrubResponse) ProtoMessage() {}
+
+func (x *DescribeScrubResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeScrubResponse.ProtoReflect.Descriptor instead.
+func (*DescribeScrubResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{108}
+}
+
+func (x *DescribeScrubResponse) GetNodes() []*NodeScrub {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+// The scrubber of one broker or controller.
+type NodeScrub struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Broker or controller.
+	Role NodeRole `protobuf:"varint,1,opt,name=role,proto3,enum=barnabas.v1.NodeRole" json:"role,omitempty"`
+	// Its node.id.
+	NodeId int32 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// One for each log directory.
+	Disks []*DiskScrub `protobuf:"bytes,3,rep,name=disks,proto3" json:"disks,omitempty"`
+	// Set if the node did not respond. UNSUPPORTED_VERSION if its release has no scrubber.
+	Error         *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeScrub) Reset() {
+	*x = NodeScrub{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeScrub) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeScrub) ProtoMessage() {}
+
+func (x *NodeScrub) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeScrub.ProtoReflect.Descriptor instead.
+func (*NodeScrub) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{109}
+}
+
+func (x *NodeScrub) GetRole() NodeRole {
+	if x != nil {
+		return x.Role
+	}
+	return NodeRole_NODE_ROLE_UNSPECIFIED
+}
+
+func (x *NodeScrub) GetNodeId() int32 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *NodeScrub) GetDisks() []*DiskScrub {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *NodeScrub) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+// The current scrub of one directory, or the last one if none is running.
+type DiskScrub struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The directory on its node.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Whether a scrub is in progress.
+	IsRunning bool `protobuf:"varint,2,opt,name=is_running,json=isRunning,proto3" json:"is_running,omitempty"`
+	// When the last complete scrub ended, in milliseconds since the Unix epoch. 0 if there was none.
+	LastVerifiedMs int64 `protobuf:"varint,3,opt,name=last_verified_ms,json=lastVerifiedMs,proto3" json:"last_verified_ms,omitempty"`
+	// The bytes read so far.
+	VerifiedBytes int64 `protobuf:"varint,4,opt,name=verified_bytes,json=verifiedBytes,proto3" json:"verified_bytes,omitempty"`
+	// An estimate of the bytes to read in all.
+	TotalBytes int64 `protobuf:"varint,5,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	// The bytes that the scrub has replaced in logs that stayed online.
+	RepairedBytes int64 `protobuf:"varint,6,opt,name=repaired_bytes,json=repairedBytes,proto3" json:"repaired_bytes,omitempty"`
+	// Logs that are still damaged or could not be read, with the reason. At most 100.
+	Problems      []string `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskScrub) Reset() {
+	*x = DiskScrub{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskScrub) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskScrub) ProtoMessage() {}
+
+func (x *DiskScrub) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskScrub.ProtoReflect.Descriptor instead.
+func (*DiskScrub) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *DiskScrub) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *DiskScrub) GetIsRunning() bool {
+	if x != nil {
+		return x.IsRunning
+	}
+	return false
+}
+
+func (x *DiskScrub) GetLastVerifiedMs() int64 {
+	if x != nil {
+		return x.LastVerifiedMs
+	}
+	return 0
+}
+
+func (x *DiskScrub) GetVerifiedBytes() int64 {
+	if x != nil {
+		return x.VerifiedBytes
+	}
+	return 0
+}
+
+func (x *DiskScrub) GetTotalBytes() int64 {
+	if x != nil {
+		return x.TotalBytes
+	}
+	return 0
+}
+
+func (x *DiskScrub) GetRepairedBytes() int64 {
+	if x != nil {
+		return x.RepairedBytes
+	}
+	return 0
+}
+
+func (x *DiskScrub) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
 var File_barnabas_v1_admin_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_admin_service_proto_rawDesc = "" +
@@ -7717,7 +8074,30 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\x12#\n" +
 	"\rrequest_bytes\x18\a \x01(\x03R\frequestBytes\x12%\n" +
 	"\x0eresponse_bytes\x18\b \x01(\x03R\rresponseBytes\x12#\n" +
-	"\rwaiting_bytes\x18\t \x01(\x03R\fwaitingBytes*\xea\x02\n" +
+	"\rwaiting_bytes\x18\t \x01(\x03R\fwaitingBytes\".\n" +
+	"\x11StartScrubRequest\x12\x19\n" +
+	"\bnode_ids\x18\x01 \x03(\x05R\anodeIds\"B\n" +
+	"\x12StartScrubResponse\x12,\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x16.barnabas.v1.NodeScrubR\x05nodes\"1\n" +
+	"\x14DescribeScrubRequest\x12\x19\n" +
+	"\bnode_ids\x18\x01 \x03(\x05R\anodeIds\"E\n" +
+	"\x15DescribeScrubResponse\x12,\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x16.barnabas.v1.NodeScrubR\x05nodes\"\xa7\x01\n" +
+	"\tNodeScrub\x12)\n" +
+	"\x04role\x18\x01 \x01(\x0e2\x15.barnabas.v1.NodeRoleR\x04role\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\x05R\x06nodeId\x12,\n" +
+	"\x05disks\x18\x03 \x03(\v2\x16.barnabas.v1.DiskScrubR\x05disks\x12(\n" +
+	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xf3\x01\n" +
+	"\tDiskScrub\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
+	"\n" +
+	"is_running\x18\x02 \x01(\bR\tisRunning\x12(\n" +
+	"\x10last_verified_ms\x18\x03 \x01(\x03R\x0elastVerifiedMs\x12%\n" +
+	"\x0everified_bytes\x18\x04 \x01(\x03R\rverifiedBytes\x12\x1f\n" +
+	"\vtotal_bytes\x18\x05 \x01(\x03R\n" +
+	"totalBytes\x12%\n" +
+	"\x0erepaired_bytes\x18\x06 \x01(\x03R\rrepairedBytes\x12\x1a\n" +
+	"\bproblems\x18\a \x03(\tR\bproblems*\xea\x02\n" +
 	"\x12ConfigResourceType\x12$\n" +
 	" CONFIG_RESOURCE_TYPE_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aCONFIG_RESOURCE_TYPE_TOPIC\x10\x01\x12\x1f\n" +
@@ -7769,7 +8149,7 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x18HEALING_MODE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fHEALING_MODE_ON\x10\x01\x12\x17\n" +
 	"\x13HEALING_MODE_PAUSED\x10\x02\x12\x14\n" +
-	"\x10HEALING_MODE_OFF\x10\x032\xc4\x14\n" +
+	"\x10HEALING_MODE_OFF\x10\x032\xeb\x15\n" +
 	"\fAdminService\x12S\n" +
 	"\fCreateTopics\x12 .barnabas.v1.CreateTopicsRequest\x1a!.barnabas.v1.CreateTopicsResponse\x12S\n" +
 	"\fDeleteTopics\x12 .barnabas.v1.DeleteTopicsRequest\x1a!.barnabas.v1.DeleteTopicsResponse\x12_\n" +
@@ -7797,7 +8177,10 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x0fDescribeMirrors\x12#.barnabas.v1.DescribeMirrorsRequest\x1a$.barnabas.v1.DescribeMirrorsResponse\x12\\\n" +
 	"\x0fDescribeLogDirs\x12#.barnabas.v1.DescribeLogDirsRequest\x1a$.barnabas.v1.DescribeLogDirsResponse\x12h\n" +
 	"\x13AlterReplicaLogDirs\x12'.barnabas.v1.AlterReplicaLogDirsRequest\x1a(.barnabas.v1.AlterReplicaLogDirsResponse\x12Y\n" +
-	"\x0eDescribeMemory\x12\".barnabas.v1.DescribeMemoryRequest\x1a#.barnabas.v1.DescribeMemoryResponseB\xa1\x01\n" +
+	"\x0eDescribeMemory\x12\".barnabas.v1.DescribeMemoryRequest\x1a#.barnabas.v1.DescribeMemoryResponse\x12M\n" +
+	"\n" +
+	"StartScrub\x12\x1e.barnabas.v1.StartScrubRequest\x1a\x1f.barnabas.v1.StartScrubResponse\x12V\n" +
+	"\rDescribeScrub\x12!.barnabas.v1.DescribeScrubRequest\x1a\".barnabas.v1.DescribeScrubResponseB\xa1\x01\n" +
 	"\x0fcom.barnabas.v1B\x11AdminServiceProtoP\x01Z.barnabas.example/client/barnabas/v1;barnabasv1\xa2\x02\x03BXX\xaa\x02\vBarnabas.V1\xca\x02\vBarnabas\\V1\xe2\x02\x17Barnabas\\V1\\GPBMetadata\xea\x02\fBarnabas::V1b\x06proto3"
 
 var (
@@ -7813,7 +8196,7 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 115)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -7928,33 +8311,39 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(*ProcessMemory)(nil),                       // 110: barnabas.v1.ProcessMemory
 	(*MemoryUsage)(nil),                         // 111: barnabas.v1.MemoryUsage
 	(*ClientMemory)(nil),                        // 112: barnabas.v1.ClientMemory
-	nil,                                         // 113: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 114: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 115: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 116: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 117: barnabas.v1.Error
+	(*StartScrubRequest)(nil),                   // 113: barnabas.v1.StartScrubRequest
+	(*StartScrubResponse)(nil),                  // 114: barnabas.v1.StartScrubResponse
+	(*DescribeScrubRequest)(nil),                // 115: barnabas.v1.DescribeScrubRequest
+	(*DescribeScrubResponse)(nil),               // 116: barnabas.v1.DescribeScrubResponse
+	(*NodeScrub)(nil),                           // 117: barnabas.v1.NodeScrub
+	(*DiskScrub)(nil),                           // 118: barnabas.v1.DiskScrub
+	nil,                                         // 119: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 120: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 121: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 122: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 123: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	9,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	11,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	113, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	119, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	10,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
 	13,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	117, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	123, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
 	16,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	114, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	120, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
 	19,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	117, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	123, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
 	21,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
 	11,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	23,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	117, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	123, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
 	24,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
 	27,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
 	24,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
 	28,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	117, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	123, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
 	29,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
 	30,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
@@ -7965,25 +8354,25 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
 	35,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
 	24,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	117, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	123, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
 	37,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
 	39,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	117, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	123, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
 	40,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	43,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
 	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
 	40,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	46,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	117, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	123, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
 	47,  // 40: barnabas.v1.ElectLeadersResult.loss:type_name -> barnabas.v1.ElectionLoss
 	48,  // 41: barnabas.v1.ElectionLoss.lost_offsets:type_name -> barnabas.v1.LostOffsets
 	40,  // 42: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	51,  // 43: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
 	53,  // 44: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	117, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	123, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
 	52,  // 46: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	117, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	117, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	123, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	123, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
 	39,  // 49: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
 	60,  // 50: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
 	60,  // 51: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
@@ -7995,10 +8384,10 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	76,  // 57: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
 	5,   // 58: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
 	80,  // 59: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	117, // 60: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	123, // 60: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
 	83,  // 61: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
 	84,  // 62: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	115, // 63: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	121, // 63: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
 	10,  // 64: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
 	6,   // 65: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
 	85,  // 66: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
@@ -8006,17 +8395,17 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	88,  // 68: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
 	90,  // 69: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
 	91,  // 70: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	116, // 71: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	122, // 71: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
 	94,  // 72: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
 	97,  // 73: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	117, // 74: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	123, // 74: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
 	95,  // 75: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
 	96,  // 76: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
 	98,  // 77: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
 	100, // 78: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
 	102, // 79: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
 	100, // 80: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	117, // 81: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	123, // 81: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
 	7,   // 82: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
 	105, // 83: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
 	105, // 84: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
@@ -8024,66 +8413,75 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	110, // 86: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
 	111, // 87: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
 	112, // 88: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
-	117, // 89: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
-	8,   // 90: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	17,  // 91: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	20,  // 92: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	25,  // 93: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	31,  // 94: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	87,  // 95: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	14,  // 96: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	36,  // 97: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	41,  // 98: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	44,  // 99: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	49,  // 100: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	54,  // 101: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	56,  // 102: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	103, // 103: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
-	106, // 104: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
-	58,  // 105: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	61,  // 106: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	63,  // 107: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	65,  // 108: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	67,  // 109: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
-	72,  // 110: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	75,  // 111: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	78,  // 112: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	81,  // 113: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	92,  // 114: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	99,  // 115: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	108, // 116: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
-	12,  // 117: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	18,  // 118: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	22,  // 119: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	26,  // 120: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	34,  // 121: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	89,  // 122: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	15,  // 123: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	38,  // 124: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	42,  // 125: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	45,  // 126: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	50,  // 127: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	55,  // 128: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	57,  // 129: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	104, // 130: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
-	107, // 131: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
-	59,  // 132: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	62,  // 133: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	64,  // 134: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	66,  // 135: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	68,  // 136: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
-	73,  // 137: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	77,  // 138: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	79,  // 139: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	82,  // 140: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	93,  // 141: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	101, // 142: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	109, // 143: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
-	117, // [117:144] is the sub-list for method output_type
-	90,  // [90:117] is the sub-list for method input_type
-	90,  // [90:90] is the sub-list for extension type_name
-	90,  // [90:90] is the sub-list for extension extendee
-	0,   // [0:90] is the sub-list for field type_name
+	123, // 89: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
+	117, // 90: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	117, // 91: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	4,   // 92: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
+	118, // 93: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
+	123, // 94: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
+	8,   // 95: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	17,  // 96: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	20,  // 97: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	25,  // 98: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	31,  // 99: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	87,  // 100: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	14,  // 101: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	36,  // 102: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	41,  // 103: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	44,  // 104: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	49,  // 105: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	54,  // 106: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	56,  // 107: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	103, // 108: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
+	106, // 109: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
+	58,  // 110: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	61,  // 111: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	63,  // 112: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	65,  // 113: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	67,  // 114: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	72,  // 115: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	75,  // 116: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	78,  // 117: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	81,  // 118: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	92,  // 119: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	99,  // 120: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	108, // 121: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
+	113, // 122: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
+	115, // 123: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
+	12,  // 124: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	18,  // 125: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	22,  // 126: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	26,  // 127: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	34,  // 128: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	89,  // 129: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	15,  // 130: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	38,  // 131: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	42,  // 132: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	45,  // 133: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	50,  // 134: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	55,  // 135: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	57,  // 136: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	104, // 137: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
+	107, // 138: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
+	59,  // 139: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	62,  // 140: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	64,  // 141: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	66,  // 142: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	68,  // 143: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	73,  // 144: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	77,  // 145: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	79,  // 146: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	82,  // 147: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	93,  // 148: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	101, // 149: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	109, // 150: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
+	114, // 151: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
+	116, // 152: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
+	124, // [124:153] is the sub-list for method output_type
+	95,  // [95:124] is the sub-list for method input_type
+	95,  // [95:95] is the sub-list for extension type_name
+	95,  // [95:95] is the sub-list for extension extendee
+	0,   // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -8117,7 +8515,7 @@ func file_barnabas_v1_admin_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   109,
+			NumMessages:   115,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

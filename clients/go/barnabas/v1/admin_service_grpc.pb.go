@@ -46,6 +46,8 @@ const (
 	AdminService_DescribeLogDirs_FullMethodName             = "/barnabas.v1.AdminService/DescribeLogDirs"
 	AdminService_AlterReplicaLogDirs_FullMethodName         = "/barnabas.v1.AdminService/AlterReplicaLogDirs"
 	AdminService_DescribeMemory_FullMethodName              = "/barnabas.v1.AdminService/DescribeMemory"
+	AdminService_StartScrub_FullMethodName                  = "/barnabas.v1.AdminService/StartScrub"
+	AdminService_DescribeScrub_FullMethodName               = "/barnabas.v1.AdminService/DescribeScrub"
 )
 
 // AdminServiceClient is the client API for AdminService service.
@@ -117,6 +119,11 @@ type AdminServiceClient interface {
 	// Reports the memory budget and the heaviest clients of the contacted node and of all brokers. Requires DESCRIBE on
 	// the cluster.
 	DescribeMemory(ctx context.Context, in *DescribeMemoryRequest, opts ...grpc.CallOption) (*DescribeMemoryResponse, error)
+	// Starts verifying the logs of brokers and controllers in the background, and repairing damaged replicas. A scrub in
+	// progress starts again. Requires ALTER on the cluster.
+	StartScrub(ctx context.Context, in *StartScrubRequest, opts ...grpc.CallOption) (*StartScrubResponse, error)
+	// Reports the progress and results of the scrubbers. Requires DESCRIBE on the cluster.
+	DescribeScrub(ctx context.Context, in *DescribeScrubRequest, opts ...grpc.CallOption) (*DescribeScrubResponse, error)
 }
 
 type adminServiceClient struct {
@@ -397,6 +404,26 @@ func (c *adminServiceClient) DescribeMemory(ctx context.Context, in *DescribeMem
 	return out, nil
 }
 
+func (c *adminServiceClient) StartScrub(ctx context.Context, in *StartScrubRequest, opts ...grpc.CallOption) (*StartScrubResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StartScrubResponse)
+	err := c.cc.Invoke(ctx, AdminService_StartScrub_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) DescribeScrub(ctx context.Context, in *DescribeScrubRequest, opts ...grpc.CallOption) (*DescribeScrubResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeScrubResponse)
+	err := c.cc.Invoke(ctx, AdminService_DescribeScrub_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AdminServiceServer is the server API for AdminService service.
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility.
@@ -466,6 +493,11 @@ type AdminServiceServer interface {
 	// Reports the memory budget and the heaviest clients of the contacted node and of all brokers. Requires DESCRIBE on
 	// the cluster.
 	DescribeMemory(context.Context, *DescribeMemoryRequest) (*DescribeMemoryResponse, error)
+	// Starts verifying the logs of brokers and controllers in the background, and repairing damaged replicas. A scrub in
+	// progress starts again. Requires ALTER on the cluster.
+	StartScrub(context.Context, *StartScrubRequest) (*StartScrubResponse, error)
+	// Reports the progress and results of the scrubbers. Requires DESCRIBE on the cluster.
+	DescribeScrub(context.Context, *DescribeScrubRequest) (*DescribeScrubResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }
 
@@ -556,6 +588,12 @@ func (UnimplementedAdminServiceServer) AlterReplicaLogDirs(context.Context, *Alt
 }
 func (UnimplementedAdminServiceServer) DescribeMemory(context.Context, *DescribeMemoryRequest) (*DescribeMemoryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeMemory not implemented")
+}
+func (UnimplementedAdminServiceServer) StartScrub(context.Context, *StartScrubRequest) (*StartScrubResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StartScrub not implemented")
+}
+func (UnimplementedAdminServiceServer) DescribeScrub(context.Context, *DescribeScrubRequest) (*DescribeScrubResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeScrub not implemented")
 }
 func (UnimplementedAdminServiceServer) mustEmbedUnimplementedAdminServiceServer() {}
 func (UnimplementedAdminServiceServer) testEmbeddedByValue()                      {}
@@ -1064,6 +1102,42 @@ func _AdminService_DescribeMemory_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_StartScrub_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StartScrubRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).StartScrub(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_StartScrub_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).StartScrub(ctx, req.(*StartScrubRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_DescribeScrub_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeScrubRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).DescribeScrub(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_DescribeScrub_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).DescribeScrub(ctx, req.(*DescribeScrubRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AdminService_ServiceDesc is the grpc.ServiceDesc for AdminService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1178,6 +1252,14 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeMemory",
 			Handler:    _AdminService_DescribeMemory_Handler,
+		},
+		{
+			MethodName: "StartScrub",
+			Handler:    _AdminService_StartScrub_Handler,
+		},
+		{
+			MethodName: "DescribeScrub",
+			Handler:    _AdminService_DescribeScrub_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

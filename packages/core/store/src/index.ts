@@ -23,3 +23,5 @@ export { MemoryObjects } from './objects/memory.js';
 export { openObjectStore } from './objects/open-object-store.js';
 export type { ObjectStoreSettings } from './objects/open-object-store.js';
 export * from './objects/types.js';
+export { checkDatabaseFiles } from './layers/4-leveldb/corruption-check.js';
+export type { CheckedFile } from './layers/4-leveldb/corruption-check.js';

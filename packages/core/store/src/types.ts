@@ -122,6 +122,8 @@ export interface OpenOptions {
 export interface SalvageOptions {
   /** Corrects a flipped bit in a recent write, by its checksum. Otherwise the operation that holds the bit is dropped. */
   readonly correctsWrites?: boolean;
+  /** Drops every entry in a damaged block of a table, for an owner that can get them elsewhere. */
+  readonly emptiesDamagedBlocks?: boolean;
 }
 
 /** Opens and removes stores by location (a directory path for stores on disk). */

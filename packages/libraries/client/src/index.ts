@@ -111,3 +111,4 @@ export type * from './group/group-types.js';
 
 // Server code imports these from @barnabas/client/internals. They stay here for existing programs.
 export * from './internals.js';
+export type { NodeScrub } from './admin/scrub.js';

@@ -17,4 +17,5 @@ export type { SegmentSummary } from './segments/segments.js';
 export { openLogDisks, openLogDisks as openLogManager } from './directories/log-disks.js';
 export { RemoteStore } from './tier/remote-store.js';
 export type { TimeIndexEntry } from './segments/segments.js';
+export type * from './repair/types.js';
 export * from './types.js';

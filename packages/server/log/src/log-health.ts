@@ -5,12 +5,15 @@
 import type { Logger } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
-import { closedLog, corruptLog, failedStorage, nameOf } from './storage-errors.js';
+import { closedLog, corruptLog, failedStorage, nameOf, needsRepair } from './storage-errors.js';
 import { CorruptEntry } from './read/stored-batches.js';
+import { isCorruption } from './repair/stored-ranges.js';
 import type { TopicPartition } from './types.js';
 
 export interface HealthOptions {
   readonly logger: Logger;
+  /** Called for corruption. Returns whether the log will be repaired when it is reopened. */
+  readonly requestRepair: () => boolean;
   /** Called once, when the log goes offline. */
   readonly onOffline: (error: BarnabasError) => void;
 }
@@ -44,6 +47,11 @@ export class LogHealth {
 
   /** Returns the error to throw for a failure. Corruption and disk failures take the log offline. */
   handleFailure(error: unknown): Error {
+    return this.#offlineForRepair(error) ?? this.handleLoss(error);
+  }
+
+  /** Like `handleFailure`, but corruption is final: the log must be copied again, or its loss accepted. */
+  handleLoss(error: unknown): Error {
     if (this.#closed) return closedLog(this.log);
     if (error instanceof CorruptEntry)
       return this.#takeOffline(corruptLog(this.log, error.offset, error.message, error));
@@ -53,7 +61,13 @@ export class LogHealth {
 
   /** Takes the log offline after any failed write, because memory and disk now disagree. */
   handleWriteFailure(error: unknown): BarnabasError {
-    return this.#closed ? closedLog(this.log) : this.#takeOffline(failedStorage(this.log, error));
+    if (this.#closed) return closedLog(this.log);
+    return this.#offlineForRepair(error) ?? this.#takeOffline(failedStorage(this.log, error));
+  }
+
+  #offlineForRepair(error: unknown): BarnabasError | undefined {
+    if (this.#closed || this.#offline !== undefined || !isCorruption(error)) return undefined;
+    return this.options.requestRepair() ? this.#takeOffline(needsRepair(this.log, error)) : undefined;
   }
 
   #takeOffline(error: BarnabasError): BarnabasError {

@@ -122,6 +122,16 @@ export function rethrowFor(log: TopicPartition): (error: unknown) => never {
   };
 }
 
+/** The log has damage that can be repaired only while it is closed. */
+export function needsRepair(log: TopicPartition, cause: Error): BarnabasError {
+  return new BarnabasError(
+    'KAFKA_STORAGE_ERROR',
+    `${nameOf(log)} is damaged: ${cause.message}. The broker reopens it, and repairs it from other replicas.`,
+    { topic: log.topic, partition: log.partition, topicId: log.topicId, kind: 'needs-repair' },
+    { cause },
+  );
+}
+
 /** The log was closed or deleted while it was used. */
 export function closedLog(log: TopicPartition): BarnabasError {
   return new BarnabasError(

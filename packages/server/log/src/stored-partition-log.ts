@@ -35,6 +35,10 @@ import { outcomeOf } from './append/log-transactions.js';
 import { LogWriter } from './append/log-writer.js';
 import { recover } from './recovery/recovery.js';
 import { encodeStateCheckpoint } from './recovery/state-checkpoint.js';
+import type { LogOutline } from './repair/closed-repair.js';
+import { OnlineRepair } from './repair/online-repair.js';
+import type { RangeFetcher } from './repair/range-fetcher.js';
+import type { ScrubStep } from './repair/types.js';
 import { isDueToClose } from './retention/retention.js';
 import type { RetentionInput } from './retention/retention.js';
 import { encodeSegmentEnd, SUMMARIES } from './segments/segment-end.js';
@@ -81,6 +85,9 @@ export interface LogEnvironment {
   readonly tail: LogTail;
   readonly producerMemory?: ProducerMemory | undefined;
   readonly keyIndex: KeyIndexStore;
+  readonly fetcher: () => RangeFetcher;
+  /** See DirectoryRepairs.requestReopen. */
+  readonly requestRepair: (outline: LogOutline | undefined) => boolean;
   /** The remote storage for older segments, or undefined if the broker has none. */
   readonly remote: RemoteSegments | undefined;
   readonly mayUseStateCheckpoints: () => boolean;
@@ -107,6 +114,7 @@ export class StoredPartitionLog implements PartitionLog {
   readonly #start: LogStart;
   readonly #waiting: DelayedRecords;
   readonly tier: StoredLogTier;
+  readonly repair: OnlineRepair;
   readonly #maintenance = new EventQueue();
   /** Set if the topic has key.index.enable. */
   #keys: LogKeys | undefined;
@@ -118,6 +126,8 @@ export class StoredPartitionLog implements PartitionLog {
   #rollConfig: LogConfig;
   /** Whether the last append was as leader. Only a leader keeps the tail in memory. */
   #isLeading = false;
+  /** Stays set if a truncation fails, because the state then no longer describes the disk. */
+  #isTruncating = false;
 
   constructor(
     partition: TopicPartition,
@@ -151,6 +161,7 @@ export class StoredPartitionLog implements PartitionLog {
     );
     this.#health = new LogHealth(this, {
       logger: environment.logger,
+      requestRepair: () => environment.requestRepair(this.#isTruncating ? undefined : this.repair.outline),
       onOffline: (error) => {
         this.#writer.stop(error);
         environment.tail.forget();
@@ -160,6 +171,7 @@ export class StoredPartitionLog implements PartitionLog {
     this.#reader = new LogReader({
       log: this,
       health: this.#health,
+      repair: () => this.repair,
       metrics: environment.metrics,
       storage: environment.storage,
       tail: environment.tail,
@@ -192,7 +204,7 @@ export class StoredPartitionLog implements PartitionLog {
         config: () => this.currentConfig,
         localStartOffset: () => this.tier.localStartOffset,
         flush: () => this.#writer.flush(),
-        runSerialized: (job) => this.#maintain(job),
+        runSerialized: (job) => this.repair.runRepeatable(job),
         rewriting: (change) => this.#reader.rewriting(change),
         restartReads: () => this.#reader.restartReads(),
         invalidateCache: (endOffset) => environment.tail.evictBelow(endOffset),
@@ -208,6 +220,15 @@ export class StoredPartitionLog implements PartitionLog {
       },
       opened.cleaner,
     );
+    this.repair = new OnlineRepair({
+      environment,
+      log: this,
+      health: this.#health,
+      compaction: this.#compaction,
+      state: () => this.#state,
+      runSerialized: (job) => this.#maintain(job),
+      rewriting: (change) => this.#reader.rewriting(change),
+    });
     this.#waiting = new DelayedRecords({
       state: () => this.#state,
       config: () => this.currentConfig,
@@ -608,6 +629,10 @@ export class StoredPartitionLog implements PartitionLog {
     return this.#maintain(() => this.#reader.verify());
   }
 
+  scrub(offset: number): Promise<ScrubStep> {
+    return this.repair.scrub(offset);
+  }
+
   /** A write in the background has failed: the log goes offline. */
   writeFailed(error: unknown): void {
     this.#health.handleWriteFailure(error);
@@ -696,6 +721,7 @@ export class StoredPartitionLog implements PartitionLog {
   /** Modifies the database and then recovers the state from it, so that no stale state can survive. */
   #modifyAndRecover(change: (storage: LogStorage) => Promise<void>, newStart?: number): Promise<void> {
     return this.#maintain(async () => {
+      this.#isTruncating = true;
       const { storage, clock, mayUseStateCheckpoints } = this.environment;
       // Even without a journal: an earlier run may have had one.
       if (mayUseStateCheckpoints()) await storage.checkpoint({ state: undefined });
@@ -714,6 +740,7 @@ export class StoredPartitionLog implements PartitionLog {
         this.#keys?.resume();
         return this.logEndOffset;
       });
+      this.#isTruncating = false;
       this.#highWatermark = Math.min(this.#highWatermark, this.logEndOffset);
       if (newStart !== undefined) await this.#start.persist();
     });

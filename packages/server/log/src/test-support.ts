@@ -70,6 +70,7 @@ export interface WorldOptions {
   readonly encrypt?: LogManagerOptions['encrypt'];
   readonly mayUseStateCheckpoints?: () => boolean;
   readonly directory?: string;
+  readonly peers?: LogManagerOptions['peers'];
   readonly limits?: Partial<LogLimits>;
   readonly logger?: Logger;
   readonly budget?: MemoryBudget;
@@ -102,6 +103,7 @@ export class World {
       logger: this.options.logger ?? logger,
       metrics: noMetrics,
       memory: this.options.budget,
+      peers: this.options.peers,
       directory: this.directory,
       clusterId: owner.clusterId ?? 'cluster-a',
       nodeId: owner.nodeId ?? 1,

@@ -20,6 +20,7 @@ import type { AppendCondition, KeyReadRequest, KeyReadResult } from './key-index
 import type { AcceptedLoss } from './directories/checkpoints.js';
 import type { DiskIdentity } from './directories/disk-identity.js';
 import type { LogConfig } from './log-config.js';
+import type { RepairableDisk, RepairPeers, ScrubStep } from './repair/types.js';
 import type { RetentionInput } from './retention/retention.js';
 import type { RemoteSegment, SegmentBuilder } from './tier/remote-segment.js';
 import type { TopicPartition } from './topic-partition.js';
@@ -260,6 +261,8 @@ export interface PartitionLog extends TopicPartition {
 
   /** Reads every stored batch and checks its CRC and offset. */
   verify(): Promise<VerifyReport>;
+  /** Verifies about 1 MiB on the local disk from the offset on, or repairs the damage that starts there. */
+  scrub(offset: number): Promise<ScrubStep>;
 }
 
 /** The state that an emptied follower adopts from the leader whose log it is about to copy. */
@@ -421,6 +424,8 @@ export interface LogManager {
   readonly directory: string;
   /** Reports to this broker's log and metrics. */
   readonly rule: DestructionRule;
+  /** One for each directory. */
+  readonly repairableDisks: readonly RepairableDisk[];
   /** Opens and recovers a log, creating it if necessary. Returns the same instance while the log is open. */
   openLog(partition: TopicPartition, config: LogConfig, options?: OpenLogOptions): Promise<PartitionLog>;
   /** Describes a log without repairing it. A log that is not open is read in full. Throws KAFKA_STORAGE_ERROR. */
@@ -499,6 +504,8 @@ export interface LogManagerOptions {
   readonly newDirectoryId?: string;
   /** The remote storage for topics with remote.storage.enable. */
   readonly remote?: RemoteSegments;
+  /** Supplies damaged batches. Without it, any damage takes a log offline. */
+  readonly peers?: RepairPeers | undefined;
   /** Defaults to LevelDB. */
   readonly factory?: Disk;
   /** Encrypts the directory's databases. It wraps the journal, so that the journal never receives plaintext records. */

@@ -31,6 +31,7 @@ import { ControllerClient, ControllerDirectory } from '@barnabas/metadata/follow
 import { LocalNetwork, createConnector } from '@barnabas/rpc';
 import type { Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
 import { openLogDisks } from '@barnabas/log';
+import { checkDatabaseFiles } from '@barnabas/store';
 import type { ObjectStore } from '@barnabas/store';
 import { CliError } from '@barnabas/common/exit';
 import type { MachineBrokers, RunningBroker } from './machine/brokers.js';
@@ -503,6 +504,7 @@ function controllerSetup(parts: NodeParts): RoleSetup {
         connector: controllers,
         brokers: { connector: parts.connector, listener: parts.config.node['inter.broker.listener.name'] ?? undefined },
         store: encryption.stores,
+        checkFiles: checkDatabaseFiles,
         firstUsers: readFirstUsers(parts.dataDir),
         watchesRecoveries: true,
       }),

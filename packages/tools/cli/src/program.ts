@@ -21,6 +21,7 @@ import { addHealingCommands } from './commands/healing.js';
 import { addGroupsCommands } from './commands/groups.js';
 import { addLeaderElectionCommand } from './commands/leader-election.js';
 import { addLogCommands } from './commands/log.js';
+import { addScrubCommands } from './commands/scrub.js';
 import { addLogDirsCommands } from './commands/log-dirs.js';
 import { addMirrorsCommands } from './commands/mirrors.js';
 import { addOperatorCommand } from './commands/operator.js';
@@ -105,6 +106,7 @@ export function createProgram({ version, run, writeOut, writeError, json }: Prog
   addExplainCommand(program, run);
   addBrokersCommands(program, run);
   addLogDirsCommands(program, run);
+  addScrubCommands(program, run);
   addReassignCommands(program, run);
   addRebalanceCommand(program, run);
   addLeaderElectionCommand(program, run);

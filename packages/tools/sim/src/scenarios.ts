@@ -9,6 +9,7 @@ import type { Scenario } from './kernel/report.js';
 import { queuesScenario } from './queues/scenario.js';
 import { raftScenario } from './raft/scenario.js';
 import { stallsScenario } from './stalls/scenario.js';
+import { repairScenario } from './repair/scenario.js';
 import { transactionsScenario } from './transactions/scenario.js';
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -21,5 +22,6 @@ export const SCENARIOS: readonly Scenario[] = [
   cleanupScenario,
   healingScenario,
   stallsScenario,
+  repairScenario,
   carelessScenario,
 ];

@@ -11,7 +11,7 @@
 import type { Clock, Logger, Timers } from '@barnabas/common';
 import type { LogManager, LogSummary, PartitionLog } from '@barnabas/log';
 import { BarnabasError } from '@barnabas/protocol';
-import { ReplicaManager } from '../core/index.js';
+import { ReplicaManager, replicaErrors } from '../core/index.js';
 import type {
   AssignmentChange,
   BrokerView,
@@ -60,7 +60,7 @@ export interface ReplicaDriverOptions {
 }
 
 /** Kinds of failure after which a log can be reopened without an operator. */
-const TRANSIENT_FAILURES: ReadonlySet<unknown> = new Set(['no-space', 'no-resources', 'behind']);
+const TRANSIENT_FAILURES: ReadonlySet<unknown> = new Set(['no-space', 'no-resources', 'behind', 'needs-repair']);
 
 export class ReplicaDriver {
   readonly #manager: ReplicaManager<ProduceToken>;
@@ -209,6 +209,13 @@ export class ReplicaDriver {
   /** The open log of a partition that this broker leads or follows. */
   openForReading(partition: ReplicaPartition): Promise<PartitionLog> {
     return this.#whenOpen(partition, partition.readError());
+  }
+
+  /** The open log of a partition in any role. Rejects if the replica is offline. */
+  openForScrub(partition: ReplicaPartition): Promise<PartitionLog> {
+    const { log, lost } = partition;
+    const reason = log.kind === 'offline' ? log.reason : lost && 'it has lost records';
+    return this.#whenOpen(partition, reason === undefined ? undefined : replicaErrors.offline(partition, reason));
   }
 
   /** Describes a log in any role and state. An unused log is opened first, which is faster than reading all of it. */

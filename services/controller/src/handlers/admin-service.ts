@@ -45,6 +45,8 @@ import type { Decision } from '../core/index.js';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
 import { describeNodes } from '../runtime/node-versions.js';
 import { featuresOfQuorum } from '../runtime/quorum-features.js';
+import { scrubCluster } from '../scrub/cluster-scrub.js';
+import type { ScrubRoutes } from '../scrub/cluster-scrub.js';
 import { timeoutOf } from './deadline.js';
 import { quorumHandlers } from './quorum-service.js';
 import { requestKey } from './request-key.js';
@@ -52,7 +54,11 @@ import { requestKey } from './request-key.js';
 type AdminHandlers = Handlers<typeof v1.AdminServiceDefinition>;
 
 /** `connector` is used to query the other controllers for their supported features. */
-export function adminService(runtime: ControllerRuntime, connector: Connector): ServiceRegistration {
+export function adminService(
+  runtime: ControllerRuntime,
+  connector: Connector,
+  scrub: ScrubRoutes,
+): ServiceRegistration {
   const { defaults } = runtime.settings;
   const offset = () => ({ metadataOffset: runtime.timeline.committed.offset });
   const submit = <R>(request: object, context: CallContext, decide: (image: MetadataImage) => Decision<R>) => {
@@ -65,6 +71,8 @@ export function adminService(runtime: ControllerRuntime, connector: Connector): 
   };
   const handlers: Pick<AdminHandlers, ControllerMethod> & Partial<AdminHandlers> = {
     ...quorumHandlers(runtime),
+    startScrub: ({ nodeIds }) => scrubCluster(runtime, scrub, nodeIds, true),
+    describeScrub: ({ nodeIds }) => scrubCluster(runtime, scrub, nodeIds, false),
     createTopics: (request, context) =>
       change(request, context, (image) =>
         markAssigned(image, runtime.topics.createTopics(image, request), request.topics),

@@ -18,10 +18,12 @@ import { allocateProducerIds, alterMirrorPartition, alterPartitions, reportOffli
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
 import { localVersions } from '../runtime/node-versions.js';
 import type { RecoveryFence } from '../runtime/recovery-fence.js';
+import type { MetadataScrubber } from '../scrub/metadata-scrubber.js';
 import { timeoutOf } from './deadline.js';
 
 export function controllerService(
   runtime: ControllerRuntime,
+  scrubber: MetadataScrubber,
   fence?: Pick<RecoveryFence, 'check'>,
 ): ServiceRegistration {
   const handlers: Handlers<typeof internal.ControllerServiceDefinition> = {
@@ -35,6 +37,7 @@ export function controllerService(
         fence?.check(request);
       return brokerHeartbeat(runtime, request, context);
     },
+    scrubMetadataLog: async (request) => scrubber.handle(request),
     watchBroker: ({ brokerId, brokerEpoch }, stream) => {
       runtime.checkActive();
       runtime.brokerWatch.add(runtime.cluster.registered(runtime.timeline.latest, brokerId, brokerEpoch), stream);

@@ -54,7 +54,13 @@ beforeEach(async () => {
   await runtime.active;
   const local = new LocalNetwork();
   connector = createConnector({ local });
-  local.register(ADDRESS, [adminService(runtime, connector)]);
+  local.register(ADDRESS, [
+    adminService(runtime, connector, {
+      local: { handle: () => ({ disks: [] }) },
+      controllers: connector,
+      brokers: { connector },
+    }),
+  ]);
 });
 
 afterEach(() => {

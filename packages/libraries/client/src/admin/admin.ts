@@ -80,6 +80,8 @@ import { ShareGroupAdmin } from '../queue/share-group-admin.js';
 import { TransactionAdmin } from '../transactions/transaction-admin.js';
 import { fromWireLogDirs } from './log-dirs.js';
 import type { BrokerLogDirs, ReplicaLogDir } from './log-dirs.js';
+import { fromWireScrub } from './scrub.js';
+import type { NodeScrub } from './scrub.js';
 import { fromWireMemory } from './memory.js';
 import type { ProcessMemory } from './memory.js';
 import { MIRROR_ACTIONS, fromWireMirrors } from './mirror-admin.js';
@@ -455,6 +457,24 @@ export class Admin {
     const { maxClients = 0 } = options;
     const { processes } = await this.#admin((stub, call) => stub.describeMemory({ maxClients }, call), options);
     return processes.map(fromWireMemory);
+  }
+
+  /** Starts verifying and repairing the logs of these brokers and controllers, by default all of them. */
+  async startScrub(
+    options: AdminCallOptions & { readonly nodes?: readonly number[] } = {},
+  ): Promise<readonly NodeScrub[]> {
+    const nodeIds = [...(options.nodes ?? [])];
+    const { nodes } = await this.#admin((stub, call) => stub.startScrub({ nodeIds }, call), options);
+    return nodes.map(fromWireScrub);
+  }
+
+  /** Reports the progress and results of the scrubbers. */
+  async describeScrub(
+    options: AdminCallOptions & { readonly nodes?: readonly number[] } = {},
+  ): Promise<readonly NodeScrub[]> {
+    const nodeIds = [...(options.nodes ?? [])];
+    const { nodes } = await this.#admin((stub, call) => stub.describeScrub({ nodeIds }, call), options);
+    return nodes.map(fromWireScrub);
   }
 
   /** Reports what self-healing is doing, and why. */

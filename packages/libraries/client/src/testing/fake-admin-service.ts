@@ -106,6 +106,8 @@ function quorumHandlers(node: FakeNode, { quorum, clusterId, metadataOffset }: F
       node.unary('DescribeNodes', request, () => quorum.describeNodes()),
     describeHealing: (request: v1.DescribeHealingRequest) =>
       node.unary('DescribeHealing', request, () => v1.DescribeHealingResponse.create({ mode: v1.HealingMode.OFF })),
+    startScrub: (request: v1.StartScrubRequest) => node.unary('StartScrub', request, () => ({ nodes: [] })),
+    describeScrub: (request: v1.DescribeScrubRequest) => node.unary('DescribeScrub', request, () => ({ nodes: [] })),
     alterHealing: (request: v1.AlterHealingRequest) =>
       node.unary('AlterHealing', request, () => ({ metadataOffset: metadataOffset() })),
     describeFeatures: (request: v1.DescribeFeaturesRequest) =>

@@ -153,6 +153,14 @@ export class LogCompaction {
     await this.#remember({ ...next, tombstonesExpiredTo: Math.min(tombstonesExpiredTo, offset) });
   }
 
+  /** Called before a repair replaces batches. It abandons a running pass, which may be past them. */
+  async replacingBatches(change: (checkpoint: CleanerCheckpoint) => CleanerCheckpoint): Promise<void> {
+    this.#truncations++;
+    this.#hold = undefined;
+    const next = change(this.checkpoint);
+    if (next !== this.checkpoint) await this.#remember(next);
+  }
+
   /** The log is empty, and will copy a log in which any tombstone below the offset may have expired. */
   async copiesLogCompactedTo(offset: number): Promise<void> {
     if (offset > 0) await this.#remember({ ...this.checkpoint, tombstonesExpiredTo: offset });

@@ -67,6 +67,8 @@ export interface Arrival {
  *   gap      the journal has lost records that may have been the log's, but not its last
  *   end      after a crash, the log could not be opened because its end was lost
  *   disk     the directory is an outdated copy, or has lost unknown writes
+ *
+ * A repair's salvage can lose records in the same way as the journal, and sets the first two (repair/closed-repair.ts).
  */
 export type Doubt = (typeof DOUBTS)[number];
 const DOUBTS = ['journal', 'gap', 'end', 'disk'] as const;
@@ -106,6 +108,7 @@ const CLEAN_SHUTDOWN_KEY = Buffer.from('clean-shutdown');
 const DIRECTORY_ID_KEY = Buffer.from('directory-id');
 const DIRECTORY_SET_KEY = Buffer.from('directory-set');
 const MARK_KEY = Buffer.from('mark');
+const SCRUB_KEY = Buffer.from('scrub');
 /** The key prefixes of a LogCheckpoint. */
 const LOG_GROUPS = ['log', 'tier', 'cleaner', 'losses', 'doubt', 'state'] as const;
 const WHOLE = 'whole';
@@ -245,6 +248,15 @@ export class Checkpoints {
 
   sync(): Promise<void> {
     return this.database.write([], { sync: true });
+  }
+
+  async readScrubProgress(): Promise<unknown> {
+    return decodeChecked(await this.database.get(SCRUB_KEY));
+  }
+
+  /** Not synced: after a power cut, a few seconds of the scrub are repeated. */
+  writeScrubProgress(progress: object): Promise<void> {
+    return this.database.write([{ type: 'put', key: SCRUB_KEY, value: encodeChecked(progress) }], { sync: false });
   }
 
   async readSet(): Promise<DirectorySet | undefined> {

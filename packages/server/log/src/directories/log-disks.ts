@@ -87,6 +87,7 @@ class LogDisks implements LogManager {
   readonly directory: string;
   readonly identity: DiskIdentity;
   readonly rule: DestructionRule;
+  readonly repairableDisks: LogManager['repairableDisks'];
   /** Logs that are being deleted and have not been opened again since. */
   readonly #leaving = new Set<string>();
   readonly #moves: LogMoves;
@@ -108,6 +109,7 @@ class LogDisks implements LogManager {
   ) {
     this.directory = disks.map(({ directory }) => directory).join(',');
     this.rule = new DestructionRule(options);
+    this.repairableDisks = disks.map((disk) => disk.repairs);
     this.identity = new DiskIdentity(disks.map(({ checkpoints }) => checkpoints));
     for (const manager of managersByLog.values()) this.#count(manager, 1);
     this.#moves = new LogMoves({

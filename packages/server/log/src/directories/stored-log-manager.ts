@@ -16,6 +16,7 @@ import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
 import { logMetrics } from '../log-metrics.js';
 import type { LogMetrics } from '../log-metrics.js';
 import { LogOpener } from '../recovery/log-opener.js';
+import { DirectoryRepairs } from '../repair/directory-repairs.js';
 import { StateCheckpointer } from './state-checkpointer.js';
 import { closedLog, rethrowFor } from '../storage-errors.js';
 import type { LogEnvironment, StoredPartitionLog } from '../stored-partition-log.js';
@@ -62,6 +63,9 @@ const MIN_SEGMENT_BYTES = 1024 * 1024;
 /** State checkpoints follow a change within a tenth of the interval of the other checkpoints. */
 const STATE_ROUNDS_PER_INTERVAL = 20;
 
+/** An open log can move to another directory, which then handles its repairs. */
+const repairsByDirectory = new WeakMap<DirectoryStorage, DirectoryRepairs>();
+
 interface OpenLog {
   readonly log: StoredPartitionLog;
   readonly storage: PartitionStorage;
@@ -73,6 +77,7 @@ export class StoredLogManager {
   readonly rule: DestructionRule;
   readonly deleted: DeletedLogs;
   readonly states: StateCheckpointer;
+  readonly repairs: DirectoryRepairs;
   /** By topic id and partition. A move hands an entry to another directory. */
   readonly openLogs = new Map<string, OpenLog>();
   readonly #limits: LogLimits;
@@ -112,6 +117,11 @@ export class StoredLogManager {
       quietMs: this.#limits.checkpointIntervalMs / STATE_ROUNDS_PER_INTERVAL,
     });
     this.#opener = new LogOpener(files);
+    this.repairs = new DirectoryRepairs(files, (id) => {
+      this.#checkOpen();
+      return this.log(id)?.repair;
+    });
+    repairsByDirectory.set(files, this.repairs);
     this.#scheduleCheckpoint();
   }
 
@@ -124,17 +134,14 @@ export class StoredLogManager {
       files.checkOwned(partition);
       const location = files.locationOf(partition);
       await this.deleted.restoreStray(partition, location);
-      const storage = new PartitionStorage(files, partition);
-      const log = await this.#opener.open({
-        partition,
-        config,
-        options,
-        storage,
-        environment: this.#environment(storage),
+      const opened = await this.repairs.open(partition, options, async () => {
+        const storage = new PartitionStorage(files, partition);
+        const environment = this.#environment(partition, storage);
+        return { storage, log: await this.#opener.open({ partition, config, options, storage, environment }) };
       });
-      this.openLogs.set(partitionDataId(partition), { log, storage });
+      this.openLogs.set(partitionDataId(partition), opened);
       if (files.journal.pool.isOpen(location)) this.states.changed(location);
-      return log;
+      return opened.log;
     });
   }
 
@@ -148,7 +155,8 @@ export class StoredLogManager {
     });
   }
 
-  #environment(storage: PartitionStorage): LogEnvironment {
+  #environment(id: LogId, storage: PartitionStorage): LogEnvironment {
+    const repairs = (): DirectoryRepairs => repairsByDirectory.get(storage.directory) ?? this.repairs;
     const { clock, timers, logger, remote } = this.options;
     return {
       clock,
@@ -157,6 +165,8 @@ export class StoredLogManager {
       remote,
       storage,
       keyIndex: storage.keyIndex,
+      fetcher: () => repairs().fetcher,
+      requestRepair: (outline) => repairs().requestReopen(id, outline),
       metrics: this.#metrics,
       rule: this.rule,
       limits: this.#limits,
@@ -194,6 +204,7 @@ export class StoredLogManager {
     return this.files.runSerialized(id, async () => {
       const log = this.log(id);
       if (log !== undefined) this.#forget(log);
+      this.repairs.forget(id);
       const abandoned = log?.abandon();
       const stored = await this.files.find(id).finally(() => abandoned);
       if (options.isDamaged === true && (await this.#opener.continueIncomplete(id))) return;

@@ -1,6 +1,6 @@
 /**
  * Reads from one log: from the tail cache if possible, and otherwise from disk, with verification. Enforces the bounds
- * of a read and performs timestamp lookups. Its only side effect is to take the log offline on corruption.
+ * of a read and performs timestamp lookups. Its only side effect is to have corruption repaired.
  *
  * Reads are not serialized with retention and truncation, which may remove the data being read. That is
  * OFFSET_OUT_OF_RANGE rather than corruption, and `changing` distinguishes the two.
@@ -12,6 +12,7 @@ import type { LogState } from '../log-state.js';
 import { abortedBatches } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
 import { loadAborted } from '../segments/segment-chain.js';
+import { readUpToDamage } from '../repair/stored-ranges.js';
 import { nameOf } from '../storage-errors.js';
 import { contiguousBatches, CorruptEntry, readBatches } from './stored-batches.js';
 import { skipAbortedRun } from './aborted-runs.js';
@@ -33,6 +34,7 @@ import type { LogStorage } from '../storage/log-storage.js';
 export interface LogReaderOptions {
   readonly log: TopicPartition;
   readonly health: LogHealth;
+  readonly repair: () => { readonly hasPeers: boolean; afterFailedRead(error: unknown): Promise<void> };
   readonly metrics: LogMetrics;
   readonly storage: LogStorage;
   readonly tail: LogTail;
@@ -143,7 +145,7 @@ export class LogReader {
     const tier = this.options.tier();
     if (offset >= tier.localStartOffset) {
       try {
-        const read = await this.#fromDisk(offset, (storage) => readBatches(storage, stored));
+        const read = await this.#fromDisk(offset, (storage) => this.#readStored(storage, stored));
         return await this.#committed(request, this.#counted(read, 'disk'));
       } catch (error) {
         if (!(error instanceof MovedToRemoteError)) throw error;
@@ -240,13 +242,17 @@ export class LogReader {
     const counts = { batches: 0, records: 0, bytes: 0 };
     const [from, to] = [this.options.tier().localStartOffset, writtenTo()];
     try {
-      await this.#fromDisk(from, async (storage) => {
-        for await (const { header } of contiguousBatches(storage, from, to)) {
-          counts.batches++;
-          counts.records += header.recordCount;
-          counts.bytes += header.sizeInBytes;
-        }
-      });
+      await this.#fromDisk(
+        from,
+        async (storage) => {
+          for await (const { header } of contiguousBatches(storage, from, to)) {
+            counts.batches++;
+            counts.records += header.recordCount;
+            counts.bytes += header.sizeInBytes;
+          }
+        },
+        false,
+      );
     } catch (error) {
       if (health.offline === undefined || error !== health.offline) throw error;
     }
@@ -262,7 +268,12 @@ export class LogReader {
     );
   }
 
-  async #fromDisk<T>(offset: number, work: (storage: LogStorage) => Promise<T>): Promise<T> {
+  /** If damage can be repaired, the batches before it are served meanwhile. */
+  #readStored(storage: LogStorage, request: ReadRequest): Promise<ReadResult> {
+    return (this.options.repair().hasPeers ? readUpToDamage : readBatches)(storage, request);
+  }
+
+  async #fromDisk<T>(offset: number, work: (storage: LogStorage) => Promise<T>, mayRepair = true): Promise<T> {
     const changes = this.#changes;
     const rewrites = this.#rewrites;
     try {
@@ -270,13 +281,15 @@ export class LogReader {
     } catch (error) {
       if (error instanceof CorruptEntry && (rewrites % 2 === 1 || rewrites !== this.#rewrites)) {
         await this.#rewriting;
-        return this.#fromDisk(offset, work);
+        return this.#fromDisk(offset, work, mayRepair);
       }
       const isRemoved = offset < this.options.state().logStartOffset || changes % 2 === 1 || changes !== this.#changes;
       if (error instanceof CorruptEntry && isRemoved) throw this.outOfRange(offset);
       const hasMovedToRemote = offset < this.options.tier().localStartOffset;
       if (error instanceof CorruptEntry && hasMovedToRemote) throw new MovedToRemoteError(this.options.log);
-      throw this.options.health.handleFailure(error);
+      if (!mayRepair) throw this.options.health.handleLoss(error);
+      await this.options.repair().afterFailedRead(error);
+      return this.#fromDisk(offset, work);
     }
   }
 

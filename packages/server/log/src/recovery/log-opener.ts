@@ -5,6 +5,7 @@ import { truncatedTo } from '../compaction/cleaner-checkpoint.js';
 import type { CheckpointedLog } from '../directories/state-checkpointer.js';
 import type { LogConfig } from '../log-config.js';
 import { LogState } from '../log-state.js';
+import { verifyFirstBatch } from '../repair/stored-ranges.js';
 import { failedStorage, nameOf } from '../storage-errors.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
@@ -230,6 +231,8 @@ async function readDatabase(
     // Without a checkpoint it is not known which batches were deleted on purpose.
     if (options.acceptLoss !== true && highWatermark > 0)
       await verifyLastSegment(storage, Math.max(logStartOffset, localStartOffset));
+    if (options.acceptLoss !== true && highWatermark > 0 && expected.doubt !== undefined)
+      await verifyFirstBatch(storage, Math.max(logStartOffset, localStartOffset));
     return await recover(storage, logStartOffset, environment.clock.now());
   } catch (cause) {
     const error = storageError(partition, cause);

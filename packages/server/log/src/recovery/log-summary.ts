@@ -28,7 +28,8 @@ export function summaryOf(checkpoint: Expected, scan: LogScan, journalKeys: read
     highWatermark,
     gaps: gaps.filter(({ fromOffset, toOffset }) => fromOffset < toOffset),
     epochs: scan.epochs,
-    isEndKnown: doubt === undefined && scan.endOffset > 0 && storedEnd === logEndOffset && !isEndDamaged,
+    isEndKnown:
+      (doubt === undefined || doubt === 'gap') && scan.endOffset > 0 && storedEnd === logEndOffset && !isEndDamaged,
     undecidedFromOffset: scan.undecidedFromOffset,
   };
 }

@@ -1,6 +1,6 @@
 /** The storage of one log: maps its entries to keys (segments/keys.ts), in whichever directory currently holds the log. */
 import { checksumIn } from '@barnabas/protocol';
-import type { Entry, KeyRange, StoreOperation } from '@barnabas/store';
+import type { Entry, KeyRange, KeyValueStore, StoreOperation } from '@barnabas/store';
 import type { Checkpoint, CheckpointChange } from '../directories/checkpoints.js';
 import type { KeyIndexStore } from '../key-index/key-index.js';
 import { keyOf } from '../read/stored-batches.js';
@@ -23,13 +23,16 @@ export class PartitionStorage implements LogStorage {
   readonly #index: StoreHandle;
 
   constructor(
-    private directory: DirectoryStorage,
+    /** Only moveTo() changes it. */
+    public directory: DirectoryStorage,
     private readonly log: TopicPartition,
+    /** Opens a copy in place of the log's own database. */
+    openCopy?: () => Promise<KeyValueStore>,
   ) {
     const { logger } = directory.options;
     this.database = new StoreHandle(
       () => this.directory.locationOf(log),
-      () => this.directory.openLog(log),
+      () => openCopy?.() ?? this.directory.openLog(log),
       logger,
     );
     this.#index = new StoreHandle(

@@ -101,6 +101,8 @@ const TABLE = {
   describeMirrors: { by: 'node', needs: on('DESCRIBE') },
   describeLogDirs: { by: 'node', needs: on('DESCRIBE') },
   alterReplicaLogDirs: { by: 'node', needs: on('ALTER') },
+  startScrub: { by: 'controller', repeatable: true, needs: on('ALTER') },
+  describeScrub: { by: 'controller', repeatable: true, needs: on('DESCRIBE') },
   describeMemory: { by: 'node', needs: on('DESCRIBE') },
 } satisfies Record<AdminMethod, AdminCall>;
 

@@ -223,6 +223,8 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     describeMirrors: [{}, 'DESCRIBE CLUSTER'],
     describeLogDirs: [{}, 'DESCRIBE CLUSTER'],
     alterReplicaLogDirs: [{}, 'ALTER CLUSTER'],
+    startScrub: [{ nodeIds: [NODE] }, 'ALTER CLUSTER'],
+    describeScrub: [{}, 'DESCRIBE CLUSTER'],
     describeMemory: [{}, 'DESCRIBE CLUSTER'],
   }),
   ...rows(v1.AuthenticationServiceDefinition, {
@@ -250,6 +252,8 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
   ...rows(internal.ReplicationServiceDefinition, {
     replicate: [{ parts: [{ part: { $case: 'hello', hello: clusterRequest } }] }, asNode],
     inspectLogs: [clusterRequest, asNode],
+    readRange: [clusterRequest, asNode],
+    scrubReplicas: [clusterRequest, asNode],
   }),
   ...rows(internal.TransactionParticipantServiceDefinition, {
     addToTransaction: [{ transactionalId: GONE }, asNode],
@@ -269,6 +273,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     alterMirrorPartition: [{ brokerId: NODE }, asNode],
     gatewayHeartbeat: [{ incarnationId: 'one', address: { host: 'gateway', port: 1 } }, asNode],
     describeQuorum: [{}, asNode],
+    scrubMetadataLog: [{}, asNode],
   }),
   ...rows(internal.RaftServiceDefinition, {
     connect: [{ part: { $case: 'hello', hello: clusterRequest } }, asNode],

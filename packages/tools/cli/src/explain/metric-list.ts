@@ -98,6 +98,7 @@ barnabas_log_end_offset{topic,partition} gauge Log end offset of a partition, fo
 barnabas_log_offline_partitions gauge Partition logs that are offline.
 barnabas_log_open_databases gauge Open partition databases.
 barnabas_log_read_bytes_total{from} counter Bytes of record batches read from partition logs, by source: memory, disk or remote storage.
+barnabas_log_repaired_bytes_total{directory} counter Bytes of batches copied from other replicas to replace damaged ones.
 barnabas_log_set_aside_copies gauge Unused copies of partition logs that are kept until an operator removes them.
 barnabas_log_size_bytes{topic,partition} gauge Size in bytes of a partition’s log, for the 1000 largest logs on this broker (Size).
 barnabas_log_start_offset{topic,partition} gauge Log start offset of a partition, for the 1000 largest logs on this broker (LogStartOffset).
@@ -139,6 +140,9 @@ barnabas_replication_bytes_out_total counter Bytes of batches sent to followers 
 barnabas_request_local_seconds{request} histogram Time from the arrival of a produce entry to its local write (LocalTimeMs).
 barnabas_request_remote_seconds{request} histogram Time from the local write until the replicas required by acks have the entry (RemoteTimeMs).
 barnabas_request_seconds{request} histogram Time from the arrival of a request to its response (TotalTimeMs).
+barnabas_scrub_last_verified_timestamp_seconds{directory} gauge When the last complete scrub of a directory ended, or 0 if there was none.
+barnabas_scrub_problems{directory} gauge Logs that the latest scrub of a directory could not read or repair.
+barnabas_scrub_verified_bytes_total{directory} counter Bytes that the scrubber has read and verified.
 barnabas_share_consumers gauge Consumers in share groups coordinated by this broker.
 barnabas_share_groups gauge Share groups coordinated by this broker.
 barnabas_share_partitions_loading gauge Partitions of __share_group_state that are being loaded.

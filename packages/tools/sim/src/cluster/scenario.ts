@@ -122,14 +122,14 @@ export class ClusterRun implements ScenarioRun {
       () => this.#isDone(),
       () => this.#describePending(),
     );
-    await this.#audit(events);
+    await this.audit(events);
   }
 
   /**
    * Reads every log. This also finds corrupted replicas, which are emptied, refetched from their leader, and read
    * again.
    */
-  async #audit(events: Events): Promise<void> {
+  protected async audit(events: Events): Promise<void> {
     const { sim } = this;
     for (;;) {
       const failure = await events.of('every log can be read', audit(sim), () => false);

@@ -97,6 +97,40 @@ export async function undoTornManifest(location: string): Promise<boolean> {
   return true;
 }
 
+export interface CheckedFile {
+  readonly name: string;
+  readonly bytes: number;
+  readonly isDamaged: boolean;
+  /** The open database also has the file's content in its write buffer. */
+  readonly isInMemory: boolean;
+}
+
+/** Reads each file of an open database. A write in flight can look like damage, so confirm it with a second call. */
+export async function* checkDatabaseFiles(location: string): AsyncGenerator<CheckedFile> {
+  const read = (name: string): Promise<Buffer | undefined> => readIfExists(join(location, name));
+  const manifest = manifestNamedBy((await read('CURRENT')) ?? Buffer.alloc(0));
+  const changes = manifest === undefined ? undefined : await read(manifest);
+  const { records, faults } = readLog(changes ?? Buffer.alloc(0));
+  const isIntact = records.length > 0 && faults.length === 0;
+  yield { name: manifest ?? 'CURRENT', bytes: changes?.length ?? 0, isDamaged: !isIntact, isInMemory: false };
+  if (!isIntact) return;
+  const { logNumber = 0, tables = new Map<number, number>() } = filesOf(records.map(({ bytes }) => bytes)) ?? {};
+  for (const number of tables.keys()) {
+    const name = `${String(number).padStart(6, '0')}.ldb`;
+    const table = (await read(name)) ?? Buffer.alloc(0);
+    yield { name, bytes: table.length, isDamaged: checkTable(table).isDamaged, isInMemory: false };
+  }
+  for (const name of (await readdir(location)).filter(isWriteAheadFile)) {
+    const file = Number.parseInt(name, 10) >= logNumber ? await read(name) : undefined;
+    if (file === undefined) continue;
+    // An error at the end may be a write in flight, after which the file is longer.
+    const found = readLog(file).faults;
+    const hasGrown = (await ignoreMissing(stat(join(location, name))))?.size !== file.length;
+    const isFaulty = found.some(({ kind }) => kind !== 'torn' || !hasGrown);
+    yield { name, bytes: file.length, isDamaged: isFaulty, isInMemory: true };
+  }
+}
+
 function manifestNamedBy(current: Buffer): string | undefined {
   return /^(MANIFEST-\d+)\n$/.exec(current.toString('latin1'))?.[1];
 }

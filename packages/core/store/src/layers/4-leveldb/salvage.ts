@@ -7,16 +7,19 @@ import { withoutFlips } from '../../files/crc-bit-repair.js';
 import { Level } from './leveldb-class.js';
 import { toStoreError } from '../../files/level-errors.js';
 import { setAside, writeSynced } from '../../files/quarantine-files.js';
-import { checkTable } from './table-blocks.js';
+import { checkTable, withoutDamagedBlocks } from './table-blocks.js';
 import type { SalvageOptions } from '../../types.js';
 import { readLog, writeLog } from '../../files/write-ahead-log.js';
 import { syncFile } from '../../files/write-ahead-files.js';
 
 /** Afterwards the database opens with all its intact data. The owner must determine what is missing. */
-export async function salvage(location: string, { correctsWrites = false }: SalvageOptions = {}): Promise<void> {
+export async function salvage(
+  location: string,
+  { correctsWrites = false, emptiesDamagedBlocks = false }: SalvageOptions = {},
+): Promise<void> {
   if (await awaitsDatabase(location)) return;
   for (const name of await readdir(location)) {
-    if (isTable(name)) await repair(join(location, name), correctedTable);
+    if (isTable(name)) await repair(join(location, name), emptiesDamagedBlocks ? withoutDamagedBlocks : correctedTable);
     else if (/^MANIFEST-\d+$/.test(name)) await repair(join(location, name), correctedLog);
     else if (isWriteAheadFile(name)) {
       if (correctsWrites) await repair(join(location, name), correctedLog);

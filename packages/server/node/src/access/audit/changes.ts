@@ -124,6 +124,7 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
   RemoveVoter: (request: v1.RemoveVoterRequest) => changeOf('CONTROLLER', [request.id], request),
   TransferQuorumLeadership: (request: v1.TransferQuorumLeadershipRequest) =>
     changeOf('CONTROLLER', [request.to], request),
+  StartScrub: (request: v1.StartScrubRequest) => changeOf('CLUSTER', [CLUSTER_NAME], request),
   AlterHealing: (request: v1.AlterHealingRequest) =>
     changeOf('CLUSTER', [CLUSTER_NAME], { ...request, mode: nameOf(v1.HealingMode, request.mode) }),
   UpdateFeatures: (request: v1.UpdateFeaturesRequest) => changeOf('FEATURE', namesOf(request.updates), request),

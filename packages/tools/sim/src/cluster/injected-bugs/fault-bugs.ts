@@ -31,6 +31,8 @@ export const forgetOfflineReports: ClusterBug = {
   caughtBy: ['progress'],
   needs: ['corruption'],
   onReceive: ({ method, isRequest, message }) => {
+    // A replica is reported only if it cannot be repaired.
+    if (method === 'ReadRange' && !isRequest) return { copy: undefined };
     if (method !== 'ReportOfflineReplicas' || !isRequest) return message;
     return { ...(message as internal.ReportOfflineReplicasRequest), replicas: [] };
   },

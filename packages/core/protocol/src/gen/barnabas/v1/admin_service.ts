@@ -1273,6 +1273,60 @@ export interface ClientMemory {
   waitingBytes: number;
 }
 
+/** Requests a scrub. */
+export interface StartScrubRequest {
+  /** The ids of the brokers and controllers to scrub. Empty for all. */
+  nodeIds: number[];
+}
+
+/** The state just after a scrub has started. */
+export interface StartScrubResponse {
+  /** Controllers first, then by id. */
+  nodes: NodeScrub[];
+}
+
+/** Requests the state of the scrubbers. */
+export interface DescribeScrubRequest {
+  /** The ids of the brokers and controllers to describe. Empty for all. */
+  nodeIds: number[];
+}
+
+/** The state of the scrubbers. */
+export interface DescribeScrubResponse {
+  /** Controllers first, then by id. */
+  nodes: NodeScrub[];
+}
+
+/** The scrubber of one broker or controller. */
+export interface NodeScrub {
+  /** Broker or controller. */
+  role: NodeRole;
+  /** Its node.id. */
+  nodeId: number;
+  /** One for each log directory. */
+  disks: DiskScrub[];
+  /** Set if the node did not respond. UNSUPPORTED_VERSION if its release has no scrubber. */
+  error: Error | undefined;
+}
+
+/** The current scrub of one directory, or the last one if none is running. */
+export interface DiskScrub {
+  /** The directory on its node. */
+  path: string;
+  /** Whether a scrub is in progress. */
+  isRunning: boolean;
+  /** When the last complete scrub ended, in milliseconds since the Unix epoch. 0 if there was none. */
+  lastVerifiedMs: number;
+  /** The bytes read so far. */
+  verifiedBytes: number;
+  /** An estimate of the bytes to read in all. */
+  totalBytes: number;
+  /** The bytes that the scrub has replaced in logs that stayed online. */
+  repairedBytes: number;
+  /** Logs that are still damaged or could not be read, with the reason. At most 100. */
+  problems: string[];
+}
+
 function createBaseCreateTopicsRequest(): CreateTopicsRequest {
   return { topics: [], validateOnly: false, timeoutMs: 0 };
 }
@@ -8664,6 +8718,407 @@ export const ClientMemory = {
   },
 };
 
+function createBaseStartScrubRequest(): StartScrubRequest {
+  return { nodeIds: [] };
+}
+
+export const StartScrubRequest = {
+  encode(message: StartScrubRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    writer.uint32(10).fork();
+    for (const v of message.nodeIds) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StartScrubRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStartScrubRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag === 8) {
+            message.nodeIds.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 10) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.nodeIds.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StartScrubRequest>): StartScrubRequest {
+    return StartScrubRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StartScrubRequest>): StartScrubRequest {
+    const message = createBaseStartScrubRequest();
+    message.nodeIds = object.nodeIds?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseStartScrubResponse(): StartScrubResponse {
+  return { nodes: [] };
+}
+
+export const StartScrubResponse = {
+  encode(message: StartScrubResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.nodes) {
+      NodeScrub.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StartScrubResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStartScrubResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.nodes.push(NodeScrub.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StartScrubResponse>): StartScrubResponse {
+    return StartScrubResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StartScrubResponse>): StartScrubResponse {
+    const message = createBaseStartScrubResponse();
+    message.nodes = object.nodes?.map((e) => NodeScrub.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseDescribeScrubRequest(): DescribeScrubRequest {
+  return { nodeIds: [] };
+}
+
+export const DescribeScrubRequest = {
+  encode(message: DescribeScrubRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    writer.uint32(10).fork();
+    for (const v of message.nodeIds) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DescribeScrubRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDescribeScrubRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag === 8) {
+            message.nodeIds.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 10) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.nodeIds.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DescribeScrubRequest>): DescribeScrubRequest {
+    return DescribeScrubRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DescribeScrubRequest>): DescribeScrubRequest {
+    const message = createBaseDescribeScrubRequest();
+    message.nodeIds = object.nodeIds?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseDescribeScrubResponse(): DescribeScrubResponse {
+  return { nodes: [] };
+}
+
+export const DescribeScrubResponse = {
+  encode(message: DescribeScrubResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.nodes) {
+      NodeScrub.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DescribeScrubResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDescribeScrubResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.nodes.push(NodeScrub.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DescribeScrubResponse>): DescribeScrubResponse {
+    return DescribeScrubResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DescribeScrubResponse>): DescribeScrubResponse {
+    const message = createBaseDescribeScrubResponse();
+    message.nodes = object.nodes?.map((e) => NodeScrub.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseNodeScrub(): NodeScrub {
+  return { role: 0, nodeId: 0, disks: [], error: undefined };
+}
+
+export const NodeScrub = {
+  encode(message: NodeScrub, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.role !== 0) {
+      writer.uint32(8).int32(message.role);
+    }
+    if (message.nodeId !== 0) {
+      writer.uint32(16).int32(message.nodeId);
+    }
+    for (const v of message.disks) {
+      DiskScrub.encode(v!, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(34).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): NodeScrub {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNodeScrub();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.role = reader.int32() as any;
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.nodeId = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.disks.push(DiskScrub.decode(reader, reader.uint32()));
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.error = Error.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<NodeScrub>): NodeScrub {
+    return NodeScrub.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeScrub>): NodeScrub {
+    const message = createBaseNodeScrub();
+    message.role = object.role ?? 0;
+    message.nodeId = object.nodeId ?? 0;
+    message.disks = object.disks?.map((e) => DiskScrub.fromPartial(e)) || [];
+    message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    return message;
+  },
+};
+
+function createBaseDiskScrub(): DiskScrub {
+  return {
+    path: "",
+    isRunning: false,
+    lastVerifiedMs: 0,
+    verifiedBytes: 0,
+    totalBytes: 0,
+    repairedBytes: 0,
+    problems: [],
+  };
+}
+
+export const DiskScrub = {
+  encode(message: DiskScrub, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.path !== "") {
+      writer.uint32(10).string(message.path);
+    }
+    if (message.isRunning !== false) {
+      writer.uint32(16).bool(message.isRunning);
+    }
+    if (message.lastVerifiedMs !== 0) {
+      writer.uint32(24).int64(message.lastVerifiedMs);
+    }
+    if (message.verifiedBytes !== 0) {
+      writer.uint32(32).int64(message.verifiedBytes);
+    }
+    if (message.totalBytes !== 0) {
+      writer.uint32(40).int64(message.totalBytes);
+    }
+    if (message.repairedBytes !== 0) {
+      writer.uint32(48).int64(message.repairedBytes);
+    }
+    for (const v of message.problems) {
+      writer.uint32(58).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskScrub {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskScrub();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.path = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.isRunning = reader.bool();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.lastVerifiedMs = longToNumber(reader.int64() as Long);
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.verifiedBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.totalBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.repairedBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.problems.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiskScrub>): DiskScrub {
+    return DiskScrub.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiskScrub>): DiskScrub {
+    const message = createBaseDiskScrub();
+    message.path = object.path ?? "";
+    message.isRunning = object.isRunning ?? false;
+    message.lastVerifiedMs = object.lastVerifiedMs ?? 0;
+    message.verifiedBytes = object.verifiedBytes ?? 0;
+    message.totalBytes = object.totalBytes ?? 0;
+    message.repairedBytes = object.repairedBytes ?? 0;
+    message.problems = object.problems?.map((e) => e) || [];
+    return message;
+  },
+};
+
 /**
  * Manages topics, configuration and the cluster. Every node serves it. Gateways and brokers forward changes to the
  * active controller and respond once they are committed.
@@ -8937,6 +9392,27 @@ export const AdminServiceDefinition = {
       requestType: DescribeMemoryRequest,
       requestStream: false,
       responseType: DescribeMemoryResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Starts verifying the logs of brokers and controllers in the background, and repairing damaged replicas. A scrub in
+     * progress starts again. Requires ALTER on the cluster.
+     */
+    startScrub: {
+      name: "StartScrub",
+      requestType: StartScrubRequest,
+      requestStream: false,
+      responseType: StartScrubResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Reports the progress and results of the scrubbers. Requires DESCRIBE on the cluster. */
+    describeScrub: {
+      name: "DescribeScrub",
+      requestType: DescribeScrubRequest,
+      requestStream: false,
+      responseType: DescribeScrubResponse,
       responseStream: false,
       options: {},
     },

@@ -7,7 +7,7 @@
 /* eslint-disable */
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
-import { CreateTopicsResult, MirrorSource, NodeVersion, SourceEpoch } from "../../v1/admin_service.js";
+import { CreateTopicsResult, DiskScrub, MirrorSource, NodeVersion, SourceEpoch } from "../../v1/admin_service.js";
 import { Error } from "../../v1/error.js";
 import { Endpoint, FeatureRange, MetadataRecord } from "./metadata_record.js";
 
@@ -659,6 +659,18 @@ export interface ReplicaSize {
   partition: number;
   /** Bytes on the local disk. */
   sizeBytes: number;
+}
+
+/** Starts or describes a controller's scrub. */
+export interface ScrubMetadataLogRequest {
+  /** Starts a new scrub first. */
+  start: boolean;
+}
+
+/** The state of a controller's scrubber. */
+export interface ScrubMetadataLogResponse {
+  /** One entry, for metadata.log.dir. */
+  disks: DiskScrub[];
 }
 
 function createBaseWatchBrokerRequest(): WatchBrokerRequest {
@@ -4474,6 +4486,96 @@ export const ReplicaSize = {
   },
 };
 
+function createBaseScrubMetadataLogRequest(): ScrubMetadataLogRequest {
+  return { start: false };
+}
+
+export const ScrubMetadataLogRequest = {
+  encode(message: ScrubMetadataLogRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.start !== false) {
+      writer.uint32(8).bool(message.start);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ScrubMetadataLogRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseScrubMetadataLogRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.start = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ScrubMetadataLogRequest>): ScrubMetadataLogRequest {
+    return ScrubMetadataLogRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ScrubMetadataLogRequest>): ScrubMetadataLogRequest {
+    const message = createBaseScrubMetadataLogRequest();
+    message.start = object.start ?? false;
+    return message;
+  },
+};
+
+function createBaseScrubMetadataLogResponse(): ScrubMetadataLogResponse {
+  return { disks: [] };
+}
+
+export const ScrubMetadataLogResponse = {
+  encode(message: ScrubMetadataLogResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.disks) {
+      DiskScrub.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ScrubMetadataLogResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseScrubMetadataLogResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.disks.push(DiskScrub.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ScrubMetadataLogResponse>): ScrubMetadataLogResponse {
+    return ScrubMetadataLogResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ScrubMetadataLogResponse>): ScrubMetadataLogResponse {
+    const message = createBaseScrubMetadataLogResponse();
+    message.disks = object.disks?.map((e) => DiskScrub.fromPartial(e)) || [];
+    return message;
+  },
+};
+
 /**
  * The controller API for brokers and gateways. Controllers also serve barnabas.v1.AdminService for forwarded requests.
  * Only the active controller handles these RPCs, except FollowMetadata and DescribeQuorum; other controllers return
@@ -4516,6 +4618,15 @@ export const ControllerServiceDefinition = {
       requestStream: false,
       responseType: WatchBrokerResponse,
       responseStream: true,
+      options: {},
+    },
+    /** This controller's part of AdminService/StartScrub and DescribeScrub. Any controller serves it. */
+    scrubMetadataLog: {
+      name: "ScrubMetadataLog",
+      requestType: ScrubMetadataLogRequest,
+      requestStream: false,
+      responseType: ScrubMetadataLogResponse,
+      responseStream: false,
       options: {},
     },
     /** Streams the committed metadata log from an offset, or a snapshot first. Any controller serves it. */

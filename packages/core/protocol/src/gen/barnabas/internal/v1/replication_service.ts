@@ -7,6 +7,7 @@
 /* eslint-disable */
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
+import { DiskScrub } from "../../v1/admin_service.js";
 import { Error } from "../../v1/error.js";
 
 /** The condition of an inspected log. */
@@ -356,6 +357,52 @@ export interface LogEpoch {
   leaderEpoch: number;
   /** The offset of its first record. */
   startOffset: number;
+}
+
+/** Asks for batches that are damaged on the calling broker. */
+export interface ReadRangeRequest {
+  /** The caller's cluster. */
+  clusterId: string;
+  /** The topic. */
+  topicId: string;
+  /** The partition. */
+  partition: number;
+  /** The first batch returned contains this offset. */
+  fromOffset: number;
+  /** No batch returned starts at or after this offset. */
+  toOffset: number;
+}
+
+/** The intact batches that a broker has. */
+export interface ReadRangeResponse {
+  /** Absent if the broker has no intact batch with the first offset. */
+  copy: RangeCopy | undefined;
+}
+
+/** The start of a range in one copy of a log. The caller decides whether it fits its own log. */
+export interface RangeCopy {
+  /** Contiguous, verified batches, up to about 1 MiB. */
+  batches: Buffer[];
+  /** The copy is compacted below this offset. */
+  compactedTo: number;
+  /** Tombstones and transaction markers below this offset may be missing. */
+  tombstonesExpiredTo: number;
+  /** The copy's accepted losses, oldest first. */
+  losses: AcceptedLoss[];
+}
+
+/** Starts or describes a broker's scrub. */
+export interface ScrubReplicasRequest {
+  /** The caller's cluster. */
+  clusterId: string;
+  /** Starts a new scrub first. */
+  start: boolean;
+}
+
+/** The state of a broker's scrubber. */
+export interface ScrubReplicasResponse {
+  /** One for each log directory. */
+  disks: DiskScrub[];
 }
 
 function createBaseReplicateRequest(): ReplicateRequest {
@@ -2530,6 +2577,319 @@ export const LogEpoch = {
   },
 };
 
+function createBaseReadRangeRequest(): ReadRangeRequest {
+  return { clusterId: "", topicId: "", partition: 0, fromOffset: 0, toOffset: 0 };
+}
+
+export const ReadRangeRequest = {
+  encode(message: ReadRangeRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.clusterId !== "") {
+      writer.uint32(10).string(message.clusterId);
+    }
+    if (message.topicId !== "") {
+      writer.uint32(18).string(message.topicId);
+    }
+    if (message.partition !== 0) {
+      writer.uint32(24).int32(message.partition);
+    }
+    if (message.fromOffset !== 0) {
+      writer.uint32(32).int64(message.fromOffset);
+    }
+    if (message.toOffset !== 0) {
+      writer.uint32(40).int64(message.toOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReadRangeRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReadRangeRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.clusterId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.topicId = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.partition = reader.int32();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.fromOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.toOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReadRangeRequest>): ReadRangeRequest {
+    return ReadRangeRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadRangeRequest>): ReadRangeRequest {
+    const message = createBaseReadRangeRequest();
+    message.clusterId = object.clusterId ?? "";
+    message.topicId = object.topicId ?? "";
+    message.partition = object.partition ?? 0;
+    message.fromOffset = object.fromOffset ?? 0;
+    message.toOffset = object.toOffset ?? 0;
+    return message;
+  },
+};
+
+function createBaseReadRangeResponse(): ReadRangeResponse {
+  return { copy: undefined };
+}
+
+export const ReadRangeResponse = {
+  encode(message: ReadRangeResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.copy !== undefined) {
+      RangeCopy.encode(message.copy, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReadRangeResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReadRangeResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.copy = RangeCopy.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReadRangeResponse>): ReadRangeResponse {
+    return ReadRangeResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadRangeResponse>): ReadRangeResponse {
+    const message = createBaseReadRangeResponse();
+    message.copy = (object.copy !== undefined && object.copy !== null) ? RangeCopy.fromPartial(object.copy) : undefined;
+    return message;
+  },
+};
+
+function createBaseRangeCopy(): RangeCopy {
+  return { batches: [], compactedTo: 0, tombstonesExpiredTo: 0, losses: [] };
+}
+
+export const RangeCopy = {
+  encode(message: RangeCopy, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.batches) {
+      writer.uint32(10).bytes(v!);
+    }
+    if (message.compactedTo !== 0) {
+      writer.uint32(16).int64(message.compactedTo);
+    }
+    if (message.tombstonesExpiredTo !== 0) {
+      writer.uint32(24).int64(message.tombstonesExpiredTo);
+    }
+    for (const v of message.losses) {
+      AcceptedLoss.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RangeCopy {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRangeCopy();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.batches.push(reader.bytes() as Buffer);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.compactedTo = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.tombstonesExpiredTo = longToNumber(reader.int64() as Long);
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.losses.push(AcceptedLoss.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RangeCopy>): RangeCopy {
+    return RangeCopy.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RangeCopy>): RangeCopy {
+    const message = createBaseRangeCopy();
+    message.batches = object.batches?.map((e) => e) || [];
+    message.compactedTo = object.compactedTo ?? 0;
+    message.tombstonesExpiredTo = object.tombstonesExpiredTo ?? 0;
+    message.losses = object.losses?.map((e) => AcceptedLoss.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseScrubReplicasRequest(): ScrubReplicasRequest {
+  return { clusterId: "", start: false };
+}
+
+export const ScrubReplicasRequest = {
+  encode(message: ScrubReplicasRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.clusterId !== "") {
+      writer.uint32(10).string(message.clusterId);
+    }
+    if (message.start !== false) {
+      writer.uint32(16).bool(message.start);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ScrubReplicasRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseScrubReplicasRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.clusterId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.start = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ScrubReplicasRequest>): ScrubReplicasRequest {
+    return ScrubReplicasRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ScrubReplicasRequest>): ScrubReplicasRequest {
+    const message = createBaseScrubReplicasRequest();
+    message.clusterId = object.clusterId ?? "";
+    message.start = object.start ?? false;
+    return message;
+  },
+};
+
+function createBaseScrubReplicasResponse(): ScrubReplicasResponse {
+  return { disks: [] };
+}
+
+export const ScrubReplicasResponse = {
+  encode(message: ScrubReplicasResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.disks) {
+      DiskScrub.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ScrubReplicasResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseScrubReplicasResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.disks.push(DiskScrub.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ScrubReplicasResponse>): ScrubReplicasResponse {
+    return ScrubReplicasResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ScrubReplicasResponse>): ScrubReplicasResponse {
+    const message = createBaseScrubReplicasResponse();
+    message.disks = object.disks?.map((e) => DiskScrub.fromPartial(e)) || [];
+    return message;
+  },
+};
+
 /**
  * Replicates partition logs from leaders to followers. docs/protocols/replication.md explains the messages and their
  * fields.
@@ -2563,6 +2923,27 @@ export const ReplicationServiceDefinition = {
       requestType: InspectLogsRequest,
       requestStream: false,
       responseType: InspectLogsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Reads intact batches for another replica's repair, in any role and even from an offline log
+     * (docs/protocols/repair.md). After BROKER_NOT_AVAILABLE or KAFKA_STORAGE_ERROR the caller asks again.
+     */
+    readRange: {
+      name: "ReadRange",
+      requestType: ReadRangeRequest,
+      requestStream: false,
+      responseType: ReadRangeResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** This broker's part of AdminService/StartScrub and DescribeScrub. */
+    scrubReplicas: {
+      name: "ScrubReplicas",
+      requestType: ScrubReplicasRequest,
+      requestStream: false,
+      responseType: ScrubReplicasResponse,
       responseStream: false,
       options: {},
     },

@@ -1,0 +1,107 @@
+/** Asks one broker after another for a damaged range, applies the destruction rule to the result, and reports it. */
+import { assert, ConcurrencyLimit, DestructionRule, InvariantError, partitionDataId } from '@barnabas/common';
+import type { Counter, DestructionPermit } from '@barnabas/common';
+import { destructionTarget } from '../log-destruction.js';
+import { nameOf } from '../storage-errors.js';
+import type { LogManagerOptions, TopicPartition } from '../types.js';
+import type { Patch } from './fit-copy.js';
+import type { RangeCopy, RepairPeers, RepairRange } from './types.js';
+
+export interface Fetch {
+  readonly log: TopicPartition;
+  readonly range: RepairRange;
+  /** Replaces the plain call to a broker. */
+  readonly read?: (brokerId: number) => Promise<RangeCopy | undefined>;
+  /** Stores the part of the copy that fits, if any. */
+  readonly apply: (copy: RangeCopy, permit: (patch: Patch) => DestructionPermit) => Promise<Patch | undefined>;
+  readonly isNeeded: () => Promise<boolean>;
+}
+
+const RETRY_MS = 500;
+/** Each holds one step's batches in memory. */
+const MAX_CONCURRENT_FETCHES = 8;
+
+export class RangeFetcher {
+  readonly #limit = new ConcurrencyLimit(MAX_CONCURRENT_FETCHES);
+  readonly #rule: DestructionRule;
+  readonly #bytes: Counter;
+
+  constructor(
+    readonly peers: RepairPeers,
+    private readonly options: Pick<LogManagerOptions, 'clock' | 'timers' | 'logger' | 'metrics' | 'directory'>,
+  ) {
+    this.#rule = new DestructionRule(options);
+    this.#bytes = options.metrics.counter({
+      name: 'barnabas_log_repaired_bytes_total',
+      help: 'Bytes of batches copied from other replicas to replace damaged ones.',
+      labels: ['directory'],
+    });
+    this.#bytes.add(0, { directory: options.directory });
+  }
+
+  /** Returns the stored patch. Undefined once all brokers have responded without one, or the timeout has expired. */
+  async fetch(fetch: Fetch): Promise<Patch | undefined> {
+    const { clock, timers, logger } = this.options;
+    const deadlineMs = clock.monotonic() + this.peers.timeoutMs;
+    for (let round = 0; ; round++) {
+      const failures: string[] = [];
+      for (const brokerId of this.peers.sourcesOf(fetch.log)) {
+        const patch = await this.#limit.run(() => this.#fetchFrom(brokerId, fetch, failures));
+        if (patch !== undefined) return patch;
+      }
+      if (failures.length === 0 || clock.monotonic() >= deadlineMs) return undefined;
+      if (round === 0) {
+        logger.warn('Waiting for other brokers to repair damaged batches', {
+          ...factsOf(fetch.log, fetch.range),
+          failures,
+          action: 'start these brokers; the replica goes offline after barnabas.log.repair.timeout.ms',
+        });
+      }
+      await new Promise<void>((resolve) => timers.after(RETRY_MS, resolve));
+      if (!(await fetch.isNeeded())) return undefined;
+    }
+  }
+
+  async #fetchFrom(
+    brokerId: number,
+    { log, range, read, apply }: Fetch,
+    failures: string[],
+  ): Promise<Patch | undefined> {
+    const { logger, directory } = this.options;
+    const copy = await (read?.(brokerId) ?? this.peers.read(brokerId, log, range)).catch((error: unknown) => {
+      if (error instanceof InvariantError) throw error;
+      return void failures.push(`broker ${brokerId}: ${error instanceof Error ? error.message : String(error)}`);
+    });
+    const patch = copy && (await apply(copy, (fitted) => this.#permit(log, fitted, `broker ${brokerId}`)));
+    if (patch === undefined) return undefined;
+    this.#bytes.add(patch.sizeInBytes, { directory });
+    logger.warn('Repaired damaged batches from another replica', {
+      ...factsOf(log, patch),
+      source: brokerId,
+      bytes: patch.sizeInBytes,
+      action: 'none; if this recurs, replace the disk',
+    });
+    return patch;
+  }
+
+  /** Only the offsets of the holder's verified batches are overwritten. */
+  #permit(log: TopicPartition, { fromOffset, toOffset, batches }: Patch, holder: string): DestructionPermit {
+    const held = {
+      startOffset: batches[0]?.header.baseOffset,
+      endOffset: (batches.at(-1)?.header.lastOffset ?? -1) + 1,
+    };
+    const decision = this.#rule.decide(
+      destructionTarget('records', log, { startOffset: fromOffset, endOffset: toOffset }),
+      {
+        kind: 'held-elsewhere',
+        copies: [{ holder, id: partitionDataId(log), ...held }],
+      },
+    );
+    assert(decision.verdict === 'destroy', 'a patch must hold all offsets that it replaces', { fromOffset, toOffset });
+    return decision;
+  }
+}
+
+function factsOf(log: TopicPartition, { fromOffset, toOffset }: RepairRange): Record<string, string> {
+  return { partition: nameOf(log), offsets: `${fromOffset} to ${toOffset - 1}` };
+}

@@ -1,0 +1,45 @@
+/** Connects a scrubber for each log directory to the broker's replicas. */
+import type { LogManager } from '@barnabas/log';
+import { METADATA_VERSION, SCRUB_METADATA_VERSION } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
+import type { BrokerConfig } from '../config.js';
+import type { ReplicaDriver } from '../runtime/replica-driver.js';
+import { DiskScrubber } from './disk-scrubber.js';
+import type { DiskScrubberOptions, ScrubbedReplica } from './disk-scrubber.js';
+
+export interface ScrubbersOptions extends Pick<DiskScrubberOptions, 'environment' | 'onFault'> {
+  readonly config: BrokerConfig;
+  readonly logs: LogManager;
+  readonly driver: ReplicaDriver;
+  readonly image: () => MetadataImage;
+}
+
+export function createScrubbers({
+  config,
+  logs,
+  driver,
+  image,
+  environment,
+  onFault,
+}: ScrubbersOptions): DiskScrubber[] {
+  return logs.repairableDisks.map((disk) => {
+    const replicas = async (): Promise<ScrubbedReplica[]> =>
+      (await disk.storedLogs()).flatMap(({ topicId, partition }) => {
+        const replica = driver.findById(topicId, partition);
+        if (replica === undefined) return [];
+        const sizeInBytes = logs.log(topicId, partition)?.tier?.localSizeInBytes ?? 0;
+        const open: ScrubbedReplica['open'] = async () =>
+          replica.log.kind === 'removed' ? undefined : driver.openForScrub(replica);
+        return [{ topic: replica.topic, topicId, partition, sizeInBytes, open }];
+      });
+    return new DiskScrubber({
+      disk,
+      replicas,
+      intervalMs: config['barnabas.scrub.interval.ms'],
+      bytesPerSecond: config['barnabas.scrub.bytes.per.second'],
+      mayStoreProgress: () => (image().features.get(METADATA_VERSION) ?? 0) >= SCRUB_METADATA_VERSION,
+      environment,
+      onFault,
+    });
+  });
+}

@@ -1,0 +1,92 @@
+import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
+import type { ScrubProgress } from '@barnabas/log';
+import { SCRUB_CHECK_INTERVAL_MS } from '@barnabas/metadata';
+import { DiskScrubber } from './disk-scrubber.js';
+import type { ScrubbedReplica } from './disk-scrubber.js';
+
+const MIB = 1 << 20;
+const INTERVAL_MS = 6 * SCRUB_CHECK_INTERVAL_MS;
+
+/** Two logs of ten steps each, which are read at one step a second. */
+class Disk {
+  readonly time = new VirtualTime();
+  readonly steps: string[] = [];
+  stored: ScrubProgress | undefined;
+  offline: string | undefined;
+
+  async start(intervalMs = INTERVAL_MS): Promise<DiskScrubber> {
+    const scrubber = new DiskScrubber({
+      disk: {
+        directory: '/logs',
+        readScrubProgress: async () => this.stored,
+        writeScrubProgress: async (progress) => void (this.stored = progress),
+      },
+      replicas: async () => [this.#replica('b'), this.#replica('a')],
+      intervalMs,
+      bytesPerSecond: MIB,
+      mayStoreProgress: () => true,
+      environment: { clock: this.time, timers: this.time, logger: silentLogger, metrics: noMetrics },
+      onFault: (fault) => this.steps.push(fault.message),
+    });
+    await scrubber.begin();
+    return scrubber;
+  }
+
+  async pass(ms: number): Promise<void> {
+    for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 1000) {
+      await new Promise(setImmediate);
+      this.time.advance(1000);
+    }
+  }
+
+  #replica(topic: string): ScrubbedReplica {
+    const scrub = async (offset: number) => {
+      this.steps.push(`${topic}${offset}`);
+      return { nextOffset: offset + 1, verifiedBytes: MIB, repairedBytes: 0 };
+    };
+    const open = async () =>
+      this.offline === topic ? Promise.reject(new Error('offline')) : { scrub, stableEndOffset: 10 };
+    return { topic, topicId: topic, partition: 0, sizeInBytes: 10 * MIB, open };
+  }
+}
+
+it('a scrub is throttled, and resumes after a restart', async () => {
+  const disk = new Disk();
+  const first = await disk.start();
+  first.restart();
+  await disk.pass(16_000);
+  expect(first.status()).toMatchObject({ isRunning: true, totalBytes: 20 * MIB, lastVerifiedMs: 0 });
+  first.stop();
+  expect(disk.steps.splice(0).length).toBeLessThan(19);
+  const second = await disk.start();
+  await disk.pass(30_000);
+  expect(disk.steps.length).toBeLessThan(10);
+  expect(second.status()).toMatchObject({ isRunning: false, verifiedBytes: 20 * MIB, problems: [] });
+  expect(second.status().lastVerifiedMs).toBeGreaterThan(0);
+});
+
+it('a scrub runs once in each interval, also across restarts', async () => {
+  const disk = new Disk();
+  const first = await disk.start();
+  await disk.pass(2 * SCRUB_CHECK_INTERVAL_MS);
+  first.stop();
+  await disk.start();
+  await disk.pass(INTERVAL_MS / 2);
+  expect(disk.steps).toHaveLength(20);
+  await disk.pass(INTERVAL_MS / 2);
+  expect(disk.steps).toHaveLength(40);
+});
+
+it('with an interval of 0 a scrub runs only on demand, and reports an offline replica', async () => {
+  const disk = new Disk();
+  const scrubber = await disk.start(0);
+  await disk.pass(2 * SCRUB_CHECK_INTERVAL_MS);
+  expect(disk.steps).toEqual([]);
+  disk.offline = 'a';
+  scrubber.restart();
+  await disk.pass(30_000);
+  expect(scrubber.status()).toMatchObject({
+    verifiedBytes: 10 * MIB,
+    problems: [expect.stringContaining('a-0 was not verified')],
+  });
+});

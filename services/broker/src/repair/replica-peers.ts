@@ -1,0 +1,64 @@
+/** Finds the other replicas of a damaged log in the metadata, and reads from them. Protocol: docs/protocols/repair.md */
+import { formatAddress } from '@barnabas/common/config';
+import type { LogId, RangeCopy, RepairPeers, RepairRange } from '@barnabas/log';
+import { nodeEndpointOf } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
+import { internal, toBarnabasError } from '@barnabas/protocol';
+import type { Connector } from '@barnabas/rpc';
+
+export interface ReplicaPeersOptions {
+  readonly nodeId: number;
+  readonly timeoutMs: number;
+  readonly image: () => MetadataImage;
+  readonly connector: Connector;
+  readonly interBrokerListener: string | undefined;
+  readonly readLocal: (request: internal.ReadRangeRequest) => Promise<internal.ReadRangeResponse>;
+}
+
+const CALL_TIMEOUT_MS = 5_000;
+
+export class ReplicaPeers implements RepairPeers {
+  readonly timeoutMs: number;
+  readonly #stopped = new AbortController();
+
+  constructor(private readonly options: ReplicaPeersOptions) {
+    this.timeoutMs = options.timeoutMs;
+  }
+
+  /** In-sync replicas come first. This broker comes last, for the copies that it has set aside. */
+  sourcesOf({ topicId, partition }: LogId): readonly number[] {
+    const { nodeId, image } = this.options;
+    const { replicas = [], isr = [] } = image().topics.partition(topicId, partition) ?? {};
+    if (this.#stopped.signal.aborted || replicas.length < 2 || !replicas.includes(nodeId)) return [];
+    return [...new Set([...isr, ...replicas].filter((id) => id !== nodeId)), nodeId];
+  }
+
+  isReplaceable({ topicId, partition }: LogId): boolean {
+    const { nodeId, image } = this.options;
+    const { isr = [] } = image().topics.partition(topicId, partition) ?? {};
+    return isr.some((id) => id !== nodeId);
+  }
+
+  async read(brokerId: number, { topicId, partition }: LogId, range: RepairRange): Promise<RangeCopy | undefined> {
+    const { nodeId, image, connector, interBrokerListener, readLocal } = this.options;
+    const { clusterId, brokers } = image();
+    const request = { clusterId, topicId, partition, fromOffset: range.fromOffset, toOffset: range.toOffset };
+    if (brokerId === nodeId) return (await readLocal(request)).copy;
+    const broker = brokers.get(brokerId);
+    const endpoint = broker && nodeEndpointOf(broker, interBrokerListener);
+    if (endpoint === undefined) return undefined;
+    const client = connector.channel(formatAddress(endpoint)).client(internal.ReplicationServiceDefinition);
+    try {
+      return (await client.readRange(request, { timeoutMs: CALL_TIMEOUT_MS, signal: this.#stopped.signal })).copy;
+    } catch (error) {
+      // An earlier release can only replicate the whole log.
+      if (toBarnabasError(error).errorName === 'UNSUPPORTED_VERSION') return undefined;
+      throw error;
+    }
+  }
+
+  /** Ends the repairs that are waiting for other brokers. */
+  stop(): void {
+    this.#stopped.abort();
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * Verifies the files of a running controller's metadata log, which is otherwise read only at startup. The log is small,
+ * so no position is stored: every process verifies it soon after it starts. Protocol: docs/protocols/repair.md
+ */
+import type { Timer } from '@barnabas/common';
+import { MAX_SCRUB_PROBLEMS, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics } from '@barnabas/metadata';
+import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
+import type { internal } from '@barnabas/protocol';
+import { readStoredLog } from '@barnabas/raft';
+import type { StoredPart } from '@barnabas/raft';
+import type { Environment } from '@barnabas/rpc';
+import type { CheckedFile, KeyValueStore } from '@barnabas/store';
+
+export interface MetadataScrubberOptions {
+  readonly directory: string;
+  readonly intervalMs: number;
+  readonly bytesPerSecond: number;
+  /** Absent if the log is not on a disk. */
+  readonly checkFiles: ((location: string) => AsyncIterable<CheckedFile>) | undefined;
+  readonly environment: Pick<Environment, 'clock' | 'timers' | 'logger' | 'metrics'>;
+}
+
+/** Compacting a range without keys only writes the write buffer to a table, which replaces the write-ahead files. */
+const NO_KEYS = { gte: Buffer.of(0xfe), lt: Buffer.of(0xff) };
+const PACE_BYTES = 256 * 1024;
+/** A write or a new snapshot can look like damage to a reader, but not in the same way twice. */
+const ROUNDS = 2;
+
+export class MetadataScrubber {
+  readonly #metrics: ScrubMetrics;
+  #status: v1.DiskScrub;
+  #store: KeyValueStore | undefined;
+  #isRequested = false;
+  #startedAtMs = -Infinity;
+  #unpacedBytes = 0;
+  #timer: Timer | undefined;
+  #pause: Timer | undefined;
+
+  constructor(private readonly options: MetadataScrubberOptions) {
+    this.#metrics = new ScrubMetrics(options.environment.metrics);
+    this.#status = v1.DiskScrub.create({ path: options.directory });
+  }
+
+  begin(store: KeyValueStore): void {
+    this.#store = store;
+    this.#metrics.show(this.#status);
+    this.#schedule();
+  }
+
+  /** ControllerService/ScrubMetadataLog. */
+  handle({ start }: internal.ScrubMetadataLogRequest): internal.ScrubMetadataLogResponse {
+    if (this.#store === undefined) {
+      throw new BarnabasError('NOT_CONTROLLER', 'The controller is starting or shutting down. Retry later.');
+    }
+    this.#isRequested ||= start;
+    if (start && !this.#status.isRunning) void this.#run(this.#store);
+    return { disks: [{ ...this.#status }] };
+  }
+
+  stop(): void {
+    this.#store = undefined;
+    this.#timer?.cancel();
+    this.#pause?.cancel();
+  }
+
+  #schedule(): void {
+    const { intervalMs, environment } = this.options;
+    if (intervalMs === 0) return;
+    this.#timer = environment.timers.after(Math.min(intervalMs, SCRUB_CHECK_INTERVAL_MS), () => {
+      const isDue = environment.clock.monotonic() - this.#startedAtMs >= intervalMs;
+      this.handle({ start: isDue && !this.#status.isRunning });
+      this.#schedule();
+    });
+  }
+
+  async #run(store: KeyValueStore): Promise<void> {
+    const { clock, logger } = this.options.environment;
+    while (this.#isRequested) {
+      this.#isRequested = false;
+      this.#startedAtMs = clock.monotonic();
+      this.#status = { ...this.#status, isRunning: true, verifiedBytes: 0, repairedBytes: 0, problems: [] };
+      const problems = await this.#verify(store).catch((error: unknown) => [toBarnabasError(error).message]);
+      if (this.#store === undefined) return;
+      const { verifiedBytes: totalBytes } = this.#status;
+      const lastVerifiedMs = Math.floor(clock.now());
+      this.#status = { ...this.#status, isRunning: false, lastVerifiedMs, totalBytes, problems };
+      this.#metrics.show(this.#status);
+      if (problems.length === 0) continue;
+      logger.error('Scrub found damage in the metadata log', {
+        directory: this.options.directory,
+        problems,
+        action: 'this controller may not start again; see docs/runbooks.md#barnabasscrubproblems',
+      });
+    }
+  }
+
+  async #verify(store: KeyValueStore): Promise<string[]> {
+    let problems: string[] | undefined;
+    for (let round = 0; round < ROUNDS && problems?.length !== 0; round++) {
+      const inFiles = await this.#verifyFiles(store);
+      const found = inFiles.length > 0 ? inFiles : await this.#verifyEntries(store);
+      problems = problems?.filter((problem) => found.includes(problem)) ?? found;
+    }
+    return (problems ?? []).slice(0, MAX_SCRUB_PROBLEMS).map((problem) => `The metadata log is damaged: ${problem}`);
+  }
+
+  async #verifyFiles(store: KeyValueStore): Promise<string[]> {
+    const { checkFiles, directory, environment } = this.options;
+    const damaged: CheckedFile[] = [];
+    for await (const file of checkFiles?.(directory) ?? []) {
+      if (file.isDamaged) damaged.push(file);
+      await this.#pace(file.bytes);
+    }
+    if (damaged.length > 0 && damaged.every(({ isInMemory }) => isInMemory)) {
+      await store.compactRange(NO_KEYS);
+      for (const { bytes } of damaged) this.#status.repairedBytes += bytes;
+      environment.logger.warn('Rewrote a damaged file of the metadata log from memory', {
+        directory,
+        files: damaged.map(({ name }) => name),
+        action: 'none; if this recurs, replace the disk',
+      });
+    }
+    return damaged.map(({ name }) => `${name} is corrupt or missing`);
+  }
+
+  async #verifyEntries(store: KeyValueStore): Promise<string[]> {
+    const problems: string[] = [];
+    for await (const part of readStoredLog(store)) {
+      if (part.kind === 'damage') problems.push(part.index ? `entry ${part.index}: ${part.reason}` : part.reason);
+      await this.#pace(bytesOf(part));
+    }
+    return problems;
+  }
+
+  async #pace(bytes: number): Promise<void> {
+    const { directory, bytesPerSecond, environment } = this.options;
+    if (this.#store === undefined) throw new BarnabasError('NOT_CONTROLLER', 'The controller has stopped');
+    this.#status.verifiedBytes += bytes;
+    this.#status.totalBytes = Math.max(this.#status.totalBytes, this.#status.verifiedBytes);
+    this.#metrics.verified(directory, bytes);
+    this.#unpacedBytes += bytes;
+    if (this.#unpacedBytes < PACE_BYTES) return;
+    const pauseMs = (1000 * this.#unpacedBytes) / bytesPerSecond;
+    this.#unpacedBytes = 0;
+    await new Promise<void>((resolve) => {
+      this.#pause = environment.timers.after(pauseMs, resolve);
+    });
+  }
+}
+
+function bytesOf(part: StoredPart): number {
+  if (part.kind === 'entry') return part.entry.command.length;
+  return part.kind === 'pieces' ? part.pieces.reduce((sum, { length }) => sum + length, 0) : 0;
+}
