@@ -40,7 +40,7 @@ const EXEMPT = {
   [`${LOG}/repair/derived-data.ts`]: [2, 'leader epochs and segment ends, not records'],
   [`${LOG}/storage/directory-storage.ts`]: [1, 'a key index, which is rebuilt from the log'],
   [`${LOG}/storage/partition-storage.ts`]: [4, 'implements the calls of LogStorage'],
-  [`${LOG}/stored-partition-log.ts`]: [4, 'the implementation of truncation'],
+  [`${LOG}/log-truncation.ts`]: [3, 'the implementation of truncation'],
   [`${NODE}/data-directory.ts`]: [1, 'a temporary file'],
   [`${NODE}/metadata-copies.ts`]: [1, 'temporary files'],
   [`${NODE}/process-lock.ts`]: [3, 'lock files'],

@@ -19,7 +19,7 @@ import { LogOpener } from '../recovery/log-opener.js';
 import { DirectoryRepairs } from '../repair/directory-repairs.js';
 import { StateCheckpointer } from './state-checkpointer.js';
 import { closedLog, rethrowFor } from '../storage-errors.js';
-import type { LogEnvironment, StoredPartitionLog } from '../stored-partition-log.js';
+import type { StoredPartitionLog } from '../stored-partition-log.js';
 import { TailCache } from '../read/tail-cache.js';
 import type {
   DeleteLogOptions,
@@ -37,6 +37,7 @@ import type {
 } from '../types.js';
 import { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
+import type { LogEnvironment } from '../log-parts.js';
 
 export async function openDirectory(options: LogManagerOptions): Promise<StoredLogManager> {
   // A full journal starts to flush before the manager exists.

@@ -10,7 +10,7 @@ import { failedStorage, nameOf } from '../storage-errors.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
 import { StoredPartitionLog } from '../stored-partition-log.js';
-import type { LogEnvironment } from '../stored-partition-log.js';
+import type { LogEnvironment } from '../log-parts.js';
 import { recoverFromTier } from '../tier/recover-from-tier.js';
 import type { LogId, LogSummary, OpenLogOptions, TopicPartition } from '../types.js';
 import { decideRecovery } from './decide-recovery.js';

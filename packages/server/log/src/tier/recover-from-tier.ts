@@ -13,7 +13,7 @@ import { scanLog } from '../recovery/scan-log.js';
 import type { ScanOptions } from '../recovery/scan-log.js';
 import { nameOf } from '../storage-errors.js';
 import type { PartitionStorage } from '../storage/partition-storage.js';
-import type { LogEnvironment } from '../stored-partition-log.js';
+import type { LogEnvironment } from '../log-parts.js';
 import type { RemoteSegments, TopicPartition } from '../types.js';
 import type { RemoteSegment } from './remote-segment.js';
 import { segmentEndsOf } from './tiered-log-state.js';

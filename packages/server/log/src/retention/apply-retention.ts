@@ -1,0 +1,33 @@
+/** One run of retention on an open log: closes the active segment, moves the log start, and prunes around delayed records. */
+import { isDueToClose } from './retention.js';
+import type { RetentionInput } from './retention.js';
+import type { SegmentSummary } from '../segments/segments.js';
+import type { RetentionResult } from '../types.js';
+import type { LogParts } from '../log-parts.js';
+
+export async function applyRetention(log: LogParts, input: RetentionInput): Promise<RetentionResult> {
+  await closeSegmentIfDue(log, input);
+  await log.delayed.scan(input);
+  const { pruneFrom, pruneTo, ...result } = await log.start.applyRetention(input);
+  log.keys.current?.logStartMoved();
+  await prune(log, pruneFrom, Math.min(pruneTo, log.owner.lastStableOffset(input.highWatermark)), input.now);
+  return result;
+}
+
+export async function closeSegmentIfDue(log: LogParts, input: RetentionInput): Promise<void> {
+  // `now` is 0 while the clock is suspect.
+  if (input.now > 0) log.state.segments.correctAppendTimes(input.now);
+  const isDue = (): boolean => isDueToClose(log.state.segments.active, log.rollConfig, input);
+  if (isDue()) await log.maintain(async () => (isDue() ? log.closeSegment() : undefined));
+}
+
+/** Segments of a tiered log are not rewritten. */
+async function prune(log: LogParts, from: number, to: number, now: number): Promise<void> {
+  const { segments } = log.state;
+  if (to <= from || log.tier.isUsed || log.config.remoteStorageEnable === true) return;
+  const isDue = (segment: SegmentSummary): boolean =>
+    segment.endOffset > from && segment.endOffset <= to && !log.delayed.isPruned(segment, now);
+  const due = segments.closed.filter(isDue);
+  if (due.length === 0) return;
+  if (await log.compaction.pruneSegments(due, now)) log.delayed.markPruned(due);
+}
