@@ -78,8 +78,9 @@ groups:
         annotations:
           summary: "The {{ $labels.role }} disk on {{ $labels.instance }} is filling up: {{ $value | humanizePercentage }} is free."
           runbook: docs/runbooks.md#barnabasdiskfilling
+      # Brokers reject writes when up to 5 % are still free, so the threshold must be higher.
       - alert: BarnabasDiskFull
-        expr: barnabas_disk_free_bytes / (barnabas_disk_free_bytes + barnabas_disk_used_bytes) < 0.05
+        expr: barnabas_disk_free_bytes / (barnabas_disk_free_bytes + barnabas_disk_used_bytes) < 0.07
         for: 1m
         labels: { severity: critical }
         annotations:

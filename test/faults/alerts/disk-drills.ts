@@ -13,8 +13,8 @@ const noMount = ({ disks }: DrillCluster) =>
   disks === undefined ? 'mounting a small file system needs root and mkfs.ext4' : undefined;
 const VALUE_BYTES = 900_000;
 const MERGE_MS = 1_000;
-/** Below the 5 % of BarnabasDiskFull. */
-const FREE_SHARE = 0.045;
+/** Below the 7 % of BarnabasDiskFull, and above the broker's reserve. */
+const FREE_SHARE = 0.067;
 const SYNC_DELAY_MS = 700;
 
 function freeShare(directory: string): number {
@@ -34,7 +34,7 @@ let tracer: ChildProcess | undefined;
 export const diskDrills: readonly Drill[] = [
   {
     alerts: ['BarnabasDiskFilling', 'BarnabasDiskFull'],
-    fault: 'a topic grows until 4 % of the disk are left',
+    fault: 'a topic grows until the disk is almost full',
     problem: noMount,
     inject: async (drillCluster) => {
       await drillCluster.client.admin().createTopics([
@@ -67,6 +67,8 @@ export const diskDrills: readonly Drill[] = [
       await drillCluster.stop('b2');
       moveSoleLog(path.join(drillCluster.dataDir('b2'), 'broker'), drillCluster.directory);
       await drillCluster.start('b2');
+      // After a clean stop, a log is opened when it is first used.
+      drillCluster.write('sole');
     },
     remedy: async (drillCluster) => {
       await drillCluster.stop('b2');

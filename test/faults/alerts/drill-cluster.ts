@@ -32,8 +32,7 @@ const SETTINGS: Readonly<Record<string, string | number>> = {
   'log.retention.check.interval.ms': 2_000,
   'log.segment.bytes': 8_388_608,
 };
-/** Large enough for the 32 MiB that a broker reserves to be less than the 5 % of BarnabasDiskFull. */
-export const SMALL_DISK_BYTES = 1000 * 1024 ** 2;
+export const SMALL_DISK_BYTES = 600 * 1024 ** 2;
 const WAIT = { timeoutMs: 300_000, intervalMs: 200 };
 const WRITTEN = 24;
 const WRITE_EVERY_MS = 250;

@@ -106,8 +106,8 @@ tests:
         exp_samples: [{ labels: '{alertname="BarnabasDiskFilling"}', value: 1 }]
   - interval: 1m
     input_series:
-      - { series: 'barnabas_disk_free_bytes{instance="b0",role="broker"}', values: '1x20' }
-      - { series: 'barnabas_disk_used_bytes{instance="b0",role="broker"}', values: '99x20' }
+      - { series: 'barnabas_disk_free_bytes{instance="b0",role="broker"}', values: '5x20' }
+      - { series: 'barnabas_disk_used_bytes{instance="b0",role="broker"}', values: '95x20' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertname="BarnabasDiskFull",alertstate="firing"})
         eval_time: 5m
