@@ -102,6 +102,7 @@ describe('recovery after a crash', () => {
     world.crash();
     disk().corrupt(batchKey(4), flip);
     await expectOfflineAt(world.open(), 4);
+    await expect(world.open()).rejects.toMatchObject({ facts: { isEndLost: true } });
   });
 
   it('recovery truncates a torn last batch under a relaxed flush policy, warns, and resumes appends there', async () => {

@@ -1,6 +1,6 @@
 /** Describes the outcomes of recovery to the operator. */
 import type { Logger } from '@barnabas/common';
-import type { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError } from '@barnabas/protocol';
 import { CorruptEntry } from '../read/stored-batches.js';
 import { corruptLog, failedStorage, lostEnd, nameOf } from '../storage-errors.js';
 import type { TopicPartition } from '../types.js';
@@ -22,7 +22,10 @@ export function offlineError(
 ): BarnabasError {
   const { endOffset, latestEpoch, leaderEpoch } = facts;
   switch (outcome) {
-    case 'damaged-end':
+    case 'damaged-end': {
+      const { errorName, message, facts: location, cause } = storageError(log, defect?.error);
+      return new BarnabasError(errorName, message, { ...location, isEndLost: true }, { cause });
+    }
     case 'damaged':
       return storageError(log, defect?.error);
     case 'future-epoch': {
