@@ -207,7 +207,10 @@ export interface PartitionLog extends TopicPartition {
     timestamp: number,
     options: { readonly maxOffset: number },
   ): Promise<TimestampAndOffset | undefined>;
-  /** The first record at or after the offset, below maxOffset, wherever the log starts; undefined when there is none. */
+  /**
+   * The first record at or after the offset, below maxOffset, wherever the log starts; undefined when there is none.
+   * `committedOnly` is for the age of a backlog: it skips aborted records, but only for a bounded number of reads.
+   */
   recordAtOrAfter(
     offset: number,
     options: Pick<ReadRequest, 'maxOffset' | 'committedOnly'>,

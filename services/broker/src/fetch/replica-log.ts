@@ -27,8 +27,11 @@ export interface ReplicaLogParts extends ReplicaReadParts {
   readonly requireCurrentLeader: RequireCurrentLeader;
 }
 
+/** Runs a read as one of a request's MAX_RECORD_LOOKUPS. */
+type Limited = <T>(read: () => Promise<T>) => Promise<T>;
+
 const KiB = 1024;
-/** For each request. A lookup of a record reads up to a megabyte. */
+/** For each request. A lookup of a record, or a count of lag, holds up to a megabyte. */
 const MAX_RECORD_LOOKUPS = 32;
 const READS_NO_RECORDS: ReadonlySet<string | undefined> = new Set(['earliest', 'latest', 'endOfEpoch']);
 
@@ -63,13 +66,14 @@ export class ReplicaLog implements LogReads {
     onResult: (index: number, result: v1.ListOffsetsResult) => void,
   ): Promise<void> {
     const limit = entries.length > MAX_RECORD_LOOKUPS ? new ConcurrencyLimit(MAX_RECORD_LOOKUPS) : undefined;
-    const respond = (entry: v1.ListOffsetsEntry): Promise<v1.ListOffsetsResult> => {
-      if (limit === undefined || READS_NO_RECORDS.has(entry.spec?.$case))
-        return this.#respond(entry, isolationLevel, rack);
-      return limit.run(async () => {
+    const limited: Limited = (read) =>
+      limit?.run(async () => {
         await this.timers.slicer?.pause();
-        return this.#respond(entry, isolationLevel, rack);
-      });
+        return read();
+      }) ?? read();
+    const respond = (entry: v1.ListOffsetsEntry): Promise<v1.ListOffsetsResult> => {
+      const lookUp = (): Promise<v1.ListOffsetsResult> => this.#respond(entry, isolationLevel, rack, limited);
+      return READS_NO_RECORDS.has(entry.spec?.$case) ? lookUp() : limited(lookUp);
     };
     await mapPaced(entries, async (entry, index) => onResult(index, await respond(entry)));
   }
@@ -105,8 +109,9 @@ export class ReplicaLog implements LogReads {
     entry: v1.ListOffsetsEntry,
     isolationLevel: v1.IsolationLevel,
     rack: string,
+    limited: Limited,
   ): Promise<v1.ListOffsetsResult> {
-    const { topic, partition, currentLeaderEpoch = -1 } = entry;
+    const { topic, partition, lagFrom, currentLeaderEpoch = -1 } = entry;
     const { lookup, driver } = this.parts;
     try {
       const replica = rack === '' ? lookup.partition(entry) : lookup.readable(entry);
@@ -119,8 +124,9 @@ export class ReplicaLog implements LogReads {
       const found = await find(entry, isolationLevel, replica, log);
       const { offset, timestamp, leaderEpoch } = found ?? NOTHING;
       const result = { topic, partition, offset, timestampMs: timestamp, leaderEpoch, error: undefined };
-      if (entry.lagFrom === undefined || entry.spec?.$case !== 'latest') return result;
-      const lag = await log.countRecords(entry.lagFrom, offset).catch((error: unknown) => {
+      if (lagFrom === undefined || entry.spec?.$case !== 'latest') return result;
+      if (lagFrom >= offset) return { ...result, lag: 0 };
+      const lag = await limited(() => log.countRecords(lagFrom, offset)).catch((error: unknown) => {
         if (!(error instanceof BarnabasError)) throw error;
         // A batch could not be read. The end offset is still valid.
         return undefined;

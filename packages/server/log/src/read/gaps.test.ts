@@ -147,3 +147,35 @@ test('a long backlog with markers is estimated with bounded reads, and later cou
   reads.mockClear();
   expect([await lag(700), reads.mock.calls.length]).toEqual([250, 0]);
 });
+
+test('consumers that move through a backlog with aborted transactions share one reading of it', async () => {
+  const { log, transactional, end, spyOnReads, lag } = await openLog();
+  const append = (index: number) => {
+    transactional(1, LARGE, '');
+    end(1, index % 2 === 0 ? 'abort' : 'commit');
+  };
+  const committedFrom = (from: number) =>
+    Array.from({ length: log.logEndOffset - from }, (_, index) => (from + index) % 6).filter(
+      (at) => at === 3 || at === 4,
+    ).length;
+  repeat(400, append);
+  const reads = await spyOnReads();
+  expect(await lag(0)).toBe(400);
+  for (let from = 1; from < 200; from += 5) {
+    repeat(2, append);
+    reads.mockClear();
+    expect([from, await lag(from)]).toEqual([from, committedFrom(from)]);
+    expect(reads.mock.calls.length).toBeLessThan(25);
+  }
+});
+
+test('the search for the oldest committed record is bounded', async () => {
+  const { log, transactional, end, spyOnReads } = await openLog();
+  repeat(200, () => {
+    transactional(1, LARGE);
+    end(1, 'abort');
+  });
+  const reads = await spyOnReads();
+  expect(await log.recordAtOrAfter(0, { maxOffset: 400, committedOnly: true })).toBeDefined();
+  expect(reads.mock.calls.length).toBeLessThan(70);
+});

@@ -54,6 +54,9 @@ class MovedToRemoteError extends BarnabasError {
   }
 }
 
+/** After this many reads, the search for a committed record accepts an aborted one. */
+const MAX_COMMITTED_LOOKUP_READS = 64;
+
 export class LogReader {
   /** Incremented at the start and end of each truncation, so it is odd during one. */
   #changes = 0;
@@ -222,7 +225,9 @@ export class LogReader {
     const { logStartOffset, logEndOffset } = this.options.state();
     const from = Math.max(offset, logStartOffset);
     try {
-      const read = (request: ReadRequest): Promise<ReadResult> => this.read({ ...request, committedOnly });
+      let reads = 0;
+      const read = (request: ReadRequest): Promise<ReadResult> =>
+        this.read({ ...request, committedOnly: committedOnly && reads++ < MAX_COMMITTED_LOOKUP_READS });
       return await findAtOrAfter({ read }, from, Math.min(maxOffset, logEndOffset));
     } catch (error) {
       // The record was deleted in the meantime, so retry from the new log start.

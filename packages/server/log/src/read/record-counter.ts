@@ -62,6 +62,11 @@ export class RecordCounter {
         continue;
       }
       const mayRead = from >= log.localStartOffset && localBudget.aborted > 0;
+      // A tiered log can have tens of thousands of these segments.
+      if (isWhole && !mayRead && segment.recordCount !== undefined) {
+        total += segment.recordCount;
+        continue;
+      }
       const budget = mayRead ? localBudget : { all: 0, aborted: 0 };
       const aborted = mayRead ? await log.abortedIn(baseOffset, endOffset) : [];
       const context = { read: log.read, endOffset, aborted, stableOffset, budget };

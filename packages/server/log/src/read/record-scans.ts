@@ -1,4 +1,7 @@
-/** Counts records from batch headers, within a budget of bytes. A scan resumes where an earlier one from its offset stopped. */
+/**
+ * Counts records from batch headers, within a budget of bytes. A scan resumes where an earlier one from its offset stopped.
+ * A scan for aborted records also reuses one that started lower, so a consumer's progress does not repeat the reading.
+ */
 import { firstNotBefore } from '@barnabas/common';
 import { RecordReader, isGap, readBatchHeader } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
@@ -22,6 +25,9 @@ export interface Scan {
   /** The offsets in the gap that ends at `to`, and in the longest gap. */
   lastGap: number;
   longestGap: number;
+  /** The counts at earlier values of `to`, in order. */
+  subtotals: readonly Pick<Scan, 'to' | 'records' | 'aborted'>[];
+  bytesSinceSubtotal: number;
 }
 
 /** Describes the segment that is scanned. */
@@ -38,6 +44,8 @@ export interface ScanContext {
 const MIN_READ_BYTES = 16 * 1024;
 const MAX_READ_BYTES = 256 * 1024;
 const MAX_CACHED_SCANS = 32;
+const BYTES_PER_SUBTOTAL = 256 * 1024;
+const NOTHING = { records: 0, aborted: 0, lastGap: 0, longestGap: 0, subtotals: [], bytesSinceSubtotal: 0 };
 
 export class RecordScans {
   /** Least recently used first. */
@@ -45,15 +53,42 @@ export class RecordScans {
 
   /** The result ends before `to` if the budget is exhausted. */
   async scan(kind: ScanKind, from: number, to: number, context: ScanContext): Promise<Scan> {
-    let known: Scan = { kind, from, to: from, records: 0, aborted: 0, lastGap: 0, longestGap: 0 };
+    const wider = kind === 'aborted' ? this.#widestAround(from, to) : undefined;
+    if (wider?.from === from) return this.#resume(wider, to, context);
+    const joint = wider?.subtotals.find((subtotal) => subtotal.to >= from);
+    const headEnd = joint?.to ?? to;
+    const head = await this.#resume(this.#longestFrom(kind, from, headEnd), headEnd, context);
+    if (wider === undefined || joint === undefined || head.to < headEnd) return head;
+    const rest = await this.#resume(wider, to, context);
+    return {
+      ...head,
+      to: rest.to,
+      records: head.records + rest.records - joint.records,
+      aborted: head.aborted + rest.aborted - joint.aborted,
+    };
+  }
+
+  /** Of the scans with a subtotal after `from`, the one that reaches furthest, and then the one that starts lowest. */
+  #widestAround(from: number, to: number): Scan | undefined {
+    return [...this.#cached]
+      .filter((one) => one.from <= from && one.to <= to && (one.subtotals.at(-1)?.to ?? -1) > from)
+      .sort((one, other) => other.to - one.to || one.from - other.from)[0];
+  }
+
+  #longestFrom(kind: ScanKind, from: number, to: number): Scan {
+    let known: Scan = { ...NOTHING, kind, from, to: from };
     for (const one of this.#cached) {
       if (one.kind === kind && one.from === from && one.to <= to && one.to > known.to) known = one;
     }
+    return known;
+  }
+
+  async #resume(known: Scan, to: number, context: ScanContext): Promise<Scan> {
     const scan = { ...known };
     // Unlike the rest, the stable part can be cached.
     await extend(scan, Math.min(to, context.stableOffset), context);
     this.#cached.delete(known);
-    if (scan.to > from) this.#cached.add({ ...scan });
+    if (scan.to > scan.from) this.#cached.add({ ...scan });
     const [oldest] = this.#cached;
     if (this.#cached.size > MAX_CACHED_SCANS && oldest !== undefined) this.#cached.delete(oldest);
     await extend(scan, to, context);
@@ -61,8 +96,10 @@ export class RecordScans {
   }
 }
 
-async function extend(scan: Scan, to: number, { read, endOffset, aborted, budget }: ScanContext): Promise<void> {
+async function extend(scan: Scan, to: number, context: ScanContext): Promise<void> {
   if (scan.to >= to) return;
+  const { read, endOffset, budget } = context;
+  const aborted = context.aborted.filter(({ firstOffset, lastOffset }) => lastOffset >= scan.to && firstOffset < to);
   const isAborted = abortedBatches(aborted);
   const nextWanted = scan.kind === 'aborted' ? nextInTransaction(aborted) : (offset: number): number => offset;
   for (let maxBytes = MIN_READ_BYTES; ; maxBytes = Math.min(2 * maxBytes, MAX_READ_BYTES)) {
@@ -70,10 +107,15 @@ async function extend(scan: Scan, to: number, { read, endOffset, aborted, budget
     if (offset > scan.to) maxBytes = MIN_READ_BYTES;
     scan.to = offset;
     if (offset === to || budget[scan.kind] <= 0) return;
+    if (scan.kind === 'aborted' && scan.bytesSinceSubtotal >= BYTES_PER_SUBTOTAL) {
+      scan.subtotals = [...scan.subtotals, { to: offset, records: scan.records, aborted: scan.aborted }];
+      scan.bytesSinceSubtotal = 0;
+    }
     const { batches } = await read({ offset, maxOffset: endOffset, maxBytes, minOneBatch: true });
     if (batches.length === 0) return;
     for (const batch of batches) {
       budget[scan.kind] -= batch.length;
+      scan.bytesSinceSubtotal += batch.length;
       if (scan.to < to) add(scan, batch, to, isAborted);
     }
     const runEnd = await skipAbortedRun(read, batches, aborted, to);
