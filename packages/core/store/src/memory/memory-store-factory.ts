@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Random } from '@barnabas/common';
 import { StoreError } from '../errors.js';
 import { MemoryDisk, MemoryStore } from './memory-store.js';
-import type { JournalFile, JournalFiles, KeyValueStore, OpenOptions, Disk, ValueFiles } from '../types.js';
+import type { JournalFile, JournalFiles, OpenOptions, Disk, ValueFiles } from '../types.js';
 import { MemoryValueFiles } from './memory-value-files.js';
 import type { ChangeDisk } from './memory-value-files.js';
 
@@ -42,7 +42,7 @@ export class MemoryStoreFactory implements Disk {
     return hash.digest('base64url');
   }
 
-  async openReadOnly(location: string): Promise<KeyValueStore> {
+  async openReadOnly(location: string): Promise<MemoryStore> {
     const at = `${location}#picture-${this.#readOnlyCopies++}`;
     this.#disks.set(at, this.#diskToOpen(location, false).copy());
     return new MemoryStore(at, this.#diskToOpen(at, false), () => this.#disks.delete(at));
