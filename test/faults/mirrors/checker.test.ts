@@ -28,7 +28,7 @@ test('the mirror checker verifies that a mirror has the same records at the same
 
 test('the mirror checker verifies that the reported lag does not understate the real lag', () => {
   const sent = log(0, 10).map((item) => ({ ...item, at: item.offset * 100 }));
-  const stated = { ...topicPartition, askedAt: 2_000, sourceEndOffset: 10, lag: 4 };
+  const stated = { ...topicPartition, askedAt: 2_000, endOffset: 6, lag: 4 };
   expect(hiddenLag(sent, [{ ...stated, lagMs: 1_400 }])).toEqual([]);
   expect(hiddenLag(sent, [{ ...stated, lagMs: 1_350 }])).toEqual([expect.stringContaining('orders-0@6')]);
   expect(hiddenLag(sent, [{ ...stated, lagMs: -1 }])).toEqual([]);

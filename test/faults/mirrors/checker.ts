@@ -36,8 +36,8 @@ export interface Position extends Place {
 export interface StatedLag extends Place {
   /** When the state was requested. */
   readonly askedAt: number;
-  /** The last known high watermark of the source. */
-  readonly sourceEndOffset: number;
+  /** The mirror's log end offset. */
+  readonly endOffset?: number;
   /** The lag in records. */
   readonly lag: number;
   readonly lagMs: number;
@@ -75,7 +75,7 @@ export function hiddenLag(sent: readonly Acknowledged[], stated: readonly Stated
   return stated.flatMap((item) => {
     // No lag was reported.
     if (item.lagMs < 0) return [];
-    const endOffset = item.sourceEndOffset - item.lag;
+    const endOffset = item.endOffset ?? 0;
     const completeUntil = item.askedAt - item.lagMs;
     const missing = sent.filter(
       (record) => nameOf(record) === nameOf(item) && record.offset >= endOffset && record.at < completeUntil,

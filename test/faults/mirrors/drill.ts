@@ -39,7 +39,7 @@ interface ListedLink {
     readonly topic: string;
     readonly state: string;
     readonly partitions: readonly {
-      readonly progress?: { readonly sourceEndOffset: number; readonly lag: number; readonly lagMs: number };
+      readonly progress?: { readonly endOffset?: number; readonly lag: number; readonly lagMs: number };
       readonly cut?: { readonly fromOffset: number; readonly toOffset: number };
     }[];
   }[];

@@ -3395,7 +3395,9 @@ type MirrorProgress struct {
 	// Milliseconds since the mirror was last caught up with the source; 0 while it is caught up, -1 if it never was.
 	LagMs int64 `protobuf:"varint,3,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
 	// The error that is blocking mirroring, if any.
-	Error         *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// The mirror's log end offset. It cannot be derived from `lag`, because not every offset has a record.
+	EndOffset     *int64 `protobuf:"varint,5,opt,name=end_offset,json=endOffset,proto3,oneof" json:"end_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3456,6 +3458,13 @@ func (x *MirrorProgress) GetError() *Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *MirrorProgress) GetEndOffset() int64 {
+	if x != nil && x.EndOffset != nil {
+		return *x.EndOffset
+	}
+	return 0
 }
 
 // The state of a replica, as seen by the partition's leader.
@@ -7801,12 +7810,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"writeError\x88\x01\x01B\t\n" +
 	"\a_mirrorB\r\n" +
 	"\v_size_bytesB\x0e\n" +
-	"\f_write_error\"\x8f\x01\n" +
+	"\f_write_error\"\xc2\x01\n" +
 	"\x0eMirrorProgress\x12*\n" +
 	"\x11source_end_offset\x18\x01 \x01(\x03R\x0fsourceEndOffset\x12\x10\n" +
 	"\x03lag\x18\x02 \x01(\x03R\x03lag\x12\x15\n" +
 	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\x12(\n" +
-	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x9e\x01\n" +
+	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12\"\n" +
+	"\n" +
+	"end_offset\x18\x05 \x01(\x03H\x00R\tendOffset\x88\x01\x01B\r\n" +
+	"\v_end_offset\"\x9e\x01\n" +
 	"\fReplicaState\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12$\n" +
 	"\x0elog_end_offset\x18\x02 \x01(\x03R\flogEndOffset\x12\x10\n" +
@@ -8498,6 +8510,7 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[28].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[38].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[43].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[44].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[61].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[75].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[77].OneofWrappers = []any{}

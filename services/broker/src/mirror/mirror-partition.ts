@@ -123,7 +123,8 @@ export class MirrorPartition {
     // The source does not end a subscription when its topic is deleted and created again.
     const isDifferentTopic = mirror.topicId !== '' && mirror.topicId !== topicId;
     const error = isDifferentTopic ? recreatedTopicError(mirror.topic, partition.topic) : this.#error;
-    return { sourceEndOffset, lag, lagMs: this.#lagMs ?? -1, error: error && errorToProto(error) };
+    const endOffset = partition.logEndOffset;
+    return { sourceEndOffset, endOffset, lag, lagMs: this.#lagMs ?? -1, error: error && errorToProto(error) };
   }
 
   /** At least 1 while any offset is missing, because 0 means that the mirror is complete. */

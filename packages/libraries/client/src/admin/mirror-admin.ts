@@ -65,6 +65,8 @@ export interface MirrorsDescription {
 /** The progress of a mirror partition. Unknown values are -1. */
 export interface MirrorProgress {
   readonly sourceEndOffset: number;
+  /** The mirror's log end offset, if the leader reports it. */
+  readonly endOffset?: number | undefined;
   /** The lag in records. */
   readonly lag: number;
   /** Milliseconds since the mirror was last caught up. */

@@ -655,7 +655,11 @@ export interface MirrorProgress {
   /** Milliseconds since the mirror was last caught up with the source; 0 while it is caught up, -1 if it never was. */
   lagMs: number;
   /** The error that is blocking mirroring, if any. */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /** The mirror's log end offset. It cannot be derived from `lag`, because not every offset has a record. */
+  endOffset?: number | undefined;
 }
 
 /** The state of a replica, as seen by the partition's leader. */
@@ -4576,7 +4580,7 @@ export const DescribeReplicasResult = {
 };
 
 function createBaseMirrorProgress(): MirrorProgress {
-  return { sourceEndOffset: 0, lag: 0, lagMs: 0, error: undefined };
+  return { sourceEndOffset: 0, lag: 0, lagMs: 0, error: undefined, endOffset: undefined };
 }
 
 export const MirrorProgress = {
@@ -4592,6 +4596,9 @@ export const MirrorProgress = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.endOffset !== undefined) {
+      writer.uint32(40).int64(message.endOffset);
     }
     return writer;
   },
@@ -4631,6 +4638,13 @@ export const MirrorProgress = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.endOffset = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4649,6 +4663,7 @@ export const MirrorProgress = {
     message.lag = object.lag ?? 0;
     message.lagMs = object.lagMs ?? 0;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.endOffset = object.endOffset ?? undefined;
     return message;
   },
 };
