@@ -111,6 +111,30 @@ test('a large request is charged at once and dispatched in slices, and only its 
   expect(append.mock.calls.map(([, batch]) => batch).join('')).toBe(`${'a'.repeat(500)}c${'a'.repeat(100)}b`);
 });
 
+test.each([
+  [v1.Acks.ALL, 29_999, 601],
+  [v1.Acks.ALL, 30_000, 500],
+  [v1.Acks.NONE, 30_000, 601],
+])('suspended entries are not written once the client has given up (acks %d, %d ms)', async (acks, ms, written) => {
+  const [rig, slicer] = [new Rig(), new ManualSlicer()];
+  Object.assign(rig.time, { slicer });
+  const responses = [600, 1].map((count) =>
+    rig.handler.produce(
+      { ...request(new Array(count).fill(batchEntry(Buffer.alloc(1)))), acks },
+      { caller: CALLER, peer: 'local' },
+    ),
+  );
+  rig.time.advance(ms);
+  slicer.finish();
+  expect(rig.receipts).toHaveLength(written);
+  rig.respond(...rig.receipts.keys());
+  const codes = (await Promise.all(responses)).flatMap(({ results }) =>
+    results.flatMap(({ error }) => error?.code ?? []),
+  );
+  expect(codes).toEqual(new Array(601 - written).fill(v1.ErrorCode.THROTTLING_QUOTA_EXCEEDED));
+  expect(rig.budget.usedBytes).toBe(0);
+});
+
 describe('produce responses', () => {
   let rig: Rig;
   let responses: string[];

@@ -179,6 +179,7 @@ export class ProduceHandler {
     const whenSlow = (then: () => void): Timer =>
       timers.after(Math.max(0, startedMs + SLOW_AFTER_MS - clock.monotonic()), then);
     const call = new ProduceCall(request.entries.length, finished, early && { whenSlow, answer: early });
+    let overdueMs: number | undefined;
     const terms: WriteTerms = {
       acks: request.acks === v1.Acks.UNSPECIFIED ? v1.Acks.ALL : request.acks,
       transactionalId: request.transactionalId ?? '',
@@ -186,6 +187,9 @@ export class ProduceHandler {
       deadlineMs: startedMs + timeoutMs,
       isHandedOver: ownsBuffers && fillsItsBuffer(request),
       budget: new BatchBudget(),
+      checkNotOverdue: () => {
+        if (overdueMs !== undefined && clock.monotonic() >= overdueMs) throw overdue(timeoutMs);
+      },
     };
     const entries = request.entries.map((entry, index): ChargedEntry => {
       const span = tracer && beginEntry(tracer, entry, traceparent);
@@ -198,7 +202,9 @@ export class ProduceHandler {
       };
     });
     // Only an invariant violation rejects, and it must end the process.
-    void runSliced(timers, dispatch(entries, writer, terms, internalTopic), account);
+    const suspended = runSliced(timers, dispatch(entries, writer, terms, internalTopic), account);
+    if (suspended !== undefined && terms.acks !== v1.Acks.NONE)
+      overdueMs = startedMs + Math.max(timeoutMs, MIN_OVERDUE_MS);
   }
 
   /** Reading headers has a cost. */
@@ -226,6 +232,17 @@ function waitedTooLong(timeoutMs: number): BarnabasError {
   );
 }
 
+/** A large request with a very short timeout is still written. */
+const MIN_OVERDUE_MS = 1_000;
+
+function overdue(timeoutMs: number): BarnabasError {
+  return new BarnabasError(
+    'THROTTLING_QUOTA_EXCEEDED',
+    `The entry was not written within ${timeoutMs} ms because the node is busy with large requests. Retry, or raise the timeout.`,
+    { timeoutMs },
+  );
+}
+
 interface ChargedEntry {
   readonly entry: v1.ProduceEntry;
   readonly span: Span | undefined;
@@ -245,6 +262,7 @@ function* dispatch(
     if (index >= SHORT.entries || dispatchedBytes >= SHORT.bytes) yield;
     dispatchedBytes += bytes;
     try {
+      terms.checkNotOverdue?.();
       if (isInternalTopic(entry.topic) && entry.topic !== internalTopic) throw internal(entry.topic);
       const steps =
         span === undefined

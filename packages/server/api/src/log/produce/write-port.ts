@@ -39,6 +39,8 @@ export interface WriteTerms {
   readonly registersPartitions?: boolean | undefined;
   /** The monotonic time at which an entry that is still unacknowledged fails with REQUEST_TIMED_OUT. */
   readonly deadlineMs: number;
+  /** Call it after yielding. Throws if the client has given up, because a late write could overwrite its newer ones. */
+  readonly checkNotOverdue?: () => void;
   /** The log may retain and modify the batches' buffer: no other code holds it, and it consists mostly of batches. */
   readonly isHandedOver: boolean;
   /** Shared by the entries of one request. By default, an entry has its own. */
