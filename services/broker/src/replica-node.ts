@@ -496,6 +496,7 @@ export class ReplicaNode {
           tenants,
           schemas,
           transactions: this.gate,
+          memory: environment.memory,
           mayWait: timers.slicer !== undefined,
         }),
         limits: { maxRequestBytes: config['socket.request.max.bytes'] },

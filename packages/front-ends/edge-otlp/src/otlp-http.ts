@@ -66,9 +66,8 @@ async function exportTelemetry(
     }
     const body = await readBody(request, MAX_BODY_BYTES, 'MESSAGE_TOO_LARGE');
     await reserveForBody(request, body, isJson ? 0 : PROTOBUF_EXPANSION * body.length);
-    const sent = isJson
-      ? await requestFromJson(localServer.environment.timers, signal, body)
-      : otlp.requestFromBytes(signal, body);
+    const { timers, memory } = localServer.environment;
+    const sent = isJson ? await requestFromJson(timers, signal, body, memory) : otlp.requestFromBytes(signal, body);
     return await channel.client(otlp.SERVICES[signal]).export(sent);
   } finally {
     connector.close();

@@ -66,12 +66,22 @@ async function write(
   const rejections: Rejection[] = [];
   let hasWritten = false;
   try {
-    const { timers } = localServer.environment;
+    const { timers, memory } = localServer.environment;
+    const beforeStart = (): void => {
+      if (clock.monotonic() < deadline && !context.signal.aborted) return;
+      throw new BarnabasError(
+        'REQUEST_TIMED_OUT',
+        'The export was not converted to JSON in time. Retry, or send smaller exports.',
+      );
+    };
     const encode = (part: TelemetryPart): Buffer => otlp.encodeResources(part.resources);
     let waiting = await runSliced(timers, partsOf(signal, resources, settings.keyed.includes(signal)));
     while (waiting.length > 0) {
       const encoded = await runSliced(timers, mapInSteps(waiting, PARTS_PER_STEP, encode));
-      const values = settings.encoding === 'otlp_proto' ? encoded : await valuesToJson(timers, signal, encoded);
+      const values =
+        settings.encoding === 'otlp_proto'
+          ? encoded
+          : await valuesToJson(timers, signal, encoded, { memory, beforeStart });
       const records = waiting.map(({ key }, index) => v1.Record.create({ key, value: values[index] }));
       const timeoutMs = Math.max(1, Math.round(deadline - clock.monotonic()));
       const failed = await produce(log, { topic: settings.topics[signal], records, timeoutMs }, context.signal);

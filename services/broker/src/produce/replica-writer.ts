@@ -8,7 +8,7 @@
  * individual records, MESSAGE_TOO_LARGE and INVALID_TIMESTAMP reject the whole entry.
  */
 import { runToEnd, waitFor } from '@barnabas/common';
-import type { Clock, Steps } from '@barnabas/common';
+import type { Clock, MemoryBudget, Steps } from '@barnabas/common';
 import { endOfStep, toBatchRecord } from '@barnabas/api/log';
 import type { Receipt, WritePort, Writer, WriteTerms } from '@barnabas/api/log';
 import { recompressAhead } from '@barnabas/log';
@@ -34,6 +34,7 @@ export interface ReplicaWriterParts {
   readonly configs: Pick<TopicConfigs, 'topicConfig' | 'logConfig'>;
   /** Whether a slicer runs the steps of an append, so that they can wait for a worker thread. */
   readonly mayWait?: boolean;
+  readonly memory?: MemoryBudget | undefined;
   readonly clock: Clock;
   readonly metrics: BrokerMetrics;
   readonly tenants?: Pick<TenantMeter, 'check' | 'hasFull'> | undefined;
@@ -91,9 +92,11 @@ export class ReplicaWriter implements WritePort, Writer {
     if (error?.errorName === 'RECORD_LIST_TOO_LARGE') throw error;
     if (error === undefined && this.parts.mayWait === true) {
       const bytes = batches.length + budget.decompressedBytes - bytesBefore;
-      const recompression = recompressAhead(batches, bytes, configs.logConfig(entry.topic));
+      const options = { memory: this.parts.memory, beforeStart: terms.checkNotOverdue };
+      const recompression = recompressAhead(batches, bytes, configs.logConfig(entry.topic), options);
       if (recompression !== undefined) yield* waitFor(recompression);
     }
+    terms.checkNotOverdue?.();
     // The leadership may have changed in the meantime.
     this.#append(this.#leader(entry), batches, terms.isHandedOver || batches !== data, terms, receipt, ids);
   }

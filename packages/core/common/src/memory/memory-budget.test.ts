@@ -39,6 +39,16 @@ test('a heavy client is denied before others, and light clients before the reser
   expect(budget.hasReserve).toBe(true);
 });
 
+test('the worker thread delays heavy clients only (MB5)', () => {
+  const worker = budget.holder('worker');
+  worker.charge(400 * MiB);
+  expect(client().tryReserve('requests', 60 * MiB)).toBe(true);
+  expect(client().tryReserve('requests', MiB)).toBe(false);
+  expect(client().tryReserve('requests', 100_000)).toBe(true);
+  worker.close();
+  expect(client().tryReserve('requests', MiB)).toBe(true);
+});
+
 test('lighter waiters go first, and a newcomer does not overtake a waiter', async () => {
   const holder = client(75 * MiB);
   const granted: number[] = [];

@@ -7,6 +7,7 @@
  *   MB2  shrinkable memory never makes a client wait
  *   MB3  if nothing is in flight, a request of any size is granted, however much the node holds for itself
  *   MB4  callbacks never run inside a charge, a release or a reservation
+ *   MB5  the worker thread's memory displaces caches and heavy clients, but never light clients
  * Protocol: docs/protocols/memory.md.
  */
 import { assert } from '../assert.js';
@@ -55,6 +56,7 @@ export class MemoryBudget {
   /** The waiters by rank. It may include some that have left. Undefined if it must be sorted again. */
   #queue: Waiter[] | undefined;
   #stateBytes = 0;
+  #workerBytes = 0;
   #shrinkableBytes = 0;
   #connectionBytes = 0;
   #inFlightBytes = 0;
@@ -98,7 +100,7 @@ export class MemoryBudget {
 
   /** The used bytes that shrinking cannot free. */
   get pinnedBytes(): number {
-    return this.#stateBytes + this.#connectionBytes + this.#inFlightBytes;
+    return this.#stateBytes + this.#workerBytes + this.#connectionBytes + this.#inFlightBytes;
   }
 
   /** The bytes that optional work, such as reading ahead, may take without causing any shrinking or waiting. */
@@ -150,7 +152,8 @@ export class MemoryBudget {
         if (isClosed) return;
         holder.bytes += bytes;
         assert(holder.bytes >= 0, 'MB1: a holder must not release more than it holds');
-        if (shrink === undefined) this.#stateBytes += bytes;
+        if (use === 'worker') this.#workerBytes += bytes;
+        else if (shrink === undefined) this.#stateBytes += bytes;
         else this.#shrinkableBytes += bytes;
         this.#onChange(bytes);
       },
@@ -198,7 +201,7 @@ export class MemoryBudget {
     if (wantedBytes <= Math.min(LIGHT_CLIENT_BYTES, lightBytes * LIGHT_SHARE_OF_FREE)) return 'granted';
     if (use === 'requests' && bytes <= SMALL_REQUEST_BYTES && wantedBytes <= lightBytes * SHARE_OF_FREE)
       return 'granted';
-    const capacity = limitBytes * HEAVY_LEVEL - fixedBytes;
+    const capacity = limitBytes * HEAVY_LEVEL - Math.min(fixedBytes + this.#workerBytes, limitBytes * FIXED_LEVEL);
     const freeBytes = capacity - this.#inFlightBytes;
     if (heldBytes > Math.max(bytes, freeBytes * SHARE_OF_FREE)) return 'over-share';
     return !this.#isQueueBlocked && Math.min(bytes, capacity / 2) <= freeBytes ? 'granted' : 'full';

@@ -10,6 +10,7 @@ export const MEMORY_USES = [
   'journal',
   'storage',
   'deduplication',
+  'worker',
 ] as const;
 
 export type MemoryUse = (typeof MEMORY_USES)[number];

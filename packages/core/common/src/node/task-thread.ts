@@ -1,80 +1,140 @@
 /**
- * Calls the functions of one module in a worker thread, for long work that cannot be split into steps. Arguments and
- * results are copied. Tasks run one at a time, in order. The thread starts with the first task, and ends when it is idle.
+ * Calls the functions of a module in a worker thread, for long work that cannot be split into steps. Arguments and
+ * results are copied. The thread starts with the first task, and ends when it is idle.
+ *
+ * Invariants:
+ *   TSK1  a process runs one task at a time, because one can take 400 MiB. The tasks of a TaskThread run in order, and
+ *         TaskThreads take turns.
+ *   TSK2  the thread is charged to the budget of its latest task until it has exited. A task never waits for memory,
+ *         because the requests that hold the memory may be waiting for the thread.
+ *   TSK3  a thread that has grown large exits before its result is used, and before the next task starts
  */
+import { once } from 'node:events';
+import path from 'node:path';
 import { Worker } from 'node:worker_threads';
+import type { MemoryBudget } from '../memory/memory-budget.js';
+import type { MemoryHolder } from '../memory/types.js';
+import type { TaskCall, TaskReply } from './task-thread-main.js';
 
-const IDLE_MS = 30_000;
-/** A task that exhausts this heap fails without ending the process. The stack is as deep as the main thread's. */
+const MiB = 1024 * 1024;
+const IDLE_MS = 10_000;
+const NEW_THREAD_BYTES = 16 * MiB;
+const MAX_KEPT_BYTES = 128 * MiB;
+/** The request limits keep a task below this, whatever the size of its input suggests. */
+const MAX_TASK_BYTES = 400 * MiB;
+/** `--max-old-space-size` overrides the heap limit. The stack is as deep as the main thread's. */
 const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 512, stackSizeMb: 1.2 };
-/** An exception ends the thread, and so reaches the caller as the thread's error. */
-const MAIN = `
-  const { parentPort, workerData } = require('node:worker_threads');
-  const tasks = require(workerData);
-  parentPort.on('message', ({ name, input }) => parentPort.postMessage(tasks[name](input)));`;
+const MAIN_FILE = path.join(__dirname, '../../dist/node/task-thread-main.js');
 
-interface Task {
-  readonly name: PropertyKey;
-  readonly input: unknown;
+export interface TaskOptions {
+  readonly memory?: MemoryBudget | undefined;
+  /** An estimate of the memory that the task takes while it runs. */
+  readonly bytes?: number;
+  /** Called when it is the task's turn. If it throws, the task fails without running. */
+  readonly beforeStart?: (() => void) | undefined;
+}
+
+interface Task extends TaskOptions {
+  readonly call: TaskCall;
   resolve(result: unknown): void;
   reject(error: unknown): void;
 }
 
-export class TaskThread<Tasks extends Record<keyof Tasks, (input: never) => unknown>> {
-  /** The first one is running. */
-  readonly #tasks: Task[] = [];
+class SharedThread {
+  /** By owner, in the order of their turns. Includes the running task. */
+  readonly #tasks = new Map<object, Task[]>();
   #worker: Worker | undefined;
+  #heldBytes = NEW_THREAD_BYTES;
+  #holder: MemoryHolder | undefined;
+  #exited: Promise<unknown> | undefined;
   #idle: NodeJS.Timeout | undefined;
 
-  /** `file` is the absolute path of the compiled module. */
-  constructor(private readonly file: string) {}
-
-  /** Rejects if the task throws or the thread fails. Return expected errors as values, because a new thread is costly. */
-  run<Name extends keyof Tasks>(name: Name, input: Parameters<Tasks[Name]>[0]): Promise<ReturnType<Tasks[Name]>> {
-    return new Promise((resolve, reject) => {
-      if (this.#tasks.push({ name, input, resolve, reject }) === 1) this.#next();
-    });
+  add(owner: object, task: Task): void {
+    const wasIdle = this.#tasks.size === 0;
+    if (this.#tasks.get(owner)?.push(task) === undefined) this.#tasks.set(owner, [task]);
+    if (wasIdle) void this.#runAll();
   }
 
-  /** Ends the thread unless it has tasks. A later task starts a new one. */
   async release(): Promise<void> {
-    if (this.#tasks.length > 0) return;
-    clearTimeout(this.#idle);
-    const worker = this.#worker;
-    this.#worker = undefined;
-    await worker?.terminate();
+    if (this.#tasks.size === 0) await this.#stop();
   }
 
-  #next(): void {
+  async #runAll(): Promise<void> {
     clearTimeout(this.#idle);
-    for (let task = this.#tasks[0]; task !== undefined; task = this.#tasks[0]) {
-      try {
-        this.#worker ??= this.#start();
-        this.#worker.ref();
-        this.#worker.postMessage({ name: task.name, input: task.input });
-        return;
-      } catch (error) {
-        this.#tasks.shift()?.reject(error);
-      }
+    await this.#exited;
+    // The iteration also visits the owners that are added again.
+    for (const [owner, tasks] of this.#tasks) {
+      const task = tasks.shift() as Task;
+      const [outcome] = await Promise.allSettled([this.#run(task)]);
+      this.#tasks.delete(owner);
+      if (tasks.length > 0) this.#tasks.set(owner, tasks);
+      if (outcome.status === 'fulfilled') task.resolve(outcome.value);
+      else task.reject(outcome.reason);
     }
     this.#worker?.unref();
     this.#idle = setTimeout(() => void this.release(), IDLE_MS).unref();
   }
 
+  async #run({ call, memory, bytes = 0, beforeStart }: Task): Promise<unknown> {
+    beforeStart?.();
+    try {
+      this.#charge(memory, this.#heldBytes + Math.min(bytes, MAX_TASK_BYTES));
+      const worker = (this.#worker ??= this.#start());
+      worker.ref();
+      worker.postMessage(call);
+      const [{ result, heldBytes }] = (await once(worker, 'message')) as [TaskReply];
+      this.#heldBytes = heldBytes;
+      if (heldBytes > MAX_KEPT_BYTES) await this.#stop();
+      else this.#charge(memory, heldBytes);
+      return result;
+    } catch (error) {
+      await this.#stop();
+      throw error;
+    }
+  }
+
+  #charge(memory: MemoryBudget | undefined, bytes: number): void {
+    this.#holder?.close();
+    this.#holder = memory?.holder('worker');
+    this.#holder?.charge(bytes);
+  }
+
   #start(): Worker {
-    const worker = new Worker(MAIN, { eval: true, workerData: this.file, resourceLimits: RESOURCE_LIMITS });
-    const fail = (error: Error): void => {
-      if (this.#worker !== worker) return;
-      this.#worker = undefined;
-      this.#tasks.shift()?.reject(error);
-      this.#next();
-    };
+    // Options of the main program, such as --input-type, may be invalid for a thread.
+    const worker = new Worker(MAIN_FILE, { execArgv: [], resourceLimits: RESOURCE_LIMITS });
     return worker
-      .on('message', (result: unknown) => {
-        this.#tasks.shift()?.resolve(result);
-        this.#next();
-      })
-      .on('error', fail)
-      .on('exit', (status) => fail(new Error(`A worker thread exited with status ${status}`)));
+      .on('error', () => this.#worker === worker && void this.#stop())
+      .on('exit', (status) => worker.emit('error', new Error(`The worker thread exited with status ${status}`)));
+  }
+
+  #stop(): Promise<unknown> {
+    clearTimeout(this.#idle);
+    const [worker, holder] = [this.#worker, this.#holder];
+    [this.#worker, this.#holder, this.#heldBytes] = [undefined, undefined, NEW_THREAD_BYTES];
+    this.#exited = Promise.all([this.#exited, worker?.terminate()]).then(() => holder?.close());
+    return this.#exited;
+  }
+}
+
+const shared = new SharedThread();
+
+export class TaskThread<Tasks extends Record<keyof Tasks, (input: never) => unknown>> {
+  /** `file` is the absolute path of the compiled module. */
+  constructor(private readonly file: string) {}
+
+  /** Rejects if the task throws or the thread fails. Return expected errors as values, because a new thread is costly. */
+  run<Name extends keyof Tasks>(
+    name: Name,
+    input: Parameters<Tasks[Name]>[0],
+    options?: TaskOptions,
+  ): Promise<ReturnType<Tasks[Name]>> {
+    return new Promise((resolve, reject) => {
+      shared.add(this, { ...options, call: { file: this.file, name, input }, resolve, reject });
+    });
+  }
+
+  /** Ends the thread unless it has tasks. A later task starts a new one. */
+  release(): Promise<void> {
+    return shared.release();
   }
 }

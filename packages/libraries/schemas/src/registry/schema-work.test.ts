@@ -36,7 +36,7 @@ test('large schemas are parsed and compared in a thread, with the usual results 
 test('of small schemas, only a long comparison goes to the thread', async () => {
   const choices = (length: number) => ({ oneOf: Array.from({ length }, (_, index) => ({ const: index })) });
   expect([await add(choices(100)), await add(choices(101))]).toEqual([1, 2]);
-  expect(inThread.mock.calls).toMatchObject([['perform', { kind: 'problems' }]]);
+  expect(inThread.mock.calls).toMatchObject([['perform', { kind: 'problems' }, { bytes: expect.any(Number) }]]);
 });
 
 test('a comparison with many versions pauses, and misses none', async () => {

@@ -18,6 +18,8 @@ import type { SchemaTask, TaskOutcome, TaskResults, TypedSource } from './schema
 const SHORT = { characters: 16_000, steps: 5_000 };
 /** An attempt may run this many short tasks however busy the event loop is, which is enough for a usual request. */
 const TASKS_WITHOUT_PAUSE = 4;
+/** The most memory that parsing takes for each character. */
+const BYTES_PER_CHARACTER = 150;
 const TASKS_FILE = path.join(__dirname, '../../dist/registry/schema-tasks.js');
 
 /** Thrown through a decision, which can get further once `ready` has resolved. */
@@ -42,7 +44,7 @@ export class SchemaWork {
   /** Without a slicer, no decision is postponed. */
   constructor(
     private readonly slicer?: Pick<TimeSlicer, 'pause'>,
-    memory?: MemoryBudget,
+    private readonly memory?: MemoryBudget,
   ) {
     this.#parsed = new ParsedSchemas(memory);
   }
@@ -106,7 +108,9 @@ export class SchemaWork {
         if (!(error instanceof TooManySteps)) throw error;
       }
     }
-    throw new Postponed(this.#thread.run('perform', task).then((outcome) => (entry.outcome = outcome)));
+    const characters = lengthOf(task.schema) + (task.kind === 'problems' ? lengthOf(task.earlier) : 0);
+    const options = { memory: this.memory, bytes: BYTES_PER_CHARACTER * characters };
+    throw new Postponed(this.#thread.run('perform', task, options).then((outcome) => (entry.outcome = outcome)));
   }
 }
 
@@ -120,8 +124,9 @@ function postponementOf(attempt: () => unknown): Postponed | undefined {
   return undefined;
 }
 
-const isShort = ({ text, references }: TypedSource): boolean =>
-  references.reduce((sum, reference) => sum + reference.text.length, text.length) <= SHORT.characters;
+const lengthOf = ({ text, references }: TypedSource): number =>
+  references.reduce((sum, reference) => sum + reference.text.length, text.length);
+const isShort = (schema: TypedSource): boolean => lengthOf(schema) <= SHORT.characters;
 
 function keyOf(task: SchemaTask): readonly unknown[] {
   const key = [task.kind, task.kind === 'requested' && task.isNew, ...partsOf(task.schema)];
