@@ -14,7 +14,7 @@ import { LogReader } from './read/log-reader.js';
 import { LogStart } from './retention/log-start.js';
 import type { LogState } from './log-state.js';
 import { LogWriter } from './append/log-writer.js';
-import type { LogOutline } from './repair/closed-repair.js';
+import type { LogOutline } from './repair/types.js';
 import { OnlineRepair } from './repair/online-repair.js';
 import type { RangeFetcher } from './repair/range-fetcher.js';
 import { encodeSegmentEnd, SUMMARIES } from './segments/segment-end.js';

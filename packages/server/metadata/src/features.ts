@@ -79,7 +79,7 @@ export const ACCESS_METADATA_VERSION = 7;
 export const CONTROLLER_STATE_METADATA_VERSION = 8;
 /** The level at which histories and the voters' disks have identities, and unclean elections compare logs. */
 export const IDENTITY_METADATA_VERSION = 9;
-/** The level at which brokers store the progress of their scrubbers. */
+/** The level at which brokers store the progress of their scrubbers, and of the repair of a database. */
 export const SCRUB_METADATA_VERSION = 10;
 
 /** The level that this release uses for a new cluster, and the highest that it supports. */

@@ -1,5 +1,5 @@
 /** The configuration keys and metrics that the scrubbers of brokers and controllers share. */
-import type { Counter, Gauge, Metrics } from '@barnabas/common';
+import type { Counter, DiskMonitor, Gauge, Metrics } from '@barnabas/common';
 import { key, long } from '@barnabas/common/config';
 import type { v1 } from '@barnabas/protocol';
 
@@ -17,6 +17,13 @@ export const scrubKeys = {
 /** How often a scrubber checks whether it is due. The first check is this long after startup. */
 export const SCRUB_CHECK_INTERVAL_MS = 10 * 60 * 1000;
 export const MAX_SCRUB_PROBLEMS = 100;
+
+/** A scrub cannot cancel its read of a hung disk. It resumes with the disk, and nobody should wait for it until then. */
+export function reportedScrub(status: v1.DiskScrub, disks: readonly DiskMonitor[] = []): v1.DiskScrub {
+  if (!disks.some(({ directory, isHung }) => isHung && directory === status.path)) return status;
+  const problem = `The disk of ${status.path} is hung. Check the disk; scrubbing resumes when it responds.`;
+  return { ...status, isRunning: false, problems: [problem, ...status.problems] };
+}
 
 export class ScrubMetrics {
   readonly #lastVerified: Gauge;

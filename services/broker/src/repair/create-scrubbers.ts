@@ -24,9 +24,10 @@ export function createScrubbers({
 }: ScrubbersOptions): DiskScrubber[] {
   return logs.repairableDisks.map((disk) => {
     const replicas = async (): Promise<ScrubbedReplica[]> =>
-      (await disk.storedLogs()).flatMap(({ topicId, partition }) => {
+      (await disk.expectedLogs()).flatMap(({ topicId, partition }) => {
         const replica = driver.findById(topicId, partition);
-        if (replica === undefined) return [];
+        const directory = logs.directoryOf?.(topicId, partition) ?? disk.directory;
+        if (replica === undefined || directory !== disk.directory) return [];
         const sizeInBytes = logs.log(topicId, partition)?.tier?.localSizeInBytes ?? 0;
         const open: ScrubbedReplica['open'] = async () =>
           replica.log.kind === 'removed' ? undefined : driver.openForScrub(replica);

@@ -1,4 +1,4 @@
-import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
+import { deferred, DiskMonitor, noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
 import type { ScrubProgress } from '@barnabas/log';
 import { SCRUB_CHECK_INTERVAL_MS } from '@barnabas/metadata';
 import { DiskScrubber } from './disk-scrubber.js';
@@ -11,6 +11,14 @@ const INTERVAL_MS = 6 * SCRUB_CHECK_INTERVAL_MS;
 class Disk {
   readonly time = new VirtualTime();
   readonly steps: string[] = [];
+  readonly monitor = new DiskMonitor({
+    directory: '/logs',
+    role: 'broker',
+    timeoutMs: 5000,
+    timers: this.time,
+    logger: silentLogger,
+  });
+  responds = Promise.resolve();
   stored: ScrubProgress | undefined;
   offline: string | undefined;
 
@@ -25,7 +33,13 @@ class Disk {
       intervalMs,
       bytesPerSecond: MIB,
       mayStoreProgress: () => true,
-      environment: { clock: this.time, timers: this.time, logger: silentLogger, metrics: noMetrics },
+      environment: {
+        clock: this.time,
+        timers: this.time,
+        logger: silentLogger,
+        metrics: noMetrics,
+        disks: [this.monitor],
+      },
       onFault: (fault) => this.steps.push(fault.message),
     });
     await scrubber.begin();
@@ -41,6 +55,9 @@ class Disk {
 
   #replica(topic: string): ScrubbedReplica {
     const scrub = async (offset: number) => {
+      const began = this.monitor.begin();
+      await this.responds;
+      this.monitor.end(began, false);
       this.steps.push(`${topic}${offset}`);
       return { nextOffset: offset + 1, verifiedBytes: MIB, repairedBytes: 0 };
     };
@@ -63,6 +80,24 @@ it('a scrub is throttled, and resumes after a restart', async () => {
   expect(disk.steps.length).toBeLessThan(10);
   expect(second.status()).toMatchObject({ isRunning: false, verifiedBytes: 20 * MIB, problems: [] });
   expect(second.status().lastVerifiedMs).toBeGreaterThan(0);
+});
+
+it('a scrub reports a hung disk instead of progress, and resumes when the disk responds', async () => {
+  const [disk, hang] = [new Disk(), deferred<void>()];
+  const scrubber = await disk.start();
+  disk.monitor.start();
+  scrubber.restart();
+  await disk.pass(5000);
+  disk.responds = hang.promise;
+  await disk.pass(10_000);
+  expect(scrubber.status()).toMatchObject({
+    isRunning: false,
+    lastVerifiedMs: 0,
+    problems: [expect.stringContaining('/logs is hung')],
+  });
+  hang.resolve();
+  await disk.pass(30_000);
+  expect(scrubber.status()).toMatchObject({ isRunning: false, verifiedBytes: 20 * MIB, problems: [] });
 });
 
 it('a scrub runs once in each interval, also across restarts', async () => {

@@ -5,7 +5,7 @@
 import { InvariantError, partitionDataId } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import type { PartitionLog, RepairableDisk, ScrubProgress, TopicPartition } from '@barnabas/log';
-import { MAX_SCRUB_PROBLEMS, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics } from '@barnabas/metadata';
+import { MAX_SCRUB_PROBLEMS, reportedScrub, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics } from '@barnabas/metadata';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
@@ -18,13 +18,13 @@ export interface ScrubbedReplica extends TopicPartition {
 }
 
 export interface DiskScrubberOptions {
-  readonly disk: Omit<RepairableDisk, 'readIntact' | 'storedLogs'>;
+  readonly disk: Omit<RepairableDisk, 'readIntact' | 'expectedLogs'>;
   readonly replicas: () => Promise<readonly ScrubbedReplica[]>;
   readonly intervalMs: number;
   readonly bytesPerSecond: number;
   /** Whether the cluster's metadata.version allows the progress to be stored. */
   readonly mayStoreProgress: () => boolean;
-  readonly environment: Pick<Environment, 'clock' | 'timers' | 'logger' | 'metrics'>;
+  readonly environment: Pick<Environment, 'clock' | 'timers' | 'logger' | 'metrics' | 'disks'>;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -72,6 +72,10 @@ export class DiskScrubber {
 
   status(): v1.DiskScrub {
     this.#checkStarted();
+    return reportedScrub(this.#status(), this.options.environment.disks);
+  }
+
+  #status(): v1.DiskScrub {
     const { position, lastVerifiedMs, verifiedBytes, repairedBytes, problems } = this.#progress;
     const isRunning = position !== undefined;
     const totalBytes = Math.max(verifiedBytes, isRunning ? this.#totalBytes : 0);
@@ -175,7 +179,7 @@ export class DiskScrubber {
 
   #update(change: Partial<ScrubProgress>): void {
     this.#progress = { ...this.#progress, ...change };
-    this.#metrics.show(this.status());
+    this.#metrics.show(this.#status());
   }
 
   async #store(): Promise<void> {

@@ -1,7 +1,7 @@
 /** Finds the other replicas of a damaged log in the metadata, and reads from them. Protocol: docs/protocols/repair.md */
 import { formatAddress } from '@barnabas/common/config';
 import type { LogId, RangeCopy, RepairPeers, RepairRange } from '@barnabas/log';
-import { nodeEndpointOf } from '@barnabas/metadata';
+import { METADATA_VERSION, nodeEndpointOf, SCRUB_METADATA_VERSION } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { internal, toBarnabasError } from '@barnabas/protocol';
 import type { Connector } from '@barnabas/rpc';
@@ -18,11 +18,17 @@ export interface ReplicaPeersOptions {
 const CALL_TIMEOUT_MS = 5_000;
 
 export class ReplicaPeers implements RepairPeers {
+  readonly nodeId: number;
   readonly timeoutMs: number;
   readonly #stopped = new AbortController();
 
   constructor(private readonly options: ReplicaPeersOptions) {
     this.timeoutMs = options.timeoutMs;
+    this.nodeId = options.nodeId;
+  }
+
+  maySalvage(): boolean {
+    return (this.options.image().features.get(METADATA_VERSION) ?? 0) >= SCRUB_METADATA_VERSION;
   }
 
   /** In-sync replicas come first. This broker comes last, for the copies that it has set aside. */

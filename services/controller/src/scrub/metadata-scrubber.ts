@@ -3,7 +3,7 @@
  * so no position is stored: every process verifies it soon after it starts. Protocol: docs/protocols/repair.md
  */
 import type { Timer } from '@barnabas/common';
-import { MAX_SCRUB_PROBLEMS, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics } from '@barnabas/metadata';
+import { MAX_SCRUB_PROBLEMS, reportedScrub, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics } from '@barnabas/metadata';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { readStoredLog } from '@barnabas/raft';
@@ -17,7 +17,7 @@ export interface MetadataScrubberOptions {
   readonly bytesPerSecond: number;
   /** Absent if the log is not on a disk. */
   readonly checkFiles: ((location: string) => AsyncIterable<CheckedFile>) | undefined;
-  readonly environment: Pick<Environment, 'clock' | 'timers' | 'logger' | 'metrics'>;
+  readonly environment: Pick<Environment, 'clock' | 'timers' | 'logger' | 'metrics' | 'disks'>;
 }
 
 /** Compacting a range without keys only writes the write buffer to a table, which replaces the write-ahead files. */
@@ -54,7 +54,7 @@ export class MetadataScrubber {
     }
     this.#isRequested ||= start;
     if (start && !this.#status.isRunning) void this.#run(this.#store);
-    return { disks: [{ ...this.#status }] };
+    return { disks: [reportedScrub({ ...this.#status }, this.options.environment.disks)] };
   }
 
   stop(): void {

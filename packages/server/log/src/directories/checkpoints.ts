@@ -80,6 +80,8 @@ export interface LogCheckpoint extends Checkpoint {
   readonly cleaner: CleanerCheckpoint;
   readonly losses: readonly AcceptedLoss[];
   readonly doubt: Doubt | undefined;
+  /** A salvage may have brought truncated batches back. See repair/salvage-check.ts. */
+  readonly isUnverified?: boolean;
   /** See recovery/state-checkpoint.ts. */
   readonly state: Buffer | undefined;
 }
@@ -110,7 +112,7 @@ const DIRECTORY_SET_KEY = Buffer.from('directory-set');
 const MARK_KEY = Buffer.from('mark');
 const SCRUB_KEY = Buffer.from('scrub');
 /** The key prefixes of a LogCheckpoint. */
-const LOG_GROUPS = ['log', 'tier', 'cleaner', 'losses', 'doubt', 'state'] as const;
+const LOG_GROUPS = ['log', 'tier', 'cleaner', 'losses', 'doubt', 'state', 'unverified'] as const;
 const WHOLE = 'whole';
 const OWNER_VERSION = 1;
 const VALUE_BYTES = 20;
@@ -200,7 +202,7 @@ export class Checkpoints {
 
   async readLog(log: LogId): Promise<LogCheckpoint> {
     const values = await Promise.all(LOG_GROUPS.map((group) => this.database.get(keyOf(group, log))));
-    const [encodedOffsets, tier, cleaner, losses, doubt, state] = values;
+    const [encodedOffsets, tier, cleaner, losses, doubt, state, unverified] = values;
     const offsets = encodedOffsets && decode(encodedOffsets);
     if (offsets !== undefined) this.#written.set(partitionDataId(log), offsets);
     return {
@@ -210,6 +212,7 @@ export class Checkpoints {
       // A damaged list counts as empty, so the replica is copied again from the first loss that its leader knows.
       losses: (decodeChecked(losses) as AcceptedLoss[] | undefined) ?? [],
       doubt: DOUBTS.find((each) => each === doubt?.toString()),
+      ...(unverified !== undefined && { isUnverified: true }),
       // A repaired database may have lost the removal of a state, so it has none that can be trusted.
       state: this.isRepaired ? undefined : state,
     };
@@ -224,6 +227,8 @@ export class Checkpoints {
     if (cleaner !== undefined) operations.push(changeOf(keyOf('cleaner', log), encodeCleanerCheckpoint(cleaner)));
     if (losses !== undefined) operations.push(changeOf(keyOf('losses', log), encodeChecked(losses)));
     if ('doubt' in change) operations.push(changeOf(keyOf('doubt', log), change.doubt));
+    if ('isUnverified' in change)
+      operations.push(changeOf(keyOf('unverified', log), change.isUnverified ? '1' : undefined));
     if ('state' in change) operations.push(changeOf(keyOf('state', log), change.state));
     return this.database.write(operations, options);
   }

@@ -231,7 +231,8 @@ class LogDisks implements LogManager {
     const only = this.disks.length === 1 ? this.disks[0] : undefined;
     if (only !== undefined) return only.directory;
     const id = idOf({ topicId, partition });
-    return (this.managersByLog.get(id) ?? this.#chosen.get(id) ?? this.#leastLoaded(this.disks)).directory;
+    const known = this.managersByLog.get(id) ?? this.managersOfLost.get(id);
+    return (known ?? this.#chosen.get(id) ?? this.#leastLoaded(this.disks)).directory;
   }
 
   diskNow(directory: string): DiskSpace | undefined {

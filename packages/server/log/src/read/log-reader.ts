@@ -12,7 +12,7 @@ import type { LogState } from '../log-state.js';
 import { abortedBatches } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
 import { loadAborted } from '../segments/segment-chain.js';
-import { readUpToDamage } from '../repair/stored-ranges.js';
+import { isCorruption, readUpToDamage } from '../repair/stored-ranges.js';
 import { nameOf } from '../storage-errors.js';
 import { contiguousBatches, CorruptEntry, readBatches } from './stored-batches.js';
 import { skipAbortedRun } from './aborted-runs.js';
@@ -284,7 +284,7 @@ export class LogReader {
     try {
       return await work(this.options.storage);
     } catch (error) {
-      if (error instanceof CorruptEntry && (rewrites % 2 === 1 || rewrites !== this.#rewrites)) {
+      if (isCorruption(error) && (rewrites % 2 === 1 || rewrites !== this.#rewrites)) {
         await this.#rewriting;
         return this.#fromDisk(offset, work, mayRepair);
       }
@@ -294,6 +294,7 @@ export class LogReader {
       if (error instanceof CorruptEntry && hasMovedToRemote) throw new MovedToRemoteError(this.options.log);
       if (!mayRepair) throw this.options.health.handleLoss(error);
       await this.options.repair().afterFailedRead(error);
+      if (changes !== this.#changes && offset >= this.options.writtenTo()) throw this.outOfRange(offset);
       return this.#fromDisk(offset, work);
     }
   }

@@ -5,6 +5,7 @@ import { truncatedTo } from '../compaction/cleaner-checkpoint.js';
 import type { CheckpointedLog } from '../directories/state-checkpointer.js';
 import type { LogConfig } from '../log-config.js';
 import { LogState } from '../log-state.js';
+import { CorruptEntry } from '../read/stored-batches.js';
 import { verifyFirstBatch } from '../repair/stored-ranges.js';
 import { failedStorage, nameOf } from '../storage-errors.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
@@ -166,6 +167,7 @@ export class LogOpener {
     const log = new StoredPartitionLog(partition, config, environment, { ...checkpoint, state, isReclaimed });
     try {
       await log.openKeyIndex();
+      if (expected.isUnverified === true) await storage.checkpoint({ isUnverified: false });
       if (doubt !== undefined) await storage.checkpoint({ doubt: undefined });
     } catch (error) {
       await log.abandon();
@@ -228,6 +230,8 @@ async function readDatabase(
 ): Promise<Recovered> {
   const { highWatermark, logStartOffset, localStartOffset } = expected;
   try {
+    if (options.acceptLoss !== true && expected.isUnverified === true)
+      throw new CorruptEntry(logStartOffset, 'an unfinished repair may have brought truncated records back');
     // Without a checkpoint it is not known which batches were deleted on purpose.
     if (options.acceptLoss !== true && highWatermark > 0)
       await verifyLastSegment(storage, Math.max(logStartOffset, localStartOffset));

@@ -29,6 +29,8 @@ export interface LogScan {
   /** The lost offsets before and between entries, in order. */
   readonly gaps: readonly OffsetRange[];
   readonly epochs: readonly EpochStart[];
+  /** The epochs in the batches' own headers. A run may include gaps. */
+  readonly storedEpochs: readonly EpochRun[];
   /** The offsets of the intact segment ends. */
   readonly segmentEnds: readonly number[];
   readonly unusableKeys: readonly Buffer[];
@@ -36,6 +38,10 @@ export interface LogScan {
   readonly corrections: readonly Correction[];
   readonly markers: readonly ReplacedMarker[];
   readonly undecidedFromOffset: number;
+}
+
+export interface EpochRun extends OffsetRange {
+  readonly leaderEpoch: number;
 }
 
 interface Correction {
@@ -68,6 +74,7 @@ class Scanner {
   readonly #segmentEnds: number[] = [];
   readonly #unusableKeys: Buffer[] = [];
   readonly #corrections: Correction[] = [];
+  readonly #storedEpochs: EpochRun[] = [];
   readonly #markers = new LostMarkers();
   #epochs: EpochStart[] = [];
   #startOffset: number | undefined;
@@ -92,6 +99,7 @@ class Scanner {
     const { header } = batch;
     this.#advance(offset, header.lastOffset + 1);
     this.#markers.batch(header, outcomeOf(header, batch.bytes));
+    this.#extendRun(header);
     const leaderEpoch = await this.#epochOf(store, header);
     if (leaderEpoch !== this.#epochs.at(-1)?.leaderEpoch) this.#epochs.push({ leaderEpoch, startOffset: offset });
     const bytes = batch.bytes === entry.value ? undefined : batch.bytes;
@@ -107,11 +115,17 @@ class Scanner {
       endOffset: this.#endOffset,
       gaps: toOffset > 0 ? [{ fromOffset: 0, toOffset }, ...this.#gaps] : this.#gaps,
       epochs: this.#epochs,
+      storedEpochs: this.#storedEpochs,
       segmentEnds: this.#segmentEnds,
       unusableKeys: this.#unusableKeys,
       corrections: this.#corrections,
       ...this.#markers.plan(this.#gaps),
     };
+  }
+
+  #extendRun({ baseOffset, lastOffset, partitionLeaderEpoch: leaderEpoch }: BatchHeader): void {
+    const run = this.#storedEpochs.at(-1)?.leaderEpoch === leaderEpoch ? this.#storedEpochs.pop() : undefined;
+    this.#storedEpochs.push({ leaderEpoch, fromOffset: run?.fromOffset ?? baseOffset, toOffset: lastOffset + 1 });
   }
 
   #segmentEnd(offset: number, value: Buffer): void {

@@ -7,25 +7,19 @@
  * Protocol: docs/protocols/repair.md, section 3.
  */
 import { readBatchHeader } from '@barnabas/protocol';
-import type { Checkpoints, Doubt, LogCheckpoint } from '../directories/checkpoints.js';
+import type { Checkpoints, LogCheckpoint } from '../directories/checkpoints.js';
 import { LeaderEpochs } from '../log-state.js';
 import { CorruptEntry } from '../read/stored-batches.js';
 import { scanLog } from '../recovery/scan-log.js';
 import type { LogScan, ScanOptions } from '../recovery/scan-log.js';
 import type { PartitionStorage } from '../storage/partition-storage.js';
-import type { EpochStart, TopicPartition } from '../types.js';
+import type { TopicPartition } from '../types.js';
 import { cleanerAfter, fitCopy } from './fit-copy.js';
 import type { Identity } from './fit-copy.js';
 import type { Fetch, RangeFetcher } from './range-fetcher.js';
+import { hasBatch, verifySalvage } from './salvage-check.js';
 import { isCorruption, writePatch } from './stored-ranges.js';
-import type { LogHistory, RepairRange } from './types.js';
-
-/** A log's shape, as it was known before the damage. */
-export interface LogOutline {
-  readonly endOffset: number;
-  readonly epochs: readonly EpochStart[];
-  readonly segmentEnds: readonly number[];
-}
+import type { LogHistory, LogOutline, RangeCopy, RepairRange } from './types.js';
 
 export interface ClosedRepairParts {
   readonly log: TopicPartition;
@@ -47,22 +41,27 @@ export function historyOf({ cleaner: { cleanedTo, tombstonesExpiredTo }, losses 
 /** Fills every gap that it can, and then throws a CorruptEntry for the first that remains. */
 export async function repairClosedLog(parts: ClosedRepairParts): Promise<void> {
   const { outline, storage, scanOptions } = parts;
-  const setDoubt = (doubt: Doubt): Promise<void> => storage.checkpoint({ doubt });
   const scanAll = (): Promise<LogScan> => storage.database.use((database) => scanLog(database, scanOptions));
   const unlessCorrupt = (error: unknown): Promise<never> | undefined =>
-    isCorruption(error) ? undefined : Promise.reject(error);
-  let scan = outline === undefined ? await scanAll().catch(unlessCorrupt) : undefined;
+    isCorruption(error) && parts.fetcher.peers.maySalvage() ? undefined : Promise.reject(error);
+  const salvagesFirst = outline !== undefined && parts.fetcher.peers.maySalvage();
+  let scan = salvagesFirst ? undefined : await scanAll().catch(unlessCorrupt);
   if (scan === undefined) {
-    await setDoubt(outline === undefined ? 'gap' : 'journal');
+    await storage.checkpoint({ doubt: outline === undefined ? 'gap' : 'journal', isUnverified: true });
     await parts.salvage();
     scan = await scanAll();
   }
   parts.onReadable();
+  const startOffset = Math.max(scanOptions.localStartOffset, scanOptions.logStartOffset ?? 0);
+  if ((await parts.checkpoints.readLog(parts.log)).isUnverified === true) {
+    await verifySalvage(parts, scan, startOffset);
+    await storage.checkpoint({ isUnverified: false });
+  }
   const remaining: number[] = [];
   if (outline !== undefined) {
-    const fromOffset = Math.max(scan.endOffset, scanOptions.localStartOffset, scanOptions.logStartOffset ?? 0);
+    const fromOffset = Math.max(scan.endOffset, startOffset);
     remaining.push(...(await fill(parts, scan, { fromOffset, toOffset: outline.endOffset })));
-    if (remaining.length === 0) await setDoubt('gap');
+    if (remaining.length === 0) await storage.checkpoint({ doubt: 'gap' });
   }
   const markers = scan.corrections.filter(({ bytes }) => bytes !== undefined);
   const gaps = [...scan.gaps, ...markers.map(({ offset }) => ({ fromOffset: offset, toOffset: offset + 1 }))];
@@ -75,7 +74,7 @@ export async function repairClosedLog(parts: ClosedRepairParts): Promise<void> {
 async function fill(parts: ClosedRepairParts, scan: LogScan, gap: RepairRange): Promise<number[]> {
   const { log, storage, checkpoints, fetcher, scanOptions } = parts;
   const startOffset = Math.max(scanOptions.logStartOffset ?? 0, scanOptions.localStartOffset);
-  const { hasEpoch, sharesHistory } = epochsOf(parts, scan, gap);
+  const { hasEpoch, readFrom } = epochsOf(parts, scan, gap);
   for (let next = gap.fromOffset; next < gap.toOffset; ) {
     const fromOffset = next;
     const segmentEnd = (parts.outline ?? scan).segmentEnds.find((offset) => offset > fromOffset) ?? Infinity;
@@ -89,8 +88,7 @@ async function fill(parts: ClosedRepairParts, scan: LogScan, gap: RepairRange): 
       await writePatch(storage, patch, permit(patch));
       return patch;
     };
-    const read: Fetch['read'] = async (id) =>
-      (await sharesHistory(id)) ? fetcher.peers.read(id, log, range) : undefined;
+    const read: Fetch['read'] = (id) => readFrom(id, range);
     const stored = await fetcher.fetch({ log, range, apply, read, isNeeded: async () => true });
     if (stored === undefined) return [fromOffset];
     next = stored.toOffset;
@@ -100,25 +98,36 @@ async function fill(parts: ClosedRepairParts, scan: LogScan, gap: RepairRange): 
 
 /**
  * If the epoch changes across a gap, only an outline shows where. Otherwise the source must have the batch after the
- * gap in the same epoch, because two logs are the same up to any batch that they share.
+ * gap in the same epoch. A copy that it has set aside may have diverged, and can supply only that epoch.
  */
 function epochsOf(
-  { log, outline, fetcher }: ClosedRepairParts,
+  parts: ClosedRepairParts,
   scan: LogScan,
   { fromOffset, toOffset }: RepairRange,
-): Pick<Identity, 'hasEpoch'> & { readonly sharesHistory: (brokerId: number) => Promise<boolean> } {
+): Pick<Identity, 'hasEpoch'> & {
+  readonly readFrom: (brokerId: number, range: RepairRange) => Promise<RangeCopy | undefined>;
+} {
+  const { log, outline, fetcher } = parts;
   const epochs = new LeaderEpochs((outline ?? scan).epochs);
   const after = outline === undefined ? scan.epochs.find(({ startOffset }) => startOffset >= toOffset) : undefined;
   const isAdjacent = after?.startOffset === toOffset || scan.gaps.some((gap) => gap.fromOffset === toOffset);
   if (after === undefined || !isAdjacent) {
-    return { hasEpoch: (offset, epoch) => epochs.epochAt(offset) === epoch, sharesHistory: async () => true };
+    return {
+      hasEpoch: (offset, epoch) => epochs.epochAt(offset) === epoch,
+      readFrom: (id, range) => fetcher.peers.read(id, log, range),
+    };
   }
   const { leaderEpoch, startOffset } = after;
   return {
     hasEpoch: (_offset, epoch) => epoch >= (epochs.epochAt(fromOffset) ?? 0) && epoch <= leaderEpoch,
-    sharesHistory: async (brokerId) => {
-      const copy = await fetcher.peers.read(brokerId, log, { fromOffset: startOffset, toOffset: startOffset + 1 });
-      return copy?.batches.some((batch) => readBatchHeader(batch).partitionLeaderEpoch === leaderEpoch) === true;
+    readFrom: async (brokerId, range) => {
+      const sharesHistory = await hasBatch(parts, brokerId, startOffset, leaderEpoch);
+      const copy = await fetcher.peers.read(brokerId, log, range);
+      if (copy === undefined || (sharesHistory && !copy.isSetAside)) return copy;
+      return {
+        ...copy,
+        batches: copy.batches.filter((batch) => readBatchHeader(batch).partitionLeaderEpoch === leaderEpoch),
+      };
     },
   };
 }

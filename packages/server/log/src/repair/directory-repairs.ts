@@ -2,7 +2,7 @@
  * The repairs of one log directory. Decides whether a log is repaired as it opens, and serves other replicas from logs
  * in any state. Protocol: docs/protocols/repair.md
  */
-import { partitionDataId } from '@barnabas/common';
+import { ConcurrencyLimit, partitionDataId } from '@barnabas/common';
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import { logOfDamagedCopy } from '../directories/log-directory.js';
@@ -13,14 +13,15 @@ import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
 import type { LogId, OpenLogOptions, TopicPartition } from '../types.js';
 import { historyOf, repairClosedLog } from './closed-repair.js';
-import type { LogOutline } from './closed-repair.js';
 import { isComplete } from './fit-copy.js';
 import type { OnlineRepair } from './online-repair.js';
 import { RangeFetcher } from './range-fetcher.js';
 import { isCorruption, readIntactBatches } from './stored-ranges.js';
-import type { RangeCopy, RepairableDisk, RepairPeers, RepairRange, ScrubProgress } from './types.js';
+import type { LogOutline, RangeCopy, RepairableDisk, RepairPeers, RepairRange, ScrubProgress } from './types.js';
 
 const NO_PEERS: RepairPeers = {
+  nodeId: -1,
+  maySalvage: () => false,
   timeoutMs: 0,
   sourcesOf: () => [],
   isReplaceable: () => false,
@@ -29,6 +30,8 @@ const NO_PEERS: RepairPeers = {
 /** Damage that keeps returning is not one that reopening repairs, so the log is then copied as a whole. */
 const MAX_REOPENS = 3;
 const REOPEN_WINDOW_MS = 24 * 60 * 60 * 1000;
+/** Each holds up to one step's batches in memory. */
+const MAX_REMEMBERED_READS = 4;
 
 export class DirectoryRepairs implements RepairableDisk {
   readonly directory: string;
@@ -40,6 +43,9 @@ export class DirectoryRepairs implements RepairableDisk {
   readonly #used = new Set<string>();
   /** Logs that are being opened, with their storage while a repair waits for other replicas. */
   readonly #opening = new Map<string, 'busy' | PartitionStorage>();
+  /** Reading a damaged database copies it to TMPDIR, which can take longer than the caller waits before it retries. */
+  readonly #privateCopies = new ConcurrencyLimit(1);
+  readonly #setAsideReads = new Map<string, Promise<readonly Buffer[]>>();
 
   constructor(
     private readonly files: DirectoryStorage,
@@ -106,8 +112,12 @@ export class DirectoryRepairs implements RepairableDisk {
     throw new BarnabasError('KAFKA_STORAGE_ERROR', `The disk of ${this.directory} does not respond. Retry.`);
   }
 
-  storedLogs(): Promise<readonly LogId[]> {
-    return this.files.storedLogs();
+  async expectedLogs(): Promise<readonly LogId[]> {
+    const stored = (await this.files.storedLogs()).map(partitionDataId);
+    return [...new Set([...stored, ...(await this.files.checkpoints.readLogIds())])].map((id) => {
+      const at = id.lastIndexOf('/');
+      return { topicId: id.slice(0, at), partition: Number(id.slice(at + 1)) };
+    });
   }
 
   async readScrubProgress(): Promise<ScrubProgress | undefined> {
@@ -132,6 +142,7 @@ export class DirectoryRepairs implements RepairableDisk {
     if (state === undefined || state.active.endOffset > state.active.baseOffset) return undefined;
     return {
       endOffset: state.active.baseOffset,
+      appendedTo: state.active.baseOffset,
       epochs: state.epochs,
       segmentEnds: state.closed.map(({ endOffset }) => endOffset),
     };
@@ -170,6 +181,7 @@ export class DirectoryRepairs implements RepairableDisk {
     const [{ files }, id] = [this, partitionDataId(log)];
     const withHistory = async (batches: readonly Buffer[]): Promise<RangeCopy> => ({
       batches,
+      isSetAside: false,
       ...historyOf(await files.checkpoints.readLog(log)),
     });
     const opening = this.#opening.get(id);
@@ -199,22 +211,32 @@ export class DirectoryRepairs implements RepairableDisk {
     for (const name of (await this.files.names()).toReversed()) {
       const original = logOfDamagedCopy(name);
       if (original === undefined || partitionDataId(original) !== partitionDataId(log)) continue;
-      const found = await this.#readCopy(log, this.files.at(name), range);
+      const found = await this.#readSetAside(log, name, range);
       // The markers that replace lost ones have no timestamp.
       const end = found
         .map((batch) => readBatchHeader(batch))
         .findIndex((header) => !isComplete(header) || (header.isControl && header.maxTimestamp < 0));
       const batches = end === -1 ? found : found.slice(0, end);
-      if (batches.length > 0) return { batches, compactedTo: 0, tombstonesExpiredTo: 0, losses: [] };
+      if (batches.length > 0) return { batches, isSetAside: true, compactedTo: 0, tombstonesExpiredTo: 0, losses: [] };
     }
     return undefined;
+  }
+
+  /** A copy that is set aside never changes, so a retry gets the result of the first request. */
+  #readSetAside(log: TopicPartition, name: string, range: RepairRange): Promise<readonly Buffer[]> {
+    const [reads, key] = [this.#setAsideReads, `${name}/${range.fromOffset}/${range.toOffset}`];
+    const read = reads.get(key) ?? this.#readCopy(log, this.files.at(name), range);
+    reads.set(key, read);
+    read.catch(() => reads.delete(key));
+    for (const oldest of [...reads.keys()].slice(0, -MAX_REMEMBERED_READS)) reads.delete(oldest);
+    return read;
   }
 
   /** Leaves the files unchanged. */
   async #readCopy(log: TopicPartition, location: string, range: RepairRange): Promise<readonly Buffer[]> {
     try {
       const storage = new PartitionStorage(this.files, log, () => this.files.stores.openReadOnly(location));
-      return await readIntactBatches(storage, range).finally(() => storage.close());
+      return await this.#privateCopies.run(() => readIntactBatches(storage, range).finally(() => storage.close()));
     } catch (error) {
       if (error instanceof StoreError && ['corrupt', 'not-found', 'wrong-key'].includes(error.kind)) return [];
       throw error;

@@ -15,7 +15,6 @@ import { CorruptEntry } from '../read/stored-batches.js';
 import { nameOf } from '../storage-errors.js';
 import type { PartitionLog } from '../types.js';
 import type { LogStorage } from '../storage/log-storage.js';
-import type { LogOutline } from './closed-repair.js';
 import { restoreEpochs, restoreSegmentEnd } from './derived-data.js';
 import { cleanerAfter, fitCopy } from './fit-copy.js';
 import type { Patch } from './fit-copy.js';
@@ -28,7 +27,7 @@ import {
   STEP_BYTES,
   writePatch,
 } from './stored-ranges.js';
-import type { LogHistory, RangeCopy, RepairRange, ScrubStep } from './types.js';
+import type { LogHistory, LogOutline, RangeCopy, RepairRange, ScrubStep } from './types.js';
 
 export interface OnlineRepairParts {
   readonly log: PartitionLog;
@@ -65,9 +64,9 @@ export class OnlineRepair {
   }
 
   get outline(): LogOutline {
-    const { epochs, segments } = this.parts.state();
+    const { epochs, segments, logEndOffset: appendedTo } = this.parts.state();
     const segmentEnds = segments.closed.map(({ endOffset }) => endOffset);
-    return { endOffset: this.parts.log.stableEndOffset, epochs: epochs.starts, segmentEnds };
+    return { endOffset: this.parts.log.stableEndOffset, appendedTo, epochs: epochs.starts, segmentEnds };
   }
 
   /** Resolves if the read should be repeated. Otherwise the log has gone offline, or the repair is still running. */
@@ -121,9 +120,13 @@ export class OnlineRepair {
     const { fromOffset: offset, toOffset: maxOffset } = range;
     if (offset >= log.logStartOffset && offset < this.#startOffset) {
       const { batches } = await log.read({ offset, maxOffset, maxBytes: STEP_BYTES, minOneBatch: true });
-      return { ...this.#history, batches };
+      return { ...this.#history, isSetAside: false, batches };
     }
-    return this.#withStore(async (storage) => ({ ...this.#history, batches: await readIntactBatches(storage, range) }));
+    return this.#withStore(async (storage) => ({
+      ...this.#history,
+      isSetAside: false,
+      batches: await readIntactBatches(storage, range),
+    }));
   }
 
   get #startOffset(): number {

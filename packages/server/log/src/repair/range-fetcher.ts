@@ -40,14 +40,37 @@ export class RangeFetcher {
   }
 
   /** Returns the stored patch. Undefined once all brokers have responded without one, or the timeout has expired. */
-  async fetch(fetch: Fetch): Promise<Patch | undefined> {
+  fetch(fetch: Fetch): Promise<Patch | undefined> {
+    return this.#askInTurn(fetch, (brokerId, onFailure) => this.#fetchFrom(brokerId, fetch, onFailure));
+  }
+
+  /** Whether another broker agrees. It waits for brokers as `fetch` does. */
+  async confirm(
+    log: TopicPartition,
+    range: RepairRange,
+    agrees: (brokerId: number) => Promise<boolean>,
+  ): Promise<boolean> {
+    const witness = await this.#askInTurn({ log, range, isNeeded: async () => true }, async (brokerId, onFailure) =>
+      brokerId !== this.peers.nodeId && (await agrees(brokerId).catch(onFailure)) ? brokerId : undefined,
+    );
+    return witness !== undefined;
+  }
+
+  async #askInTurn<T>(
+    fetch: Pick<Fetch, 'log' | 'range' | 'isNeeded'>,
+    ask: (brokerId: number, onFailure: (error: unknown) => undefined) => Promise<T | undefined>,
+  ): Promise<T | undefined> {
     const { clock, timers, logger } = this.options;
     const deadlineMs = clock.monotonic() + this.peers.timeoutMs;
     for (let round = 0; ; round++) {
       const failures: string[] = [];
       for (const brokerId of this.peers.sourcesOf(fetch.log)) {
-        const patch = await this.#limit.run(() => this.#fetchFrom(brokerId, fetch, failures));
-        if (patch !== undefined) return patch;
+        const onFailure = (error: unknown): undefined => {
+          if (error instanceof InvariantError) throw error;
+          failures.push(`broker ${brokerId}: ${error instanceof Error ? error.message : String(error)}`);
+        };
+        const result = await this.#limit.run(() => ask(brokerId, onFailure));
+        if (result !== undefined) return result;
       }
       if (failures.length === 0 || clock.monotonic() >= deadlineMs) return undefined;
       if (round === 0) {
@@ -65,13 +88,10 @@ export class RangeFetcher {
   async #fetchFrom(
     brokerId: number,
     { log, range, read, apply }: Fetch,
-    failures: string[],
+    onFailure: (error: unknown) => undefined,
   ): Promise<Patch | undefined> {
     const { logger, directory } = this.options;
-    const copy = await (read?.(brokerId) ?? this.peers.read(brokerId, log, range)).catch((error: unknown) => {
-      if (error instanceof InvariantError) throw error;
-      return void failures.push(`broker ${brokerId}: ${error instanceof Error ? error.message : String(error)}`);
-    });
+    const copy = await (read?.(brokerId) ?? this.peers.read(brokerId, log, range)).catch(onFailure);
     const patch = copy && (await apply(copy, (fitted) => this.#permit(log, fitted, `broker ${brokerId}`)));
     if (patch === undefined) return undefined;
     this.#bytes.add(patch.sizeInBytes, { directory });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { present } from '@barnabas/common';
 import { BatchBuilder, readBatchHeader } from '@barnabas/protocol';
-import { EncryptedStores, levelStoreFactory, MasterKeys, MemoryObjects } from '@barnabas/store';
+import { EncryptedStores, levelStoreFactory, MasterKeys, MemoryObjects, StoreError } from '@barnabas/store';
 import { KeyMap } from '../index.js';
 import type { LogConfig, PartitionLog, RepairPeers } from '../index.js';
 import { decodeKey } from '../segments/keys.js';
@@ -20,6 +20,7 @@ class Replica {
   log!: PartitionLog;
   isReachable = true;
   isReplaceable = true;
+  maySalvage = true;
   copiedBytes = 0;
 
   constructor(
@@ -28,6 +29,8 @@ class Replica {
     options: WorldOptions,
   ) {
     const peers: RepairPeers = {
+      nodeId: all.length,
+      maySalvage: () => this.maySalvage,
       timeoutMs: TIMEOUT_MS,
       sourcesOf: () => [...all.keys()].filter((id) => all[id] !== this),
       isReplaceable: () => this.isReplaceable,
@@ -51,12 +54,12 @@ class Replica {
     for (const value of values) await this.world.append(this.log, [value], { leaderEpoch }).stable;
   }
 
-  damage(offset: number, { isSegmentEnd = false, from = 20, to = 24 } = {}): void {
+  damage(offset: number, { isSegmentEnd = false, from = 20, to = 24, byte = 0x55 } = {}): void {
     const disk = present(this.world.memory.disk(ORDERS_LOCATION), 'the log');
     const entry = disk.written
       .range({ chunkBytes: 1 })
       .find(({ key }) => decodeKey(key)?.offset === offset && (decodeKey(key)?.kind === 'segmentEnd') === isSegmentEnd);
-    disk.corrupt(present(entry, 'the entry').key, (value) => value.fill(0x55, from, to));
+    disk.corrupt(present(entry, 'the entry').key, (value) => value.fill(byte, from, to));
   }
 
   /** Returns the bytes repaired, and the problems. */
@@ -160,6 +163,55 @@ it('recovery does not take the first batch of an epoch from a replica that has d
   a.world.crash();
   a.damage(12);
   expect(await readAll(await a.open(), 12)).toEqual(['x', 'y']);
+});
+
+it('nor does it take that batch from a diverged copy that a replica has set aside', async () => {
+  const [a, b, c] = await filled();
+  await b.write(['stale']);
+  await (await b.world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
+  await b.open().then(() => b.write());
+  for (const replica of [a, b, c]) await replica.write(['x', 'y'], 1);
+  a.world.crash();
+  for (const replica of [a, b]) replica.damage(12);
+  expect(await readAll(await a.open(), 12)).toEqual(['x', 'y']);
+});
+
+it('a log stays online if it is truncated while a read waits for a repair', async () => {
+  const [a, b, c] = await filled();
+  a.damage(8);
+  b.isReachable = c.isReachable = false;
+  const read = readAll(a.log, 8);
+  for (let turns = 0; turns < 20; turns++) await turn();
+  await a.log.truncateTo(6);
+  await expect(withTime([a], read)).rejects.toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE' });
+  expect(await readAll(a.log)).toEqual(VALUES.slice(0, 6));
+});
+
+it('a log that is reopened for repair rejects a batch of another epoch than it had', async () => {
+  const [a] = await filled();
+  await a.write(['x', 'y'], 1);
+  const failure = new StoreError('corrupt', 'a table is damaged', ORDERS_LOCATION);
+  jest.spyOn(a.world.store(), 'read').mockImplementation(() => {
+    throw failure;
+  });
+  jest.spyOn(a.world.store(), 'readChunk').mockRejectedValue(failure);
+  await expect(a.scrub()).rejects.toMatchObject({ facts: { kind: 'needs-repair' } });
+  await (await a.world.manager()).closeLog(TOPIC_ID, ORDERS.partition);
+  a.damage(12, { from: 12, to: 16, byte: 0 });
+  await expect(a.open()).rejects.toThrow('undone a truncation');
+  a.world.crash();
+  await expect(a.open()).rejects.toThrow('unfinished repair');
+});
+
+it('repeated requests for a range make one private copy of a log that is set aside', async () => {
+  const [{ world }] = await filled();
+  const logs = await world.manager();
+  await logs.deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
+  const copies = jest.spyOn(world.memory, 'openReadOnly');
+  const read = () => logs.repairableDisks[0]?.readIntact(ORDERS, { fromOffset: 2, toOffset: 3 });
+  await Promise.all([read(), read()]);
+  expect(valuesOf((await read())?.batches ?? [])).toEqual(['value 2']);
+  expect(copies).toHaveBeenCalledTimes(1);
 });
 
 it('a log whose end is unknown after a crash is not repaired', async () => {
@@ -316,6 +368,58 @@ describe('real files', () => {
     await a.world.stop(1);
     expect(await (await a.open()).verify()).toMatchObject({ records: MANY.length, corruption: undefined });
     await a.world.stop();
+  });
+
+  /** The first replica has replaced a diverged record. The damage covers the writes from one text to the other. */
+  async function damagedAfterTruncation(cleanShutdownEpoch: number | undefined, after: string, upTo: string) {
+    const limits = { minValueFileBytes: Infinity };
+    const all = await filled({}, (id) => (id === 0 ? { factory: levelStoreFactory, directory: root, limits } : {}));
+    const [a] = all;
+    await a.write(['diverged']);
+    await a.log.truncateTo(12);
+    for (const replica of all) await replica.write(['acknowledged', ...MANY.slice(0, 80)], 1);
+    a.log.noteHighWatermark(a.log.logEndOffset);
+    const location = join(root, `orders-3.${TOPIC_ID}`);
+    const file = join(location, readdirSync(location).find((name) => name.endsWith('.log')) ?? '');
+    const atCrash = readFileSync(file);
+    await a.world.stop(cleanShutdownEpoch);
+    const bytes = cleanShutdownEpoch === undefined ? atCrash : readFileSync(file);
+    writeFileSync(file, bytes.fill(0x55, bytes.indexOf(after) + after.length + 1, bytes.indexOf(upTo) + 4));
+    return a;
+  }
+
+  const stops = [
+    ['a clean', 1],
+    ['an unclean', undefined],
+  ] as const;
+  it.each(stops)('after %s stop, a truncated record does not return when its deletion is damaged', async (_, epoch) => {
+    const a = await damagedAfterTruncation(epoch, 'diverged', 'acknowledged');
+    for (let start = 0; start < 2; start++) {
+      const values = a.open().then(async (log) => (await readAll(log, 12))[0]);
+      await expect(values.finally(() => a.world.stop())).rejects.toMatchObject({ facts: { corrupt: true } });
+    }
+  });
+
+  it.each(stops)('after %s stop, other damage to a truncated log is repaired', async (_, epoch) => {
+    const a = await damagedAfterTruncation(epoch, '20.....', '22.....');
+    expect(await readAll(await a.open(), 12, { maxBytes: 1e6 })).toEqual(['acknowledged', ...MANY.slice(0, 80)]);
+    await a.world.stop();
+  });
+
+  it('a database is not salvaged before metadata.version allows it', async () => {
+    const a = await damagedAfterTruncation(1, '20.....', '22.....');
+    a.maySalvage = false;
+    await expect(a.open().finally(() => a.world.stop())).rejects.toMatchObject({ facts: { corrupt: true } });
+    expect(readdirSync(root, { recursive: true }).join()).not.toContain('.damaged');
+  });
+
+  it('the logs to scrub include one whose directory is missing', async () => {
+    const [a] = await damaged('.values', 0);
+    rmSync(join(root, `orders-3.${TOPIC_ID}`), { recursive: true });
+    const [disk] = (await a.world.manager()).repairableDisks;
+    const listed = await disk?.expectedLogs();
+    await expect(a.open().finally(() => a.world.stop())).rejects.toMatchObject({ facts: { corrupt: true } });
+    expect(listed).toMatchObject([{ topicId: TOPIC_ID, partition: ORDERS.partition }]);
   });
 
   it('a repair that stops after its salvage has dropped the first batches continues at the next start', async () => {

@@ -8,6 +8,15 @@ export interface RepairRange {
   readonly toOffset: number;
 }
 
+/** A log's shape, as it was known before the damage. */
+export interface LogOutline {
+  readonly endOffset: number;
+  /** Includes the writes that were in flight. */
+  readonly appendedTo: number;
+  readonly epochs: readonly { readonly leaderEpoch: number; readonly startOffset: number }[];
+  readonly segmentEnds: readonly number[];
+}
+
 /** The changes by which two replicas can differ at the same offset and leader epoch. */
 export interface LogHistory {
   readonly compactedTo: number;
@@ -18,10 +27,16 @@ export interface LogHistory {
 /** Contiguous batches from the start of a range, which they need not cover. */
 export interface RangeCopy extends LogHistory {
   readonly batches: readonly Buffer[];
+  /** They come from a damaged copy, which may have diverged from the broker's current log. */
+  readonly isSetAside: boolean;
 }
 
 /** The other copies of a broker's logs. */
 export interface RepairPeers {
+  /** This broker. */
+  readonly nodeId: number;
+  /** Whether the cluster's metadata.version allows the checkpoint that the salvage of a database needs. */
+  maySalvage(): boolean;
   /** How long a repair waits for brokers that do not respond. */
   readonly timeoutMs: number;
   /** The brokers to ask, in order. Empty if the partition has no other replica, or this broker no longer needs it. */
@@ -57,8 +72,8 @@ export interface RepairableDisk {
   readonly directory: string;
   /** Reads from the log, open or not, or else from its damaged copies. Rejects if the caller should ask again. */
   readIntact(log: TopicPartition, range: RepairRange): Promise<RangeCopy | undefined>;
-  /** The logs that have files here, open or not. */
-  storedLogs(): Promise<readonly LogId[]>;
+  /** The logs that have files here, or should have according to the checkpoints. */
+  expectedLogs(): Promise<readonly LogId[]>;
   readScrubProgress(): Promise<ScrubProgress | undefined>;
   writeScrubProgress(progress: ScrubProgress): Promise<void>;
 }

@@ -389,6 +389,8 @@ export interface RangeCopy {
   tombstonesExpiredTo: number;
   /** The copy's accepted losses, oldest first. */
   losses: AcceptedLoss[];
+  /** The batches come from a damaged copy, which may have diverged from the broker's current log. */
+  isSetAside: boolean;
 }
 
 /** Starts or describes a broker's scrub. */
@@ -2712,7 +2714,7 @@ export const ReadRangeResponse = {
 };
 
 function createBaseRangeCopy(): RangeCopy {
-  return { batches: [], compactedTo: 0, tombstonesExpiredTo: 0, losses: [] };
+  return { batches: [], compactedTo: 0, tombstonesExpiredTo: 0, losses: [], isSetAside: false };
 }
 
 export const RangeCopy = {
@@ -2728,6 +2730,9 @@ export const RangeCopy = {
     }
     for (const v of message.losses) {
       AcceptedLoss.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.isSetAside !== false) {
+      writer.uint32(40).bool(message.isSetAside);
     }
     return writer;
   },
@@ -2767,6 +2772,13 @@ export const RangeCopy = {
 
           message.losses.push(AcceptedLoss.decode(reader, reader.uint32()));
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.isSetAside = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2785,6 +2797,7 @@ export const RangeCopy = {
     message.compactedTo = object.compactedTo ?? 0;
     message.tombstonesExpiredTo = object.tombstonesExpiredTo ?? 0;
     message.losses = object.losses?.map((e) => AcceptedLoss.fromPartial(e)) || [];
+    message.isSetAside = object.isSetAside ?? false;
     return message;
   },
 };
