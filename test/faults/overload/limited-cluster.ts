@@ -29,7 +29,10 @@ export class LimitedCluster {
     const voters = ['--set', `controller.quorum.voters=100@127.0.0.1:${port}`];
     await this.#start('controller', ['--node-id', '100', '--controller-port', String(port), ...voters]);
     const broker = await this.#start('broker', ['--node-id', '1', '--broker-port', '0', ...voters]);
-    return { broker, gateway: await this.#start('gateway', ['--port', '0', ...voters]) };
+    return {
+      broker,
+      gateway: await this.#start('gateway', ['--port', '0', '--set', 'otlp.encoding=otlp_json', ...voters]),
+    };
   }
 
   async stop(): Promise<void> {
@@ -65,10 +68,14 @@ export class LimitedCluster {
   }
 }
 
-/** The sum of the series of a node's metrics that match the pattern. Throws if there is none. */
-export async function metricOf({ process: node }: LimitedNode, series: RegExp): Promise<number> {
+export async function httpUrlOf({ process: node }: LimitedNode): Promise<string> {
   const { http = '' } = await node.ready;
-  const page = await (await fetch(`${http.includes('://') ? '' : 'http://'}${http}/metrics`)).text();
+  return http.includes('://') ? http : `http://${http}`;
+}
+
+/** The sum of the series of a node's metrics that match the pattern. Throws if there is none. */
+export async function metricOf(node: LimitedNode, series: RegExp): Promise<number> {
+  const page = await (await fetch(`${await httpUrlOf(node)}/metrics`)).text();
   const lines = page.split('\n').filter((line) => series.test(line));
   if (lines.length === 0) throw new Error(`No metric matches ${series}`);
   return lines.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);

@@ -5,12 +5,15 @@ import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { isMetInTime } from '../../support/until.js';
+import { conversions } from './conversions.js';
 import { Crowd, times } from './crowd.js';
 import type { Message } from './crowd.js';
 import type { Probe } from './probe.js';
 
 export interface Run {
   readonly channel: Channel;
+  /** The gateway's HTTP URL. */
+  readonly http: string;
   readonly probe: Probe;
   /** Multiplies the numbers of clients and jobs. */
   readonly scale: number;
@@ -203,4 +206,4 @@ async function queue({ channel, scale, check }: Run): Promise<void> {
   check(done.size === jobs, `the other workers finished ${done.size} of ${jobs} jobs`);
 }
 
-export const LOADS = { consumers, producers, queue } as const;
+export const LOADS = { consumers, producers, queue, conversions } as const;

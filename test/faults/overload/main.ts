@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util';
 import { createConnector } from '@barnabas/rpc';
 import { chosen, endWith, withDataDirectory } from '../../support/suite-helpers.js';
 import { isMetInTime } from '../../support/until.js';
-import { LimitedCluster, metricOf, MiB } from './limited-cluster.js';
+import { httpUrlOf, LimitedCluster, metricOf, MiB } from './limited-cluster.js';
 import type { LimitedNode } from './limited-cluster.js';
 import { createTopic, LOADS } from './loads.js';
 import type { Run } from './loads.js';
@@ -91,8 +91,9 @@ async function main(): Promise<number> {
       await createTopic(channel, PROBE_TOPIC);
       const idle = new Map<LimitedNode, number>();
       for (const node of cluster.nodes) idle.set(node, await metricOf(node, LIVE_BYTES));
+      const http = await httpUrlOf(cluster.nodes.at(-1) as LimitedNode);
       const probe = new Probe(channel.address);
-      for (const name of loads) await runLoad(name, { channel, probe, scale: Number(values.scale), check }, idle);
+      for (const name of loads) await runLoad(name, { channel, http, probe, scale: Number(values.scale), check }, idle);
       await probe.stop();
     } finally {
       await cluster.stop();
