@@ -158,6 +158,7 @@ export interface StoreFactory {
 /** A factory for state that is rebuilt instead of repaired. Applications of the streams library may supply one. */
 export interface StateStoreFactory extends Omit<StoreFactory, 'salvage'> {
   open(location: string, options?: OpenOptions): Promise<StateStore>;
+  openReadOnly(location: string): Promise<StateStore>;
 }
 
 /** A database without layers above it. */

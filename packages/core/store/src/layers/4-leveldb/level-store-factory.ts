@@ -16,9 +16,9 @@ import type {
   Disk,
   DiskSpace,
   FingerprintOptions,
-  KeyValueStore,
   OpenOptions,
   SalvageOptions,
+  StateStore,
   StateStoreFactory,
 } from '../../types.js';
 import { DiskValueFiles } from '../3-value-files/disk-value-files.js';
@@ -68,7 +68,7 @@ export const levelStoreFactory: StateStoreFactory & Disk = {
     }
   },
 
-  async openReadOnly(location: string): Promise<KeyValueStore> {
+  async openReadOnly(location: string): Promise<StateStore> {
     await requireDatabase(location);
     const scratch = await mkdtemp(join(tmpdir(), 'barnabas-read-only-'));
     const discard = () => rm(scratch, { recursive: true, force: true });
