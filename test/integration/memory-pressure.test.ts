@@ -12,6 +12,8 @@ import { until } from '../support/until.js';
 
 const MiB = 1024 * 1024;
 const RECORDS = 12;
+/** Each holds at least one record, so together they exceed the budget. */
+const STALLED_CLIENTS = 32;
 const connector = createConnector();
 let node: RunningNode;
 let budget: MemoryBudget;
@@ -46,9 +48,10 @@ test.each(['gateway', 'broker'] as const)('the %s serves each record once beside
     v1.ConsumeRequest.create({ topic, start: { position: { $case: 'offset', offset } }, stopAtEnd: true });
   const crowd = new Crowd(channel.address);
   try {
-    await crowd.connect(16);
+    await crowd.connect(STALLED_CLIENTS);
     const stalled = v1.ConsumeRequest.encode(from(0)).finish();
-    for (let client = 0; client < 16; client++) crowd.stall(client, 'LogService/Consume', [[stalled]], true);
+    for (let client = 0; client < STALLED_CLIENTS; client++)
+      crowd.stall(client, 'LogService/Consume', [[stalled]], true);
     await until(() => budget.waitingCount > 0);
     const offsets: number[] = [];
     const readRest = () =>
