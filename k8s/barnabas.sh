@@ -24,4 +24,8 @@ if [ "$limit" != max ] && [ ${#limit} -lt 19 ] && [ -z "${BARNABAS_BARNABAS_BROK
     *) export NODE_OPTIONS="${NODE_OPTIONS:+$NODE_OPTIONS }--max-old-space-size=$((limit / 2097152))" ;;
   esac
 fi
+# By default glibc keeps large freed buffers resident, where the heap cannot use them. Gateways have the least to spare.
+if [ "$name" = barnabas-gateway ]; then
+  export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-524288}" MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-16777216}"
+fi
 exec node "${PROGRAM:-$program}" "$@"

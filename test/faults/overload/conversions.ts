@@ -44,8 +44,9 @@ export async function conversions({ http, scale, check }: Run): Promise<void> {
     }
   };
   await Promise.all(requests.map((request) => times(clients, clients, () => send(request))));
+  // As JSON, the largest exports exceed the size limit of a produce request.
   check(
-    [...statuses.keys()].every((status) => [CLOSED, 200, 429, 503, 504].includes(status)),
+    [...statuses.keys()].every((status) => [CLOSED, 200, 413, 429, 503, 504].includes(status)),
     `the responses were ${[...statuses].map(([status, count]) => `${count} of status ${status}`).join(', ')}`,
   );
   // On a slow machine, every request of the crowd may time out.

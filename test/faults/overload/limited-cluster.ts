@@ -59,7 +59,9 @@ export class LimitedCluster {
       ],
       launcher: cgroup.launcher,
       logFile: `${dataDir}.log`,
+      // As k8s/barnabas.sh sets it.
       environment: {
+        ...(role === 'gateway' && { MALLOC_MMAP_THRESHOLD_: '524288', MALLOC_TRIM_THRESHOLD_: '16777216' }),
         NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --max-old-space-size=${limitBytes / MiB / 2}`,
       },
     });

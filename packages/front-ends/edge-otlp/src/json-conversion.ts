@@ -4,7 +4,7 @@ import { runSliced } from '@barnabas/common';
 import type { MemoryBudget, Timers } from '@barnabas/common';
 import { TaskThread } from '@barnabas/common/task-thread';
 import type { TaskOptions } from '@barnabas/common/task-thread';
-import { errorFromProto, otlp } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, otlp } from '@barnabas/protocol';
 import type * as tasks from './json-tasks.js';
 
 /** Input of this size takes about 50 ms. */
@@ -12,7 +12,10 @@ const LARGE_BYTES = { json: 2 * 1024 * 1024, protobuf: 512 * 1024 };
 /** The most memory that a conversion takes for each byte of input. */
 const EXPANSION = 80;
 
-const thread = new TaskThread<typeof tasks>(path.join(__dirname, '../dist/json-tasks.js'));
+const thread = new TaskThread<typeof tasks>(
+  path.join(__dirname, '../dist/json-tasks.js'),
+  (message) => new BarnabasError('THROTTLING_QUOTA_EXCEEDED', message),
+);
 
 /** Rejects with INVALID_REQUEST. */
 export async function requestFromJson(

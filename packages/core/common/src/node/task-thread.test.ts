@@ -39,3 +39,17 @@ test('the thread is charged until it exits, which it does once it is large (TSK2
   await expect(run('process.exit(3)')).rejects.toThrow('exited with status 3');
   expect(memory.usedBytes).toBe(0);
 });
+
+test('a task is rejected or ended if the process is close to its memory limit (TSK4)', async () => {
+  const thread = evaluator();
+  const resident = jest.spyOn(process.memoryUsage, 'rss').mockReturnValue(Number.MAX_SAFE_INTEGER);
+  try {
+    await expect(thread.run('runInThisContext', COUNT)).rejects.toThrow('too little memory');
+    resident.mockReturnValueOnce(0);
+    await expect(thread.run('runInThisContext', 'for (;;);')).rejects.toThrow('too little memory');
+  } finally {
+    resident.mockRestore();
+  }
+  expect(await thread.run('runInThisContext', COUNT)).toBe(1);
+  await thread.release();
+});

@@ -8,6 +8,8 @@
  *   TSK2  the thread is charged to the budget of its latest task until it has exited. A task never waits for memory,
  *         because the requests that hold the memory may be waiting for the thread.
  *   TSK3  a thread that has grown large exits before its result is used, and before the next task starts
+ *   TSK4  a task fails before the process reaches its container's limit. The budget cannot ensure that, because the
+ *         allocator keeps freed buffers resident, and a thread's heap cannot use them.
  */
 import { once } from 'node:events';
 import path from 'node:path';
@@ -15,6 +17,7 @@ import { Worker } from 'node:worker_threads';
 import type { MemoryBudget } from '../memory/memory-budget.js';
 import type { MemoryHolder } from '../memory/types.js';
 import type { TaskCall, TaskReply } from './task-thread-main.js';
+import { usableMemory } from './usable-memory.js';
 
 const MiB = 1024 * 1024;
 const IDLE_MS = 10_000;
@@ -22,6 +25,9 @@ const NEW_THREAD_BYTES = 16 * MiB;
 const MAX_KEPT_BYTES = 128 * MiB;
 /** The request limits keep a task below this, whatever the size of its input suggests. */
 const MAX_TASK_BYTES = 400 * MiB;
+/** The fraction of the container's limit at which a task fails. */
+const MAX_RESIDENT_LEVEL = 0.88;
+const RESIDENT_CHECK_MS = 10;
 /** `--max-old-space-size` overrides the heap limit. The stack is as deep as the main thread's. */
 const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 512, stackSizeMb: 1.2 };
 const MAIN_FILE = path.join(__dirname, '../../dist/node/task-thread-main.js');
@@ -36,6 +42,7 @@ export interface TaskOptions {
 
 interface Task extends TaskOptions {
   readonly call: TaskCall;
+  readonly memoryError: (message: string) => Error;
   resolve(result: unknown): void;
   reject(error: unknown): void;
 }
@@ -47,6 +54,7 @@ class SharedThread {
   #heldBytes = NEW_THREAD_BYTES;
   #holder: MemoryHolder | undefined;
   #exited: Promise<unknown> | undefined;
+  #usableBytes: number | undefined;
   #idle: NodeJS.Timeout | undefined;
 
   add(owner: object, task: Task): void {
@@ -75,8 +83,15 @@ class SharedThread {
     this.#idle = setTimeout(() => void this.release(), IDLE_MS).unref();
   }
 
-  async #run({ call, memory, bytes = 0, beforeStart }: Task): Promise<unknown> {
+  async #run({ call, memory, bytes = 0, beforeStart, memoryError }: Task): Promise<unknown> {
     beforeStart?.();
+    // The estimate is for the worst input. Half of it covers the steps that cannot be interrupted, such as JSON.parse.
+    const shortage = this.#shortage(Math.min(bytes, MAX_TASK_BYTES) / 2);
+    if (shortage !== undefined) throw memoryError(shortage);
+    const watchdog = setInterval(() => {
+      const message = this.#shortage(0);
+      if (message !== undefined) this.#worker?.emit('error', memoryError(message));
+    }, RESIDENT_CHECK_MS);
     try {
       this.#charge(memory, this.#heldBytes + Math.min(bytes, MAX_TASK_BYTES));
       const worker = (this.#worker ??= this.#start());
@@ -90,7 +105,17 @@ class SharedThread {
     } catch (error) {
       await this.#stop();
       throw error;
+    } finally {
+      clearInterval(watchdog);
     }
+  }
+
+  /** A message if the process is too close to its limit to grow by `bytes`. */
+  #shortage(bytes: number): string | undefined {
+    const [resident, usable] = [process.memoryUsage.rss(), (this.#usableBytes ??= usableMemory())];
+    if (resident + bytes <= usable * MAX_RESIDENT_LEVEL) return undefined;
+    const usage = `${Math.round(resident / MiB)} of ${Math.round(usable / MiB)} MiB are in use`;
+    return `The node has too little memory for this request (${usage}). Retry it, send less at once, or raise the node's memory limit.`;
   }
 
   #charge(memory: MemoryBudget | undefined, bytes: number): void {
@@ -119,8 +144,11 @@ class SharedThread {
 const shared = new SharedThread();
 
 export class TaskThread<Tasks extends Record<keyof Tasks, (input: never) => unknown>> {
-  /** `file` is the absolute path of the compiled module. */
-  constructor(private readonly file: string) {}
+  /** `file` is the absolute path of the compiled module. `memoryError` creates the error of TSK4. */
+  constructor(
+    private readonly file: string,
+    private readonly memoryError: Task['memoryError'] = Error,
+  ) {}
 
   /** Rejects if the task throws or the thread fails. Return expected errors as values, because a new thread is costly. */
   run<Name extends keyof Tasks>(
@@ -129,7 +157,8 @@ export class TaskThread<Tasks extends Record<keyof Tasks, (input: never) => unkn
     options?: TaskOptions,
   ): Promise<ReturnType<Tasks[Name]>> {
     return new Promise((resolve, reject) => {
-      shared.add(this, { ...options, call: { file: this.file, name, input }, resolve, reject });
+      const { file, memoryError } = this;
+      shared.add(this, { ...options, call: { file, name, input }, memoryError, resolve, reject });
     });
   }
 

@@ -8,7 +8,7 @@
 import path from 'node:path';
 import type { MemoryBudget, TimeSlicer } from '@barnabas/common';
 import { TaskThread } from '@barnabas/common/task-thread';
-import { errorFromProto } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto } from '@barnabas/protocol';
 import { TooManySteps } from '../schema.js';
 import { ParsedSchemas } from './parsed-schemas.js';
 import { perform } from './schema-tasks.js';
@@ -36,7 +36,10 @@ interface Outcomes {
 }
 
 export class SchemaWork {
-  readonly #thread = new TaskThread<{ perform: typeof perform }>(TASKS_FILE);
+  readonly #thread = new TaskThread<{ perform: typeof perform }>(
+    TASKS_FILE,
+    (message) => new BarnabasError('THROTTLING_QUOTA_EXCEEDED', message),
+  );
   readonly #parsed: ParsedSchemas;
   /** Set while a decision runs. Without it, all tasks run at once. */
   #attempt: { readonly outcomes: Outcomes; tasks: number } | undefined;

@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { TaskThread } from '@barnabas/common/task-thread';
 import type { TaskOptions } from '@barnabas/common/task-thread';
-import { errorFromProto } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto } from '@barnabas/protocol';
 import type { LogConfig } from '../log-config.js';
 import type { recompress } from './recompression-task.js';
 import { needsRecompression, rememberRecompressed } from './reencode-batches.js';
@@ -15,6 +15,7 @@ const COPIES = 4;
 
 const thread = new TaskThread<{ recompress: typeof recompress }>(
   path.join(__dirname, '../../dist/append/recompression-task.js'),
+  (message) => new BarnabasError('THROTTLING_QUOTA_EXCEEDED', message),
 );
 
 /**
