@@ -35,14 +35,24 @@ export const outOfFilesIsFinal: ClusterBug = {
   needs: ['outOfFiles'],
   files: (files) =>
     withOverrides(files, {
-      open: (location, options) =>
-        files.open(location, options).catch((error: unknown) => {
-          throw error instanceof StoreError && error.kind === 'no-resources'
-            ? new StoreError('io', error.message, location)
-            : error;
-        }),
+      open: (location, options) => files.open(location, options).catch(asDiskFailure(location)),
+      valueFiles: (location) => {
+        const values = files.valueFiles(location);
+        return withOverrides(values, {
+          list: () => values.list().catch(asDiskFailure(location)),
+          create: (name) => values.create(name).catch(asDiskFailure(location)),
+          open: (name) => values.open(name).catch(asDiskFailure(location)),
+        });
+      },
     }),
 };
+
+function asDiskFailure(location: string): (error: unknown) => never {
+  return (error) => {
+    const isOutOfFiles = error instanceof StoreError && error.kind === 'no-resources';
+    throw isOutOfFiles ? new StoreError('io', error.message, location) : error;
+  };
+}
 
 export const trustOlderDisks: ClusterBug = {
   name: 'trust-older-disks',
