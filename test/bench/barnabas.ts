@@ -63,7 +63,8 @@ export class Subject extends Workload {
     for (let quiet = 0; quiet < 4; ) {
       await new Promise((resolve) => setTimeout(resolve, 500));
       const now = writtenBytes(pid) ?? 0;
-      quiet = now === written ? quiet + 1 : 0;
+      // An idle node still writes a few pages a second to probe its disks.
+      quiet = now - written <= 64 * 1024 ? quiet + 1 : 0;
       written = now;
     }
     await this.dropTopic(topic);
