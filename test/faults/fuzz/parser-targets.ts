@@ -407,26 +407,30 @@ const stored = (module: string, name: string, ...args: unknown[]): ParserTarget 
 
 const STORAGE: Record<string, ParserTarget> = {
   journal: stored(
-    'core/store:journal/journal-records',
+    'core/store:layers/2-journal/journal-records',
     'JournalRecord',
     { kind: 'puts', sequence: 1, store: Buffer.from('a'), puts: PUTS },
     1,
     Buffer.alloc(256),
   ),
   'value-file': call(
-    'core/store:value-files/frames',
+    'core/store:layers/3-value-files/frames',
     'frameAt',
-    encoded('core/store:value-files/frames', 'encodeWrite', PUTS, 0, 0),
+    encoded('core/store:layers/3-value-files/frames', 'encodeWrite', PUTS, 0, 0),
     0,
   ),
   'leveldb-log': call(
-    'core/store:write-ahead-log',
+    'core/store:files/write-ahead-log',
     'readLog',
-    encoded('core/store:write-ahead-log', 'writeLog', [validBatch(), validBatch()]),
+    encoded('core/store:files/write-ahead-log', 'writeLog', [validBatch(), validBatch()]),
   ),
-  'leveldb-batch': call('core/store:write-batches', 'putsOf', hex('0100000000000000 02000000 01 0161 0162 01 0163 00')),
+  'leveldb-batch': call(
+    'core/store:layers/4-leveldb/write-batches',
+    'putsOf',
+    hex('0100000000000000 02000000 01 0161 0162 01 0163 00'),
+  ),
   'leveldb-table': call(
-    'core/store:table-blocks',
+    'core/store:layers/4-leveldb/table-blocks',
     'checkTable',
     hex(`${'0000000001000000 00 c0f2a1b0'.repeat(2)} 00080d08 ${'00'.repeat(36)} 57fb808b247547db`),
   ),
