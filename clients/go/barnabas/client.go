@@ -38,9 +38,10 @@ const (
 // Client is a connection to a cluster. Create one for each process. It is safe for concurrent use.
 type Client struct {
 	settings
-	gateways []*gateway
-	current  atomic.Int64
-	hedging  hedging
+	gateways       []*gateway
+	current        atomic.Int64
+	hedging        hedging
+	produceStreams produceStreams
 	// metadataOffset is that of the last topic change, so that later reads see the change at any gateway.
 	metadataOffset atomic.Int64
 
@@ -90,8 +91,9 @@ func Connect(addresses string, options ...Option) (*Client, error) {
 			Backoff:           grpcbackoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 			MinConnectTimeout: c.requestTimeout,
 		}),
-		grpc.WithInitialWindowSize(4 << 20),
-		grpc.WithInitialConnWindowSize(16 << 20),
+		// Fixed windows turn off the pings that estimate the bandwidth, each of which would wake the server.
+		grpc.WithStaticStreamWindowSize(4 << 20),
+		grpc.WithStaticConnWindowSize(16 << 20),
 		grpc.WithDisableServiceConfig(),
 	}, c.dialOptions...)
 

@@ -27,6 +27,15 @@ type scripted struct {
 	requests chan *pb.ProduceRequest
 	replies  chan func() (*pb.ProduceResponse, error)
 	consume  func(*pb.ConsumeRequest, pb.LogService_ConsumeServer) error
+	// Without produceStream, the gateway has only unary calls.
+	produceStream func(pb.LogService_ProduceStreamServer) error
+}
+
+func (s *scripted) ProduceStream(stream pb.LogService_ProduceStreamServer) error {
+	if s.produceStream == nil {
+		return s.UnimplementedLogServiceServer.ProduceStream(stream)
+	}
+	return s.produceStream(stream)
 }
 
 func (s *scripted) Produce(_ context.Context, request *pb.ProduceRequest) (*pb.ProduceResponse, error) {
@@ -50,12 +59,16 @@ func (s *scripted) fail(code codes.Code, text string) {
 func (s *scripted) expect(t *testing.T, want string) string {
 	t.Helper()
 	request := <-s.requests
+	equal(t, valuesOf(request), want)
+	return request.GetRequestId()
+}
+
+func valuesOf(request *pb.ProduceRequest) string {
 	var got []string
 	for _, record := range request.Entries[0].GetRecords().Records {
 		got = append(got, string(record.Value))
 	}
-	equal(t, strings.Join(got, " "), want)
-	return request.GetRequestId()
+	return strings.Join(got, " ")
 }
 
 func (s *scripted) start(t *testing.T, options ...barnabas.Option) *barnabas.Client {

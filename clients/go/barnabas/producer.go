@@ -1,7 +1,7 @@
 // The Producer: batches records and writes them without duplicates.
 //
-// Each destination has a lane with one request in flight, which preserves the order. Records that arrive meanwhile
-// form the next batch. A request keeps its id across retries, so the cluster writes it once.
+// Each destination has a lane (producer_lane.go), which sends its batches in order. A request keeps its id across
+// retries (producer_request.go), so the cluster writes it once.
 
 package barnabas
 
@@ -50,11 +50,13 @@ type Producer struct {
 	closeTimeout time.Duration // for Client.Close
 
 	mu       sync.Mutex
-	lanes    map[destination][]*batch // An entry exists while its goroutine runs.
+	lanes    map[destination]*lane // An entry exists while its goroutine runs.
 	pending  map[*batch]struct{}
 	buffered int
 	space    notifier
 	closed   bool
+	// lastCallAt is when a unary call last succeeded.
+	lastCallAt time.Time
 	// Failures since the last flush. Beyond maxKeptFailures they are only counted.
 	failed      []*Delivery
 	alsoFailed  int
@@ -62,11 +64,17 @@ type Producer struct {
 }
 
 type batch struct {
-	deadline   time.Time
-	deliveries []*Delivery
-	size       int
-	headers    int
-	done       chan struct{}
+	lane              *lane
+	created, deadline time.Time
+	deliveries        []*Delivery
+	size              int
+	headers           int
+	done              chan struct{}
+	// waiters counts the goroutines that are blocked in Wait, or have been woken and have not run yet.
+	waiters atomic.Int32
+	// precedes is set once a call that added a record may have returned, so that later records must follow the batch.
+	// Until then, all of its callers are blocked in SendSync, and any other call is concurrent with theirs.
+	precedes atomic.Bool
 }
 
 // RecordMetadata says where a record was written.
@@ -78,7 +86,7 @@ type RecordMetadata struct {
 
 // Delivery is the future outcome of one record.
 type Delivery struct {
-	done     chan struct{}
+	batch    *batch
 	record   *pb.Record
 	metadata RecordMetadata
 	span     trace.Span
@@ -87,12 +95,20 @@ type Delivery struct {
 }
 
 // Done returns a channel that is closed when the outcome is known.
-func (d *Delivery) Done() <-chan struct{} { return d.done }
+func (d *Delivery) Done() <-chan struct{} { return d.batch.done }
 
 // Wait waits until the record is acknowledged or has failed. If ctx ends first, the producer keeps trying.
 func (d *Delivery) Wait(ctx context.Context) (RecordMetadata, error) {
-	if err := await(ctx, d.done); err != nil {
-		return RecordMetadata{}, err
+	if b := d.batch; !isClosed(b.done) {
+		b.waiters.Add(1)
+		err := await(ctx, b.done)
+		if b.waiters.Add(-1) == 0 {
+			b.lane.wake()
+		}
+		if err != nil {
+			b.precedes.Store(true)
+			return RecordMetadata{}, err
+		}
 	}
 	d.observed.Store(true)
 	return d.metadata, d.err
@@ -104,11 +120,18 @@ func await(ctx context.Context, done <-chan struct{}) error {
 	case <-done:
 	case <-ctx.Done():
 	}
+	if isClosed(done) {
+		return nil
+	}
+	return ctx.Err()
+}
+
+func isClosed(done <-chan struct{}) bool {
 	select {
 	case <-done:
-		return nil
+		return true
 	default:
-		return ctx.Err()
+		return false
 	}
 }
 
@@ -131,7 +154,7 @@ func (c *Client) NewProducer(config ProducerConfig) (*Producer, error) {
 	if c.producers == nil {
 		return nil, ErrClosed
 	}
-	p := &Producer{client: c, config: config, closeTimeout: wait, lanes: map[destination][]*batch{}, pending: map[*batch]struct{}{}}
+	p := &Producer{client: c, config: config, closeTimeout: wait, lanes: map[destination]*lane{}, pending: map[*batch]struct{}{}}
 	p.ctx, p.abort = context.WithCancel(context.Background())
 	return p, nil
 }
@@ -139,6 +162,12 @@ func (c *Client) NewProducer(config ProducerConfig) (*Producer, error) {
 // Send queues a copy of the message. It blocks only while the buffer is full; ctx limits that wait and supplies the
 // trace context. An error is reported by the delivery's Wait, or else by the next Flush or Close.
 func (p *Producer) Send(ctx context.Context, message Message) *Delivery {
+	delivery := p.enqueue(ctx, &message)
+	delivery.batch.precedes.Store(true)
+	return delivery
+}
+
+func (p *Producer) enqueue(ctx context.Context, message *Message) *Delivery {
 	traced, span := startSend(ctx, message.Topic)
 	to, record, size, err := message.encode(traced)
 	if limit := min(p.config.BufferBytes, maxRecordBytes); err == nil && size > limit {
@@ -158,35 +187,28 @@ func (p *Producer) Send(ctx context.Context, message Message) *Delivery {
 	if err != nil {
 		endSpan(span, err)
 		p.client.warn("failed to "+producing(to), err)
-		delivery := &Delivery{done: make(chan struct{}), err: cannot(producing(to), err)}
-		close(delivery.done)
+		delivery := &Delivery{batch: &batch{done: make(chan struct{})}, err: cannot(producing(to), err)}
+		close(delivery.batch.done)
 		p.noteFailure(delivery)
 		p.unregisterIfIdle()
 		return delivery
 	}
 
-	lane, running := p.lanes[to]
-	if n := len(lane); n == 0 || lane[n-1].size+size > p.config.BatchBytes || len(lane[n-1].deliveries) >= maxBatchRecords ||
-		lane[n-1].headers+len(record.Headers) > maxBatchHeaders {
-		lane = append(lane, &batch{deadline: time.Now().Add(p.config.DeliveryTimeout), done: make(chan struct{})})
-		p.lanes[to] = lane
-		p.pending[lane[n]] = struct{}{}
+	l := p.lanes[to]
+	if l == nil {
+		l = &lane{producer: p, to: to, woken: make(chan struct{}, 1)}
+		p.lanes[to] = l
+		go l.run()
 	}
-	open := lane[len(lane)-1]
-	delivery := &Delivery{done: open.done, record: record, span: span}
-	open.deliveries = append(open.deliveries, delivery)
-	open.size += size
-	open.headers += len(record.Headers)
+	delivery := &Delivery{record: record, span: span}
+	l.add(delivery, size)
 	p.buffered += size
-	if !running {
-		go p.run(to)
-	}
 	return delivery
 }
 
 // SendSync sends a message and waits for its acknowledgement.
 func (p *Producer) SendSync(ctx context.Context, message Message) (RecordMetadata, error) {
-	return p.Send(ctx, message).Wait(ctx)
+	return p.enqueue(ctx, &message).Wait(ctx)
 }
 
 // Flush waits for all records sent so far. It returns an error if any have failed and Wait has not reported that.
@@ -226,7 +248,7 @@ func (p *Producer) Close(ctx context.Context) error {
 	return p.Flush(context.WithoutCancel(ctx))
 }
 
-func (p *Producer) isIdle() bool { return len(p.lanes) == 0 }
+func (p *Producer) isIdle() bool { return len(p.pending) == 0 }
 
 // register makes the client flush the producer when it closes. It reports false if that is too late.
 func (p *Producer) register() bool {
@@ -258,105 +280,21 @@ func (p *Producer) noteFailure(delivery *Delivery) {
 
 func producing(to destination) string { return fmt.Sprintf("produce to topic %q", to.Topic) }
 
-func (p *Producer) run(to destination) {
+// complete publishes the outcomes of a batch.
+func (p *Producer) complete(b *batch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for len(p.lanes[to]) > 0 {
-		b := p.lanes[to][0]
-		p.lanes[to] = slices.Delete(p.lanes[to], 0, 1)
-		p.mu.Unlock()
-		ctx, cancel := context.WithDeadline(p.ctx, b.deadline)
-		p.deliver(ctx, to, b.deliveries)
-		cancel()
-		p.mu.Lock()
-		for _, delivery := range b.deliveries {
-			endSend(delivery.span, delivery.metadata, delivery.err)
-			delivery.record, delivery.span = nil, nil
-			if delivery.err != nil {
-				p.noteFailure(delivery)
-			}
+	for _, delivery := range b.deliveries {
+		endSend(delivery.span, delivery.metadata, delivery.err)
+		delivery.record, delivery.span = nil, nil
+		if delivery.err != nil {
+			p.noteFailure(delivery)
 		}
-		p.buffered -= b.size
-		delete(p.pending, b)
-		close(b.done)
-		p.space.notify()
 	}
-	delete(p.lanes, to)
+	b.deliveries = nil
+	p.buffered -= b.size
+	delete(p.pending, b)
 	p.unregisterIfIdle()
-}
-
-// deliver gives each of these records an outcome.
-func (p *Producer) deliver(ctx context.Context, to destination, deliveries []*Delivery) {
-	what, requestID := producing(to), newID()
-	maybeWritten := false
-	err := p.client.retry(ctx, what, isRetriable, func() (last error) {
-		if ctx.Err() != nil && !maybeWritten {
-			return transient("REQUEST_TIMED_OUT", "the record was not sent")
-		}
-		var again []*Delivery
-		p.attempt(ctx, to, deliveries, requestID, func(failed []*Delivery, err error) {
-			switch e := details(err); {
-			case e.Retriable || ctx.Err() != nil:
-				again, last, maybeWritten = append(again, failed...), err, true
-			case isRecordError(e) && len(failed) > 1 && !(maybeWritten && e.fromProxy):
-				// Nothing of it was written. Halve it until only the records at fault fail.
-				p.deliver(ctx, to, failed[:len(failed)/2])
-				p.deliver(ctx, to, failed[len(failed)/2:])
-			default:
-				p.fail(what, failed, cannot(what, err))
-			}
-		})
-		// A partition's records fail together, so the retry makes the same batch for it.
-		deliveries = again
-		return last
-	})
-	if err != nil {
-		p.fail(what, deliveries, err)
-	}
-}
-
-// isRecordError reports whether one record can cause this error for its whole batch.
-func isRecordError(e *Error) bool {
-	return e.Is(ErrTooLarge) || e.Code == "INVALID_RECORD" || e.Code == "INVALID_TIMESTAMP"
-}
-
-// attempt sends one request, stores the successes, and reports the failures.
-func (p *Producer) attempt(ctx context.Context, to destination, deliveries []*Delivery, requestID string, onFailure func([]*Delivery, error)) {
-	records := make([]*pb.Record, len(deliveries))
-	for i, delivery := range deliveries {
-		records[i] = delivery.record
-	}
-	entry := &pb.ProduceEntry{
-		Topic: to.Topic, Partition: to.partition(),
-		Payload: &pb.ProduceEntry_Records{Records: &pb.RecordList{Records: records}},
-	}
-	request := &pb.ProduceRequest{RequestId: &requestID, TimeoutMs: p.client.serverTimeout(), Entries: []*pb.ProduceEntry{entry}}
-	response := &pb.ProduceResponse{}
-	if err := p.client.attempt(ctx, producing(to), pb.LogService_Produce_FullMethodName, request, response); err != nil {
-		onFailure(deliveries, err)
-		return
-	}
-	for _, result := range response.Results {
-		covered := deliveries
-		if len(result.RecordIndexes) > 0 {
-			covered = make([]*Delivery, len(result.RecordIndexes))
-			for i, index := range result.RecordIndexes {
-				covered[i] = deliveries[index]
-			}
-		}
-		if err := fromProto(result.Error); err != nil {
-			onFailure(covered, err)
-			continue
-		}
-		for i, delivery := range covered {
-			delivery.metadata = RecordMetadata{to.Topic, result.Partition, result.BaseOffset + int64(i)}
-		}
-	}
-}
-
-func (p *Producer) fail(what string, deliveries []*Delivery, err error) {
-	p.client.warn("failed to "+what, err)
-	for _, delivery := range deliveries {
-		delivery.err = err
-	}
+	close(b.done)
+	p.space.notify()
 }

@@ -6,8 +6,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
@@ -20,16 +22,50 @@ const maxLinks = 128
 // tracer delegates to the provider that the program sets, also later.
 var tracer = otel.Tracer("barnabas.example/client/barnabas")
 
-func startSpan(ctx context.Context, operation, topic string, options ...trace.SpanStartOption) (context.Context, trace.Span) {
-	name, attributes := operation, []attribute.KeyValue{
+// A spanTemplate has what the spans of one operation on one topic share.
+type spanTemplate struct {
+	topic, name string
+	options     []trace.SpanStartOption
+}
+
+// A spanOperation caches its templates, because building one costs more than the rest of a record's handling.
+type spanOperation struct {
+	name      string
+	kind      trace.SpanKind
+	templates [64]atomic.Pointer[spanTemplate] // by the hash of the topic
+}
+
+var (
+	sendSpans    = spanOperation{name: "send", kind: trace.SpanKindProducer}
+	processSpans = spanOperation{name: "process", kind: trace.SpanKindConsumer}
+	topicSeed    = maphash.MakeSeed()
+)
+
+func (o *spanOperation) template(topic string) *spanTemplate {
+	slot := &o.templates[maphash.String(topicSeed, topic)%uint64(len(o.templates))]
+	if cached := slot.Load(); cached != nil && cached.topic == topic {
+		return cached
+	}
+	name, attributes := o.name, []attribute.KeyValue{
 		attribute.String("messaging.system", "barnabas"),
-		attribute.String("messaging.operation.name", operation),
-		attribute.String("messaging.operation.type", operation),
+		attribute.String("messaging.operation.name", o.name),
+		attribute.String("messaging.operation.type", o.name),
 	}
 	if topic != "" {
 		name, attributes = name+" "+topic, append(attributes, attribute.String("messaging.destination.name", topic))
 	}
-	return tracer.Start(ctx, name, append(options, trace.WithAttributes(attributes...))...)
+	template := &spanTemplate{topic, name, []trace.SpanStartOption{trace.WithSpanKind(o.kind), trace.WithAttributes(attributes...)}}
+	slot.Store(template)
+	return template
+}
+
+func (o *spanOperation) start(ctx context.Context, topic string, links []trace.Link) (context.Context, trace.Span) {
+	template := o.template(topic)
+	options := slices.Clip(template.options)
+	if len(links) > 0 {
+		options = append(options, trace.WithLinks(links...))
+	}
+	return tracer.Start(ctx, template.name, options...)
 }
 
 func setPlace(span trace.Span, partition int32, offset int64) {
@@ -39,7 +75,7 @@ func setPlace(span trace.Span, partition int32, offset int64) {
 }
 
 func startSend(ctx context.Context, topic string) (context.Context, trace.Span) {
-	return startSpan(ctx, "send", topic, trace.WithSpanKind(trace.SpanKindProducer))
+	return sendSpans.start(ctx, topic, nil)
 }
 
 func endSend(span trace.Span, written RecordMetadata, err error) {
@@ -64,7 +100,7 @@ func startProcess(ctx context.Context, group string, records ...*Record) (contex
 	if len(records) == 1 {
 		ctx = first.extract(ctx)
 	}
-	ctx, span := startSpan(ctx, "process", topic, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithLinks(links...))
+	ctx, span := processSpans.start(ctx, topic, links)
 	if !span.IsRecording() {
 		return ctx, span
 	}

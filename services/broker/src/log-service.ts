@@ -4,9 +4,9 @@ import type { Clock } from '@barnabas/common';
 import { produceOnce } from '@barnabas/api/log';
 import { requestScope } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { LogReaders, LogReads, ProduceHandler } from '@barnabas/api/log';
+import type { Deduplicate, LogReaders, LogReads, ProduceHandler } from '@barnabas/api/log';
 import { service } from '@barnabas/rpc';
-import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
+import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { deleteRecords } from './handlers/delete-records.js';
 import type { DeletionAccess } from './handlers/delete-records.js';
 import { readKey } from './handlers/read-key.js';
@@ -51,20 +51,26 @@ export function logService(
       current.metrics.recordRequestTime(clock.monotonic() - startedAt, request);
     }
   };
-  const handlers: Handlers<typeof v1.LogServiceDefinition> = {
-    produce: async (request, context) => {
+  const deduplicate =
+    (context: CallContext): Deduplicate =>
+    (request, write) => {
       const { produce, reads } = serving();
-      const { requestId = '' } = request;
-      if (requestId === '') return produce.produce(request, context);
       return produceOnce(request, {
         partitionsOf: async (topic) => reads.topic(topic).partitionCount,
         principal: requestScope(context.caller.principal, view),
         now: () => clock.now(),
         timers: produce.timers,
-        produce: (one) => produce.produce(one, context),
+        produce: write,
       });
+    };
+  const handlers: Handlers<typeof v1.LogServiceDefinition> = {
+    produce: async (request, context) => {
+      const { produce } = serving();
+      const { requestId = '' } = request;
+      if (requestId === '') return produce.produce(request, context);
+      return deduplicate(context)(request, (one) => produce.produce(one, context));
     },
-    produceStream: (stream, context) => serving().produce.produceStream(stream, context),
+    produceStream: (stream, context) => serving().produce.produceStream(stream, context, deduplicate(context)),
     ...readers.handlers,
     listOffsets: (request, context) =>
       runWithTimeout('ListOffsets', () => readers.handlers.listOffsets(request, context)),

@@ -1,11 +1,11 @@
 /** barnabas.v1.LogService on a gateway: the shared handlers, backed by the router's connections to leaders. */
 import { LogReaders, produceOnce } from '@barnabas/api/log';
-import type { ProduceHandler } from '@barnabas/api/log';
+import type { Deduplicate, ProduceHandler } from '@barnabas/api/log';
 import { requestScope } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
-import type { FaultListener, Handlers, ServiceRegistration } from '@barnabas/rpc';
+import type { CallContext, FaultListener, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { RoutedLog } from './fetch/routed-log.js';
 import type { RoutedLogParts } from './fetch/routed-log.js';
 import { initProducerId } from './handlers/init-producer-id.js';
@@ -33,10 +33,9 @@ export class GatewayLogService {
     const readers = new LogReaders(() => log);
     this.#produce = produce;
     this.#readers = readers;
-    const handlers: Handlers<typeof v1.LogServiceDefinition> = {
-      produce: (request, context) => {
-        const { requestId = '' } = request;
-        if (requestId === '') return produce.produce(request, context);
+    const deduplicate =
+      (context: CallContext): Deduplicate =>
+      (request, write) => {
         const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : CREATION_MS;
         const options = { timeoutMs, allowAutoTopicCreation: true };
         return produceOnce(request, {
@@ -44,10 +43,16 @@ export class GatewayLogService {
           principal: requestScope(context.caller.principal, fetch.view),
           now: () => log.clock.now(),
           timers: produce.timers,
-          produce: (one) => produce.produce(one, context),
+          produce: write,
         });
+      };
+    const handlers: Handlers<typeof v1.LogServiceDefinition> = {
+      produce: (request, context) => {
+        const { requestId = '' } = request;
+        if (requestId === '') return produce.produce(request, context);
+        return deduplicate(context)(request, (one) => produce.produce(one, context));
       },
-      produceStream: (stream, context) => produce.produceStream(stream, context),
+      produceStream: (stream, context) => produce.produceStream(stream, context, deduplicate(context)),
       ...readers.handlers,
       readKey: (request, context) => readKey(fetch, request, context),
       deleteRecords: (request, context) => deleteRecords(fetch, request, context),

@@ -96,7 +96,8 @@ type ProduceRequest struct {
 	// Makes Produce with records idempotent. The client chooses a unique id for each request and reuses it for retries,
 	// to any node. For at least 10 minutes, a retry writes no duplicates and returns the original offsets. Ids are
 	// scoped to the principal, and different records under a used id are rejected with INVALID_REQUEST. 1 to 255
-	// characters. Requires acks ALL, and the records for one partition must fit in one batch (MESSAGE_TOO_LARGE).
+	// characters. Requires acks ALL, and the records for one partition must fit in one batch (MESSAGE_TOO_LARGE). On
+	// ProduceStream, it also requires `enable_request_ids`.
 	RequestId *string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3,oneof" json:"request_id,omitempty"`
 	// Registers the partitions of transactional batches with the coordinator instead of adding them to a transaction. The
 	// producer can then write to them without contacting the coordinator until its epoch is bumped. See leader_commits in
@@ -712,6 +713,13 @@ type ProduceStreamRequest struct {
 	// Allows the server to split the results of this request over several responses, so that finished entries do not wait
 	// for slow ones. The server may still send a single response.
 	AnswerEarly bool `protobuf:"varint,3,opt,name=answer_early,json=answerEarly,proto3" json:"answer_early,omitempty"`
+	// Makes the stream honor `request_id`, which it otherwise ignores. Send it alone as the first message, and wait for
+	// `request_ids_enabled`; an older server responds with an error. Every later request needs a request id and the next
+	// correlation id, starting at 1. It is written once all earlier requests have succeeded. After any error, the requests
+	// that follow fail with OPERATION_NOT_ATTEMPTED: retry in order, with Produce or on a new stream.
+	EnableRequestIds *bool `protobuf:"varint,4,opt,name=enable_request_ids,json=enableRequestIds,proto3,oneof" json:"enable_request_ids,omitempty"`
+	// After `enable_request_ids`: write this request without waiting for the earlier ones, which it may overtake.
+	Unordered *bool `protobuf:"varint,5,opt,name=unordered,proto3,oneof" json:"unordered,omitempty"`
 	// Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
 	// nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
 	// does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
@@ -772,6 +780,20 @@ func (x *ProduceStreamRequest) GetAnswerEarly() bool {
 	return false
 }
 
+func (x *ProduceStreamRequest) GetEnableRequestIds() bool {
+	if x != nil && x.EnableRequestIds != nil {
+		return *x.EnableRequestIds
+	}
+	return false
+}
+
+func (x *ProduceStreamRequest) GetUnordered() bool {
+	if x != nil && x.Unordered != nil {
+		return *x.Unordered
+	}
+	return false
+}
+
 func (x *ProduceStreamRequest) GetHeartbeat() bool {
 	if x != nil && x.Heartbeat != nil {
 		return *x.Heartbeat
@@ -790,6 +812,11 @@ type ProduceStreamResponse struct {
 	Error *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	// More results for this request follow under the same correlation id. Set only if the request had `answer_early`.
 	More bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
+	// Confirms `enable_request_ids`. Such a message has no results.
+	RequestIdsEnabled *bool `protobuf:"varint,5,opt,name=request_ids_enabled,json=requestIdsEnabled,proto3,oneof" json:"request_ids_enabled,omitempty"`
+	// After `enable_request_ids`: the milliseconds that the write took, without the wait for earlier requests. Requests
+	// that are sent at shorter intervals queue at the server.
+	WriteTimeMs *int32 `protobuf:"varint,6,opt,name=write_time_ms,json=writeTimeMs,proto3,oneof" json:"write_time_ms,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`. Without that header none is sent. It sets no other field: skip it.
 	Heartbeat     *bool `protobuf:"varint,100,opt,name=heartbeat,proto3,oneof" json:"heartbeat,omitempty"`
@@ -853,6 +880,20 @@ func (x *ProduceStreamResponse) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *ProduceStreamResponse) GetRequestIdsEnabled() bool {
+	if x != nil && x.RequestIdsEnabled != nil {
+		return *x.RequestIdsEnabled
+	}
+	return false
+}
+
+func (x *ProduceStreamResponse) GetWriteTimeMs() int32 {
+	if x != nil && x.WriteTimeMs != nil {
+		return *x.WriteTimeMs
+	}
+	return 0
 }
 
 func (x *ProduceStreamResponse) GetHeartbeat() bool {
@@ -3082,20 +3123,29 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x12log_append_time_ms\x18\x05 \x01(\x03R\x0flogAppendTimeMs\x12(\n" +
 	"\x10log_start_offset\x18\x06 \x01(\x03R\x0elogStartOffset\x12(\n" +
 	"\x05error\x18\a \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12%\n" +
-	"\x0erecord_indexes\x18\b \x03(\x05R\rrecordIndexes\"\xc8\x01\n" +
+	"\x0erecord_indexes\x18\b \x03(\x05R\rrecordIndexes\"\xc3\x02\n" +
 	"\x14ProduceStreamRequest\x12%\n" +
 	"\x0ecorrelation_id\x18\x01 \x01(\x04R\rcorrelationId\x125\n" +
 	"\arequest\x18\x02 \x01(\v2\x1b.barnabas.v1.ProduceRequestR\arequest\x12!\n" +
-	"\fanswer_early\x18\x03 \x01(\bR\vanswerEarly\x12!\n" +
-	"\theartbeat\x18d \x01(\bH\x00R\theartbeat\x88\x01\x01B\f\n" +
+	"\fanswer_early\x18\x03 \x01(\bR\vanswerEarly\x121\n" +
+	"\x12enable_request_ids\x18\x04 \x01(\bH\x00R\x10enableRequestIds\x88\x01\x01\x12!\n" +
+	"\tunordered\x18\x05 \x01(\bH\x01R\tunordered\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x02R\theartbeat\x88\x01\x01B\x15\n" +
+	"\x13_enable_request_idsB\f\n" +
 	"\n" +
-	"_heartbeat\"\xe7\x01\n" +
+	"_unorderedB\f\n" +
+	"\n" +
+	"_heartbeat\"\xef\x02\n" +
 	"\x15ProduceStreamResponse\x12%\n" +
 	"\x0ecorrelation_id\x18\x01 \x01(\x04R\rcorrelationId\x128\n" +
 	"\bresponse\x18\x02 \x01(\v2\x1c.barnabas.v1.ProduceResponseR\bresponse\x12(\n" +
 	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\x12!\n" +
-	"\theartbeat\x18d \x01(\bH\x00R\theartbeat\x88\x01\x01B\f\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x123\n" +
+	"\x13request_ids_enabled\x18\x05 \x01(\bH\x00R\x11requestIdsEnabled\x88\x01\x01\x12'\n" +
+	"\rwrite_time_ms\x18\x06 \x01(\x05H\x01R\vwriteTimeMs\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x02R\theartbeat\x88\x01\x01B\x16\n" +
+	"\x14_request_ids_enabledB\x10\n" +
+	"\x0e_write_time_msB\f\n" +
 	"\n" +
 	"_heartbeat\"\xfe\x01\n" +
 	"\fFetchRequest\x12;\n" +

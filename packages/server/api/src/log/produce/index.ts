@@ -6,3 +6,4 @@ export type { ProduceHandlerParts, WriteContext } from './produce-handler.js';
 export { WriteBudget } from './write-budget.js';
 export type { ByteAccount, WriteBudgetLimits } from './write-budget.js';
 export type * from './write-port.js';
+export type { Deduplicate } from './request-pipeline.js';

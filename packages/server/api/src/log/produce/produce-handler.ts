@@ -22,8 +22,10 @@ import type { RequestLimits } from './entries.js';
 import { EntryReceipt, ProduceCall } from './produce-call.js';
 import type { Answer, ProduceMetrics, Submission } from './produce-call.js';
 import { ProduceStreamSession } from './produce-stream.js';
+import { RequestPipeline } from './request-pipeline.js';
+import type { Deduplicate } from './request-pipeline.js';
 import { beginEntry, withContext } from './traced-entry.js';
-import type { WriteBudget } from './write-budget.js';
+import type { ByteAccount, WriteBudget } from './write-budget.js';
 import type { WritePort, Writer, WriteTerms } from './write-port.js';
 
 /** Kafka's default of request.timeout.ms. */
@@ -109,7 +111,11 @@ export class ProduceHandler {
   }
 
   /** LogService/ProduceStream: see produce-stream.ts. */
-  produceStream(stream: MessageStream<v1.ProduceStreamRequest, v1.ProduceStreamResponse>, context: WriteContext): void {
+  produceStream(
+    stream: MessageStream<v1.ProduceStreamRequest, v1.ProduceStreamResponse>,
+    context: WriteContext,
+    deduplicate?: Deduplicate,
+  ): void {
     this.#admit();
     const { caller } = context;
     const session: ProduceStreamSession = new ProduceStreamSession(stream, {
@@ -117,6 +123,7 @@ export class ProduceHandler {
       dropped: this.#dropped,
       writer: this.#parts.port.writer(caller),
       share: (pausable) => this.#parts.budget.of(caller).stream(pausable),
+      pipeline: deduplicate && ((share) => this.#pipeline(context, share, deduplicate)),
       ownsBuffers: ownsBuffers(context),
       traceparent: this.#traceparentOf(context),
       memory: context.memory,
@@ -205,6 +212,23 @@ export class ProduceHandler {
     const suspended = runSliced(timers, dispatch(entries, writer, terms, internalTopic), account);
     if (suspended !== undefined && terms.acks !== v1.Acks.NONE)
       overdueMs = startedMs + Math.max(timeoutMs, MIN_OVERDUE_MS);
+  }
+
+  #pipeline(context: WriteContext, account: ByteAccount, deduplicate: Deduplicate): RequestPipeline {
+    const traceparent = this.#traceparentOf(context);
+    return new RequestPipeline({
+      deduplicate,
+      account,
+      now: () => this.now(),
+      check: (request) => this.check(request),
+      write: (request, startedMs) =>
+        new Promise((done) => {
+          const timeoutMs = timeoutOf(request);
+          if (this.now() >= startedMs + Math.max(timeoutMs, MIN_OVERDUE_MS)) throw overdue(timeoutMs);
+          const writer = this.#parts.port.writer(context.caller);
+          this.submit(request, { writer, account, ownsBuffers: ownsBuffers(context), startedMs, done, traceparent });
+        }),
+    });
   }
 
   /** Reading headers has a cost. */

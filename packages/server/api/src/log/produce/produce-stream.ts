@@ -8,19 +8,25 @@
  * Backpressure: the server stops reading while the stream or its caller has too many bytes waiting to be written
  * (write-budget.ts), and while the client is not reading responses. A client that disconnects loses its responses, but
  * the requests that it sent completely are appended.
+ *
+ * Once a client has enabled request ids, request-pipeline.ts decides when and whether its requests are written.
  */
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { MessageStream, StreamMemory } from '@barnabas/rpc';
 import type { DroppedWrites } from './dropped-writes.js';
 import type { Submission } from './produce-call.js';
+import type { RequestPipeline } from './request-pipeline.js';
 import type { Pausable, StreamShare } from './write-budget.js';
 import type { Writer } from './write-port.js';
 
 type Stream = MessageStream<v1.ProduceStreamRequest, v1.ProduceStreamResponse>;
 
-/** Why a stream is paused: the client is not reading responses, too many bytes are queued, or the node is stopping. */
-type Hold = 'answers' | 'bytes' | 'stop';
+/** Why a stream is paused: the client is not reading responses, too much is queued, or the node is stopping. */
+type Hold = 'answers' | 'bytes' | 'requests' | 'stop';
+
+/** Bounds the requests that are not charged yet, because they wait for their topic or are being batched. */
+const MAX_PIPELINED_REQUESTS = 8;
 
 /** The receiver of requests: a ProduceHandler. */
 export interface Intake {
@@ -34,6 +40,8 @@ export interface ProduceStreamParts {
   readonly writer: Writer;
   readonly dropped: DroppedWrites;
   readonly share: (stream: Pausable) => StreamShare;
+  /** Absent if the node does not support request ids. */
+  readonly pipeline?: ((share: StreamShare) => RequestPipeline) | undefined;
   /** Requests came over the network, so no in-process caller holds their buffers and the log may retain them. */
   readonly ownsBuffers: boolean;
   /** The trace context of the call. */
@@ -47,6 +55,7 @@ export class ProduceStreamSession {
   readonly #parts: ProduceStreamParts;
   readonly #share: StreamShare;
   readonly #holds = new Set<Hold>();
+  #pipeline: RequestPipeline | undefined;
   #unanswered = 0;
   #isEnded = false;
   #isClosed = false;
@@ -64,6 +73,7 @@ export class ProduceStreamSession {
       },
       onClose: () => {
         this.#isClosed = true;
+        this.#pipeline?.close();
         this.#share.close();
         parts.onClose();
       },
@@ -82,8 +92,12 @@ export class ProduceStreamSession {
     if (!this.#isClosed) this.#stream.end(error);
   }
 
-  #receive({ correlationId, request, answerEarly }: v1.ProduceStreamRequest): void {
+  #receive(message: v1.ProduceStreamRequest): void {
+    // Only an invariant violation rejects, and it must end the process.
+    if (this.#pipeline !== undefined) return void this.#submitPipelined(this.#pipeline, message);
+    const { correlationId, request, answerEarly } = message;
     try {
+      if (message.enableRequestIds === true) return this.#enableRequestIds(message);
       if (request === undefined)
         throw new BarnabasError('INVALID_REQUEST', 'A produce stream message must contain a request');
       this.#parts.intake.check(request);
@@ -95,6 +109,32 @@ export class ProduceStreamSession {
       if (request?.acks === v1.Acks.NONE) this.#parts.dropped.report(request.entries[0]?.topic, error);
       else this.#write({ correlationId, response: undefined, error: errorToProto(error), more: false });
     }
+  }
+
+  #enableRequestIds({ correlationId, request }: v1.ProduceStreamRequest): void {
+    if (request !== undefined || this.#unanswered > 0)
+      throw new BarnabasError('INVALID_REQUEST', 'Send enable_request_ids alone, as the first message of the stream.');
+    this.#pipeline = this.#parts.pipeline?.(this.#share);
+    const requestIdsEnabled = this.#pipeline !== undefined;
+    this.#write({ correlationId, response: undefined, error: undefined, more: false, requestIdsEnabled });
+  }
+
+  async #submitPipelined(pipeline: RequestPipeline, message: v1.ProduceStreamRequest): Promise<void> {
+    const { correlationId } = message;
+    const release = this.#parts.memory?.keepRequest();
+    this.#unanswered += 1;
+    if (this.#unanswered >= MAX_PIPELINED_REQUESTS) this.#hold('requests');
+    try {
+      const { response, writeTimeMs } = await pipeline.submit(message);
+      this.#write({ correlationId, response, error: undefined, more: false, writeTimeMs });
+    } catch (caught) {
+      if (caught instanceof InvariantError) throw caught;
+      this.#write({ correlationId, response: undefined, error: errorToProto(toBarnabasError(caught)), more: false });
+    }
+    release?.();
+    this.#unanswered -= 1;
+    this.#release('requests');
+    this.#endWhenDone();
   }
 
   #submit(correlationId: number, request: v1.ProduceRequest, answerEarly: boolean): void {

@@ -46,7 +46,8 @@ export interface ProduceRequest {
    * Makes Produce with records idempotent. The client chooses a unique id for each request and reuses it for retries,
    * to any node. For at least 10 minutes, a retry writes no duplicates and returns the original offsets. Ids are
    * scoped to the principal, and different records under a used id are rejected with INVALID_REQUEST. 1 to 255
-   * characters. Requires acks ALL, and the records for one partition must fit in one batch (MESSAGE_TOO_LARGE).
+   * characters. Requires acks ALL, and the records for one partition must fit in one batch (MESSAGE_TOO_LARGE). On
+   * ProduceStream, it also requires `enable_request_ids`.
    */
   requestId?:
     | string
@@ -178,6 +179,19 @@ export interface ProduceStreamRequest {
    */
   answerEarly: boolean;
   /**
+   * Makes the stream honor `request_id`, which it otherwise ignores. Send it alone as the first message, and wait for
+   * `request_ids_enabled`; an older server responds with an error. Every later request needs a request id and the next
+   * correlation id, starting at 1. It is written once all earlier requests have succeeded. After any error, the requests
+   * that follow fail with OPERATION_NOT_ATTEMPTED: retry in order, with Produce or on a new stream.
+   */
+  enableRequestIds?:
+    | boolean
+    | undefined;
+  /** After `enable_request_ids`: write this request without waiting for the earlier ones, which it may overtake. */
+  unordered?:
+    | boolean
+    | undefined;
+  /**
    * Marks a client heartbeat, which sets no other field and gets no response. Send one whenever the client has sent
    * nothing for the interval in the response header `barnabas-heartbeat-interval-ms`; a server that omits the header
    * does not accept them. After the first one, the server ends a stream that is silent for three intervals and at least
@@ -200,6 +214,17 @@ export interface ProduceStreamResponse {
     | undefined;
   /** More results for this request follow under the same correlation id. Set only if the request had `answer_early`. */
   more: boolean;
+  /** Confirms `enable_request_ids`. Such a message has no results. */
+  requestIdsEnabled?:
+    | boolean
+    | undefined;
+  /**
+   * After `enable_request_ids`: the milliseconds that the write took, without the wait for earlier requests. Requests
+   * that are sent at shorter intervals queue at the server.
+   */
+  writeTimeMs?:
+    | number
+    | undefined;
   /**
    * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
    * `barnabas-heartbeat-interval-ms`. Without that header none is sent. It sets no other field: skip it.
@@ -1308,7 +1333,14 @@ export const ProduceResult = {
 };
 
 function createBaseProduceStreamRequest(): ProduceStreamRequest {
-  return { correlationId: 0, request: undefined, answerEarly: false, heartbeat: undefined };
+  return {
+    correlationId: 0,
+    request: undefined,
+    answerEarly: false,
+    enableRequestIds: undefined,
+    unordered: undefined,
+    heartbeat: undefined,
+  };
 }
 
 export const ProduceStreamRequest = {
@@ -1321,6 +1353,12 @@ export const ProduceStreamRequest = {
     }
     if (message.answerEarly !== false) {
       writer.uint32(24).bool(message.answerEarly);
+    }
+    if (message.enableRequestIds !== undefined) {
+      writer.uint32(32).bool(message.enableRequestIds);
+    }
+    if (message.unordered !== undefined) {
+      writer.uint32(40).bool(message.unordered);
     }
     if (message.heartbeat !== undefined) {
       writer.uint32(800).bool(message.heartbeat);
@@ -1356,6 +1394,20 @@ export const ProduceStreamRequest = {
 
           message.answerEarly = reader.bool();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.enableRequestIds = reader.bool();
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.unordered = reader.bool();
+          continue;
         case 100:
           if (tag !== 800) {
             break;
@@ -1382,13 +1434,23 @@ export const ProduceStreamRequest = {
       ? ProduceRequest.fromPartial(object.request)
       : undefined;
     message.answerEarly = object.answerEarly ?? false;
+    message.enableRequestIds = object.enableRequestIds ?? undefined;
+    message.unordered = object.unordered ?? undefined;
     message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
 };
 
 function createBaseProduceStreamResponse(): ProduceStreamResponse {
-  return { correlationId: 0, response: undefined, error: undefined, more: false, heartbeat: undefined };
+  return {
+    correlationId: 0,
+    response: undefined,
+    error: undefined,
+    more: false,
+    requestIdsEnabled: undefined,
+    writeTimeMs: undefined,
+    heartbeat: undefined,
+  };
 }
 
 export const ProduceStreamResponse = {
@@ -1404,6 +1466,12 @@ export const ProduceStreamResponse = {
     }
     if (message.more !== false) {
       writer.uint32(32).bool(message.more);
+    }
+    if (message.requestIdsEnabled !== undefined) {
+      writer.uint32(40).bool(message.requestIdsEnabled);
+    }
+    if (message.writeTimeMs !== undefined) {
+      writer.uint32(48).int32(message.writeTimeMs);
     }
     if (message.heartbeat !== undefined) {
       writer.uint32(800).bool(message.heartbeat);
@@ -1446,6 +1514,20 @@ export const ProduceStreamResponse = {
 
           message.more = reader.bool();
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.requestIdsEnabled = reader.bool();
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.writeTimeMs = reader.int32();
+          continue;
         case 100:
           if (tag !== 800) {
             break;
@@ -1473,6 +1555,8 @@ export const ProduceStreamResponse = {
       : undefined;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
     message.more = object.more ?? false;
+    message.requestIdsEnabled = object.requestIdsEnabled ?? undefined;
+    message.writeTimeMs = object.writeTimeMs ?? undefined;
     message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
