@@ -11,6 +11,7 @@ import type { ClientLimits } from '../limits.js';
 import type { Classify } from '../stream-base.js';
 import type { MethodDefinition } from '../types.js';
 import { fromWireStatus, isProxyReset } from '../wire-status.js';
+import { ClientShortcut } from './client-shortcut.js';
 import { GrpcStream } from './grpc-stream.js';
 import { hasHeartbeats, HEARTBEAT_BYTES, HEARTBEAT_HEADER, MISSED_INTERVALS, parseInterval } from './heartbeats.js';
 import type { Hedging } from './hedging.js';
@@ -26,6 +27,7 @@ export class GrpcClientStream extends GrpcStream {
   #failure: BarnabasError | undefined;
   /** The header timeout is shortened, so its expiry does not indicate a frozen gateway. */
   #hasShortWait = false;
+  #shortcut: ClientShortcut | undefined;
 
   constructor(
     private readonly call: ClientCall,
@@ -56,6 +58,7 @@ export class GrpcClientStream extends GrpcStream {
       if (status.code === Status.OK) return;
       this.#close(this.#failure ?? this.#errorOf(status));
     });
+    call.once('metadata', () => (this.#shortcut = new ClientShortcut(call, this, limits.maxMessageBytes)));
     if (!hasHeartbeats(name)) return;
     call.once('metadata', (headers: Metadata) => this.#onHeaders(headers));
     // Headers normally arrive immediately. Behind a proxy a retry may reach another gateway, so time out early.
@@ -67,6 +70,10 @@ export class GrpcClientStream extends GrpcStream {
 
   get remainingBytes(): number {
     return this.server.maxStreamBytes - this.writtenBytes;
+  }
+
+  protected override tryWriteDirectly(bytes: Buffer): boolean {
+    return this.#shortcut?.tryWrite(bytes) === true;
   }
 
   #errorOf(status: StatusObject): BarnabasError {

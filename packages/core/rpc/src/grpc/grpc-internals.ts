@@ -1,6 +1,6 @@
 /**
- * All uses of grpc-js internals. package.json pins the exact version. Before upgrading it, read this file and run its
- * test, which checks the behavior on the wire.
+ * With client-shortcut.ts, all uses of grpc-js internals. package.json pins the exact version. Before upgrading it, read
+ * both files and run their tests, which check the behavior on the wire.
  *
  *   commonServerOptions, createHttp2Server   a server's HTTP/2 settings: the public options widen only a client's
  *                                            window, and the server default of 64 KiB at least halves upload speed

@@ -17,6 +17,7 @@ import { heartbeatTimeout, sendBufferOverflow } from '../call-errors.js';
 import type { Limits } from '../limits.js';
 import { StreamEnd } from '../stream-base.js';
 import type { Classify } from '../stream-base.js';
+import type { DirectReceiver } from './client-shortcut.js';
 import { HeartbeatTimer, isHeartbeat } from './heartbeats.js';
 import type { HeartbeatSource } from './heartbeats.js';
 
@@ -59,7 +60,7 @@ class TimeSlice {
 
 const timeSlice = new TimeSlice();
 
-export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
+export abstract class GrpcStream extends StreamEnd<unknown, unknown> implements DirectReceiver {
   #buffered = 0;
   /** `write` has returned false, so `onDrain` must be called. */
   #rejected = false;
@@ -67,6 +68,9 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   #paused = false;
   /** Paused until the next event loop turn, or until a message has been decoded. */
   #yielding = false;
+  #isDelivering = false;
+  /** The Node stream is reading. Its caller does not expect a delivery. */
+  #isReading = false;
   #decoding: Promise<void> | undefined;
   #readWhenResumed: (() => void) | undefined;
   #writtenBytes = 0;
@@ -100,6 +104,11 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
 
   /** Called when the listener has finished with its messages: it has returned without pausing, or has resumed. */
   protected onConsumed(): void {}
+
+  /** Returns true if the message has been sent without the Node stream. */
+  protected tryWriteDirectly(_bytes: Buffer): boolean {
+    return false;
+  }
 
   /** Called when a message has left `bufferedBytes`. */
   protected onSent(): void {}
@@ -166,9 +175,10 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
 
   protected send(bytes: Buffer): boolean {
     const size = bytes.byteLength;
-    this.#buffered += size;
     this.#writtenBytes += MESSAGE_PREFIX_BYTES + size;
     this.heartbeats?.sent();
+    if (this.tryWriteDirectly(bytes)) return !this.#rejected;
+    this.#buffered += size;
     this.parts.writable?.write(bytes, () => this.#onWritten(size));
     if (this.#buffered > this.limits.maxBufferedBytes && this.#buffered > size) {
       this.abandon(sendBufferOverflow(this.#buffered, this.limits.maxBufferedBytes));
@@ -202,6 +212,20 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     read?.();
   }
 
+  get acceptsDirectly(): boolean {
+    const { readable } = this.parts;
+    return (
+      readable?.readableFlowing === true && readable.readableLength === 0 && !this.#isDelivering && !this.#isReading
+    );
+  }
+
+  receiveDirectly(bytes: Buffer, read: () => void): boolean {
+    this.#onData(bytes);
+    if (!this.#paused && !this.#yielding) return true;
+    this.#readWhenResumed = read;
+    return false;
+  }
+
   #onData(bytes: Buffer): void {
     if (this.over) return;
     let message: unknown;
@@ -229,7 +253,9 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     const isDiscarded = this.parts.hasHeartbeats && isHeartbeat(message);
     this.heartbeats?.received();
     this.onArrival(isDiscarded);
+    this.#isDelivering = true;
     if (!isDiscarded) this.receive(message);
+    this.#isDelivering = false;
     if (!this.#paused) this.onConsumed();
     if (timeSlice.isOver) this.#yield();
   }
@@ -260,9 +286,11 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     const read = readable._read.bind(readable);
     let first = true;
     readable._read = (size) => {
+      this.#isReading = true;
       if ((this.#paused || this.#yielding) && !first) this.#readWhenResumed = () => read(size);
       else read(size);
       first = false;
+      this.#isReading = false;
     };
   }
 }

@@ -23,6 +23,7 @@ import { ResponseMemory } from '../memory/response-memory.js';
 import type { CallContext } from '../types.js';
 import { toWireStatus } from '../wire-status.js';
 import type { WireStatus } from '../wire-status.js';
+import type { DirectReceiver } from './client-shortcut.js';
 import type { BaseCall } from './grpc-internals.js';
 import type { MeteredConnection } from './metered-connection.js';
 import { PREFIX_BYTES, RequestReader } from './request-reader.js';
@@ -52,6 +53,9 @@ export class MeteredCall implements Call, RequestSink, Transfer {
   readonly account: MemoryAccount;
   /** A unary handler is running. It may outlive its caller. */
   isHandling = false;
+  /** Takes a stream's messages while none is queued in grpc-js. */
+  receiver: DirectReceiver | undefined;
+  watchIndex: number | undefined;
   readonly #reader: RequestReader;
   readonly #fixedUse: 'requests' | 'connections';
   #fixedBytes: number;
@@ -227,7 +231,8 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     this.#requestBytes += encodedCost(message.length);
     // The call has been cancelled, or its deadline has passed.
     if (this.base.cancelled) this.#reader.stop();
-    else this.#listener?.onReceiveMessage(message);
+    else if (this.receiver?.acceptsDirectly !== true) this.#listener?.onReceiveMessage(message);
+    else if (this.receiver.receiveDirectly(message, () => this.#reader.read())) this.#reader.read();
   }
 
   onHalfClose(): void {

@@ -61,6 +61,7 @@ export class GrpcServerStream extends GrpcStream {
       limits,
       route.classify,
     );
+    if (route.kind === 'bidi') metered.receiver = this;
     call.once('finish', () => {
       this.#flushed = true;
     });

@@ -66,6 +66,7 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
     this.#listener = listener;
     this.inner.handle({
       onMessage: (message) => {
+        if (this.meter.quotas.isEmpty) return listener.onMessage(message);
         this.#holdReading(this.meter.received(message));
         this.#holdReading(this.meter.timed(() => listener.onMessage(message)));
       },
