@@ -8,25 +8,34 @@ const DEFAULT_STALL_MS = 3_000;
 const PROGRESS_FRACTION = 1 / 32;
 
 interface Progress {
+  readonly transfer: Transfer;
   movedBytes: number;
   checks: number;
 }
 
 export class StalledTransfers {
-  readonly #transfers = new Map<Transfer, Progress>();
+  /** Not a Map: V8 chains a busy Map's discarded tables, which carries every finished call into the old generation. */
+  readonly #watched: Progress[] = [];
 
   add(transfer: Transfer): void {
-    this.#transfers.set(transfer, { movedBytes: transfer.movedBytes, checks: 0 });
+    transfer.watchIndex ??= this.#watched.length;
+    this.#watched[transfer.watchIndex] = { transfer, movedBytes: transfer.movedBytes, checks: 0 };
   }
 
   delete(transfer: Transfer): void {
-    this.#transfers.delete(transfer);
+    const index = transfer.watchIndex;
+    if (index === undefined) return;
+    const last = this.#watched.pop() as Progress;
+    last.transfer.watchIndex = index;
+    transfer.watchIndex = undefined;
+    if (last.transfer !== transfer) this.#watched[index] = last;
   }
 
   /** Aborts stalled transfers, largest first, until they add up to `wantedBytes`. Returns their number. */
   check(wantedBytes: number): number {
     const stalled: { readonly transfer: Transfer; readonly heldBytes: number }[] = [];
-    for (const [transfer, progress] of this.#transfers) {
+    for (const progress of this.#watched) {
+      const { transfer } = progress;
       const { heldBytes, movedBytes, stallMs = DEFAULT_STALL_MS } = transfer;
       if (movedBytes - progress.movedBytes >= heldBytes * PROGRESS_FRACTION) {
         progress.movedBytes = movedBytes;
@@ -39,7 +48,7 @@ export class StalledTransfers {
       if (freedBytes >= wantedBytes) break;
       freedBytes += heldBytes;
       aborted += 1;
-      this.#transfers.delete(transfer);
+      this.delete(transfer);
       transfer.abort();
     }
     return aborted;

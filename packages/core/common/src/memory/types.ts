@@ -57,5 +57,7 @@ export interface Transfer {
   readonly movedBytes: number;
   /** The time without progress after which it counts as stalled. Default: 3,000. */
   readonly stallMs?: number;
+  /** Set by the budget while it watches the transfer. */
+  watchIndex?: number | undefined;
   abort(): void;
 }
