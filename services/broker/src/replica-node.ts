@@ -56,6 +56,7 @@ import { createScrubbers } from './repair/create-scrubbers.js';
 import type { ReplicaPeers } from './repair/replica-peers.js';
 import { FollowerSide } from './replication/follower-side.js';
 import { LogInspector } from './replication/log-inspector.js';
+import { MARK_INTERVAL_MS } from './replication/watermark-sender.js';
 import { LeaderSide } from './replication/leader-side.js';
 import type { LeaderStream } from './replication/messages.js';
 import { LeaderThrottle, TokenBucket } from './replication/throttle.js';
@@ -410,6 +411,7 @@ export class ReplicaNode {
       hungDisks: this.hungDisks,
       throttle: new LeaderThrottle(rules, clock, timers),
       maxMessageBytes: config['replica.fetch.max.bytes'],
+      markIntervalMs: config['replica.selector.class'] === null ? MARK_INTERVAL_MS : 0,
       overdraftBytes: config['replica.fetch.response.max.bytes'],
       brokerEpoch: replication.brokerEpoch,
       knownEpoch: (id) => driver.broker(id)?.epoch,

@@ -17,6 +17,7 @@ import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import { BatchSender } from './batch-sender.js';
 import type { BatchSenderOptions } from './batch-sender.js';
 import { WatermarkSender } from './watermark-sender.js';
+import type { WatermarkSenderOptions } from './watermark-sender.js';
 import { ended, positionToProto, response } from './messages.js';
 import { ProbeSender } from './probe-sender.js';
 import { SendGate } from './follower-channel.js';
@@ -29,7 +30,7 @@ import type { ServedPartitionEvents } from './served-partition.js';
 const MAX_HANDLES = 100_000;
 
 /** Options shared by all sessions. */
-export interface LeaderSessionOptions extends BatchSenderOptions {
+export interface LeaderSessionOptions extends BatchSenderOptions, WatermarkSenderOptions {
   readonly driver: ReplicaDriver;
   readonly onFault: (fault: InvariantError) => void;
 }
@@ -53,7 +54,7 @@ export class LeaderSession implements ServedPartitionEvents {
   ) {
     this.#outlet = new SendGate(send);
     this.#batches = new BatchSender(options, follower.brokerId, this.#outlet);
-    this.#marks = new WatermarkSender(this.#outlet);
+    this.#marks = new WatermarkSender(this.#outlet, options);
     this.#probes = new ProbeSender(this.#outlet);
   }
 
@@ -133,6 +134,7 @@ export class LeaderSession implements ServedPartitionEvents {
     this.#outlet.close();
     for (const served of [...this.#handles.values()]) this.#forget(served);
     this.#batches.close();
+    this.#marks.close();
     this.#probes.close();
   }
 
