@@ -132,13 +132,12 @@ type worker struct {
 	pauses     backoff
 	background sync.WaitGroup // handlers, and streams that are being renewed
 
-	mu            sync.Mutex
-	jobs          map[RecordMetadata]*job
-	waiting       []*job
-	running       int32
-	link          *link
-	lastMemberID  *string
-	correlationID uint64
+	mu           sync.Mutex
+	jobs         map[RecordMetadata]*job
+	waiting      []*job
+	running      int32
+	link         *link
+	lastMemberID *string
 }
 
 // A link is one ShareConsume stream. There are two while one is being renewed.
@@ -147,7 +146,11 @@ type link struct {
 	renewalInterval  time.Duration
 	renewAt          time.Time
 	draining, closed bool
-	unanswered       map[uint64]*job
+	acceptsMore      bool
+	correlationID    uint64
+	unanswered       map[uint64][]*job
+	accepted         []*job // whose acknowledgement has not been sent
+	acceptTimer      *time.Timer
 }
 
 type job struct {
@@ -220,7 +223,7 @@ func (w *worker) consume() error {
 	if err != nil {
 		return err
 	}
-	l := &link{stream: s, unanswered: map[uint64]*job{}}
+	l := &link{stream: s, unanswered: map[uint64][]*job{}}
 	renew, err := w.serve(l)
 	if renew {
 		w.background.Go(func() {
@@ -300,10 +303,6 @@ func (w *worker) tick(l *link) (renew bool) {
 	return false
 }
 
-func (l *link) acknowledge(message *pb.ShareAcknowledge) {
-	l.send(&pb.ShareConsumeRequest{Request: &pb.ShareConsumeRequest_Acknowledge{Acknowledge: message}})
-}
-
 func (w *worker) renewLocks(l *link) {
 	held := map[TopicPartition][]int64{}
 	for key, j := range w.jobs {
@@ -321,6 +320,7 @@ func (w *worker) handle(l *link, response *pb.ShareConsumeResponse) {
 	switch r := response.GetResponse().(type) {
 	case *pb.ShareConsumeResponse_Started:
 		w.pauses.reset()
+		l.acceptsMore = r.Started.GetAcceptsMore()
 		w.link, w.lastMemberID = l, &r.Started.MemberId
 		l.renewalInterval = time.Duration(r.Started.RecordLockDurationMs) * time.Millisecond / 3
 		for _, j := range w.jobs {
@@ -334,17 +334,26 @@ func (w *worker) handle(l *link, response *pb.ShareConsumeResponse) {
 		}
 		w.startHandlers()
 	case *pb.ShareConsumeResponse_Acknowledged:
-		j := l.unanswered[r.Acknowledged.CorrelationId]
-		if j == nil { // a renewal
-			return
+		w.onAcknowledged(l, r.Acknowledged)
+		for _, result := range r.Acknowledged.GetMore().GetResults() {
+			w.onAcknowledged(l, result)
 		}
-		delete(l.unanswered, r.Acknowledged.CorrelationId)
+	}
+}
+
+func (w *worker) onAcknowledged(l *link, result *pb.ShareAcknowledged) {
+	jobs := l.unanswered[result.CorrelationId]
+	if jobs == nil { // a renewal
+		return
+	}
+	delete(l.unanswered, result.CorrelationId)
+	for _, j := range jobs {
 		if w.jobs[j.key] == j {
 			delete(w.jobs, j.key)
 		}
-		if err := fromProto(r.Acknowledged.Error); err != nil {
-			w.client.warn(fmt.Sprintf("a record of queue %q may be processed again", j.key.Topic), err)
-		}
+	}
+	if err := fromProto(result.Error); err != nil {
+		w.client.warn(fmt.Sprintf("a record of queue %q may be processed again", jobs[0].key.Topic), err)
 	}
 }
 
@@ -383,7 +392,9 @@ func (w *worker) startHandlers() {
 func (w *worker) runHandler(j *job) {
 	err := errors.New("the handler exited its goroutine")
 	ctx, span := startProcess(w.ctx, w.start.GroupId, j.record)
+	began := time.Now()
 	defer func() {
+		handlerTime := time.Since(began)
 		attributes := []any{"topic", j.key.Topic, "partition", j.key.Partition, "offset", j.key.Offset, "delivery", j.record.DeliveryCount}
 		if recovered := recover(); recovered != nil {
 			err, attributes = fmt.Errorf("panic: %v", recovered), append(attributes, "stack", string(debug.Stack()))
@@ -401,7 +412,11 @@ func (w *worker) runHandler(j *job) {
 		defer w.mu.Unlock()
 		j.running, j.outcome, j.reason = false, outcome, strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "?")
 		w.running--
-		w.acknowledge(j)
+		if outcome == accept && j.link != nil {
+			w.acceptSoon(j, handlerTime)
+		} else {
+			w.acknowledge(j)
+		}
 		w.startHandlers()
 	}()
 	err = w.handler(ctx, j.record)
@@ -419,10 +434,5 @@ func (w *worker) acknowledge(j *job) {
 		}
 		j.link = w.link
 	}
-	w.correlationID++
-	j.link.unanswered[w.correlationID] = j
-	j.link.acknowledge(&pb.ShareAcknowledge{
-		CorrelationId: w.correlationID, Topic: j.key.Topic, Partition: j.key.Partition, Offsets: []int64{j.key.Offset},
-		Type: j.outcome, Reason: j.reason,
-	})
+	j.link.acknowledge(j.link.request([]*job{j}))
 }

@@ -663,7 +663,9 @@ type ShareAcknowledge struct {
 	// The outcome for these records.
 	Type AcknowledgeType `protobuf:"varint,5,opt,name=type,proto3,enum=barnabas.v1.AcknowledgeType" json:"type,omitempty"`
 	// With REJECT and RELEASE: the reason to put in the dead letter's headers. Truncated to 1000 characters.
-	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Further acknowledgements, which are applied after this one. Allowed only if `started` has `accepts_more`.
+	More          *ShareAcknowledgements `protobuf:"bytes,7,opt,name=more,proto3,oneof" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -740,6 +742,59 @@ func (x *ShareAcknowledge) GetReason() string {
 	return ""
 }
 
+func (x *ShareAcknowledge) GetMore() *ShareAcknowledgements {
+	if x != nil {
+		return x.More
+	}
+	return nil
+}
+
+// Acknowledgements that share a message. A message can have 1,000 acknowledgements and 10,000 offsets.
+type ShareAcknowledgements struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// They must not have `more` themselves.
+	Acknowledgements []*ShareAcknowledge `protobuf:"bytes,1,rep,name=acknowledgements,proto3" json:"acknowledgements,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ShareAcknowledgements) Reset() {
+	*x = ShareAcknowledgements{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareAcknowledgements) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareAcknowledgements) ProtoMessage() {}
+
+func (x *ShareAcknowledgements) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareAcknowledgements.ProtoReflect.Descriptor instead.
+func (*ShareAcknowledgements) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ShareAcknowledgements) GetAcknowledgements() []*ShareAcknowledge {
+	if x != nil {
+		return x.Acknowledgements
+	}
+	return nil
+}
+
 // A server message on a ShareConsume stream.
 type ShareConsumeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -762,7 +817,7 @@ type ShareConsumeResponse struct {
 
 func (x *ShareConsumeResponse) Reset() {
 	*x = ShareConsumeResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +829,7 @@ func (x *ShareConsumeResponse) String() string {
 func (*ShareConsumeResponse) ProtoMessage() {}
 
 func (x *ShareConsumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +842,7 @@ func (x *ShareConsumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareConsumeResponse.ProtoReflect.Descriptor instead.
 func (*ShareConsumeResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{6}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ShareConsumeResponse) GetResponse() isShareConsumeResponse_Response {
@@ -870,13 +925,15 @@ type ShareStarted struct {
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// How long the consumer may hold a record without renewing its lock, in milliseconds.
 	RecordLockDurationMs int32 `protobuf:"varint,2,opt,name=record_lock_duration_ms,json=recordLockDurationMs,proto3" json:"record_lock_duration_ms,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Whether a message may carry several acknowledgements (ShareAcknowledge.more).
+	AcceptsMore   *bool `protobuf:"varint,3,opt,name=accepts_more,json=acceptsMore,proto3,oneof" json:"accepts_more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShareStarted) Reset() {
 	*x = ShareStarted{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +945,7 @@ func (x *ShareStarted) String() string {
 func (*ShareStarted) ProtoMessage() {}
 
 func (x *ShareStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +958,7 @@ func (x *ShareStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareStarted.ProtoReflect.Descriptor instead.
 func (*ShareStarted) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{7}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ShareStarted) GetMemberId() string {
@@ -918,6 +975,13 @@ func (x *ShareStarted) GetRecordLockDurationMs() int32 {
 	return 0
 }
 
+func (x *ShareStarted) GetAcceptsMore() bool {
+	if x != nil && x.AcceptsMore != nil {
+		return *x.AcceptsMore
+	}
+	return false
+}
+
 // Records that the consumer holds until their locks expire.
 type SharedRecords struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -929,7 +993,7 @@ type SharedRecords struct {
 
 func (x *SharedRecords) Reset() {
 	*x = SharedRecords{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1005,7 @@ func (x *SharedRecords) String() string {
 func (*SharedRecords) ProtoMessage() {}
 
 func (x *SharedRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1018,7 @@ func (x *SharedRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRecords.ProtoReflect.Descriptor instead.
 func (*SharedRecords) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{8}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SharedRecords) GetRecords() []*SharedRecord {
@@ -977,7 +1041,7 @@ type SharedRecord struct {
 
 func (x *SharedRecord) Reset() {
 	*x = SharedRecord{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1053,7 @@ func (x *SharedRecord) String() string {
 func (*SharedRecord) ProtoMessage() {}
 
 func (x *SharedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1066,7 @@ func (x *SharedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRecord.ProtoReflect.Descriptor instead.
 func (*SharedRecord) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{9}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SharedRecord) GetRecord() *ConsumedRecord {
@@ -1028,14 +1092,16 @@ type ShareAcknowledged struct {
 	// expired, and another consumer may be processing it.
 	RefusedOffsets []int64 `protobuf:"varint,2,rep,packed,name=refused_offsets,json=refusedOffsets,proto3" json:"refused_offsets,omitempty"`
 	// INVALID_RECORD_STATE if any offsets were rejected.
-	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// The results of the request's `more`.
+	More          *ShareAcknowledgementResults `protobuf:"bytes,4,opt,name=more,proto3,oneof" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShareAcknowledged) Reset() {
 	*x = ShareAcknowledged{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1113,7 @@ func (x *ShareAcknowledged) String() string {
 func (*ShareAcknowledged) ProtoMessage() {}
 
 func (x *ShareAcknowledged) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1126,7 @@ func (x *ShareAcknowledged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareAcknowledged.ProtoReflect.Descriptor instead.
 func (*ShareAcknowledged) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{10}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ShareAcknowledged) GetCorrelationId() uint64 {
@@ -1084,6 +1150,59 @@ func (x *ShareAcknowledged) GetError() *Error {
 	return nil
 }
 
+func (x *ShareAcknowledged) GetMore() *ShareAcknowledgementResults {
+	if x != nil {
+		return x.More
+	}
+	return nil
+}
+
+// Results that share a message.
+type ShareAcknowledgementResults struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the order of the acknowledgements.
+	Results       []*ShareAcknowledged `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareAcknowledgementResults) Reset() {
+	*x = ShareAcknowledgementResults{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareAcknowledgementResults) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareAcknowledgementResults) ProtoMessage() {}
+
+func (x *ShareAcknowledgementResults) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareAcknowledgementResults.ProtoReflect.Descriptor instead.
+func (*ShareAcknowledgementResults) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ShareAcknowledgementResults) GetResults() []*ShareAcknowledged {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
 // Requests a list of all share groups.
 type ListShareGroupsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1093,7 +1212,7 @@ type ListShareGroupsRequest struct {
 
 func (x *ListShareGroupsRequest) Reset() {
 	*x = ListShareGroupsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1224,7 @@ func (x *ListShareGroupsRequest) String() string {
 func (*ListShareGroupsRequest) ProtoMessage() {}
 
 func (x *ListShareGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1237,7 @@ func (x *ListShareGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListShareGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListShareGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{11}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{13}
 }
 
 // The share groups of all coordinators that responded.
@@ -1134,7 +1253,7 @@ type ListShareGroupsResponse struct {
 
 func (x *ListShareGroupsResponse) Reset() {
 	*x = ListShareGroupsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1265,7 @@ func (x *ListShareGroupsResponse) String() string {
 func (*ListShareGroupsResponse) ProtoMessage() {}
 
 func (x *ListShareGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1278,7 @@ func (x *ListShareGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListShareGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListShareGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{12}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListShareGroupsResponse) GetGroups() []*ListedShareGroup {
@@ -1189,7 +1308,7 @@ type ListedShareGroup struct {
 
 func (x *ListedShareGroup) Reset() {
 	*x = ListedShareGroup{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1320,7 @@ func (x *ListedShareGroup) String() string {
 func (*ListedShareGroup) ProtoMessage() {}
 
 func (x *ListedShareGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1333,7 @@ func (x *ListedShareGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedShareGroup.ProtoReflect.Descriptor instead.
 func (*ListedShareGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{13}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListedShareGroup) GetGroupId() string {
@@ -1242,7 +1361,7 @@ type DescribeShareGroupsRequest struct {
 
 func (x *DescribeShareGroupsRequest) Reset() {
 	*x = DescribeShareGroupsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1254,7 +1373,7 @@ func (x *DescribeShareGroupsRequest) String() string {
 func (*DescribeShareGroupsRequest) ProtoMessage() {}
 
 func (x *DescribeShareGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1267,7 +1386,7 @@ func (x *DescribeShareGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeShareGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeShareGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{14}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DescribeShareGroupsRequest) GetGroupIds() []string {
@@ -1288,7 +1407,7 @@ type DescribeShareGroupsResponse struct {
 
 func (x *DescribeShareGroupsResponse) Reset() {
 	*x = DescribeShareGroupsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1419,7 @@ func (x *DescribeShareGroupsResponse) String() string {
 func (*DescribeShareGroupsResponse) ProtoMessage() {}
 
 func (x *DescribeShareGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1432,7 @@ func (x *DescribeShareGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeShareGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeShareGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{15}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeShareGroupsResponse) GetGroups() []*DescribedShareGroup {
@@ -1346,7 +1465,7 @@ type DescribedShareGroup struct {
 
 func (x *DescribedShareGroup) Reset() {
 	*x = DescribedShareGroup{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1477,7 @@ func (x *DescribedShareGroup) String() string {
 func (*DescribedShareGroup) ProtoMessage() {}
 
 func (x *DescribedShareGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1490,7 @@ func (x *DescribedShareGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedShareGroup.ProtoReflect.Descriptor instead.
 func (*DescribedShareGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{16}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DescribedShareGroup) GetGroupId() string {
@@ -1440,7 +1559,7 @@ type ShareGroupMember struct {
 
 func (x *ShareGroupMember) Reset() {
 	*x = ShareGroupMember{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1452,7 +1571,7 @@ func (x *ShareGroupMember) String() string {
 func (*ShareGroupMember) ProtoMessage() {}
 
 func (x *ShareGroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1465,7 +1584,7 @@ func (x *ShareGroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupMember.ProtoReflect.Descriptor instead.
 func (*ShareGroupMember) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{17}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ShareGroupMember) GetMemberId() string {
@@ -1522,7 +1641,7 @@ type ShareGroupPartition struct {
 
 func (x *ShareGroupPartition) Reset() {
 	*x = ShareGroupPartition{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1653,7 @@ func (x *ShareGroupPartition) String() string {
 func (*ShareGroupPartition) ProtoMessage() {}
 
 func (x *ShareGroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1666,7 @@ func (x *ShareGroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPartition.ProtoReflect.Descriptor instead.
 func (*ShareGroupPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShareGroupPartition) GetTopic() string {
@@ -1619,7 +1738,7 @@ type AlterShareGroupOffsetsRequest struct {
 
 func (x *AlterShareGroupOffsetsRequest) Reset() {
 	*x = AlterShareGroupOffsetsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1631,7 +1750,7 @@ func (x *AlterShareGroupOffsetsRequest) String() string {
 func (*AlterShareGroupOffsetsRequest) ProtoMessage() {}
 
 func (x *AlterShareGroupOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1644,7 +1763,7 @@ func (x *AlterShareGroupOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{19}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AlterShareGroupOffsetsRequest) GetGroupId() string {
@@ -1676,7 +1795,7 @@ type ShareGroupOffset struct {
 
 func (x *ShareGroupOffset) Reset() {
 	*x = ShareGroupOffset{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1688,7 +1807,7 @@ func (x *ShareGroupOffset) String() string {
 func (*ShareGroupOffset) ProtoMessage() {}
 
 func (x *ShareGroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1820,7 @@ func (x *ShareGroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupOffset.ProtoReflect.Descriptor instead.
 func (*ShareGroupOffset) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{20}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ShareGroupOffset) GetTopic() string {
@@ -1736,7 +1855,7 @@ type AlterShareGroupOffsetsResponse struct {
 
 func (x *AlterShareGroupOffsetsResponse) Reset() {
 	*x = AlterShareGroupOffsetsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +1867,7 @@ func (x *AlterShareGroupOffsetsResponse) String() string {
 func (*AlterShareGroupOffsetsResponse) ProtoMessage() {}
 
 func (x *AlterShareGroupOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +1880,7 @@ func (x *AlterShareGroupOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AlterShareGroupOffsetsResponse) GetError() *Error {
@@ -1784,7 +1903,7 @@ type AlterShareGroupConfigRequest struct {
 
 func (x *AlterShareGroupConfigRequest) Reset() {
 	*x = AlterShareGroupConfigRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1796,7 +1915,7 @@ func (x *AlterShareGroupConfigRequest) String() string {
 func (*AlterShareGroupConfigRequest) ProtoMessage() {}
 
 func (x *AlterShareGroupConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +1928,7 @@ func (x *AlterShareGroupConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupConfigRequest.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupConfigRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AlterShareGroupConfigRequest) GetGroupId() string {
@@ -1837,7 +1956,7 @@ type AlterShareGroupConfigResponse struct {
 
 func (x *AlterShareGroupConfigResponse) Reset() {
 	*x = AlterShareGroupConfigResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1849,7 +1968,7 @@ func (x *AlterShareGroupConfigResponse) String() string {
 func (*AlterShareGroupConfigResponse) ProtoMessage() {}
 
 func (x *AlterShareGroupConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1862,7 +1981,7 @@ func (x *AlterShareGroupConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupConfigResponse.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupConfigResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AlterShareGroupConfigResponse) GetError() *Error {
@@ -1883,7 +2002,7 @@ type DeleteShareGroupsRequest struct {
 
 func (x *DeleteShareGroupsRequest) Reset() {
 	*x = DeleteShareGroupsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +2014,7 @@ func (x *DeleteShareGroupsRequest) String() string {
 func (*DeleteShareGroupsRequest) ProtoMessage() {}
 
 func (x *DeleteShareGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +2027,7 @@ func (x *DeleteShareGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteShareGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteShareGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteShareGroupsRequest) GetGroupIds() []string {
@@ -1929,7 +2048,7 @@ type DeleteShareGroupsResponse struct {
 
 func (x *DeleteShareGroupsResponse) Reset() {
 	*x = DeleteShareGroupsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2060,7 @@ func (x *DeleteShareGroupsResponse) String() string {
 func (*DeleteShareGroupsResponse) ProtoMessage() {}
 
 func (x *DeleteShareGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2073,7 @@ func (x *DeleteShareGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteShareGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteShareGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{25}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteShareGroupsResponse) GetGroups() []*DeletedShareGroup {
@@ -1977,7 +2096,7 @@ type DeletedShareGroup struct {
 
 func (x *DeletedShareGroup) Reset() {
 	*x = DeletedShareGroup{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1989,7 +2108,7 @@ func (x *DeletedShareGroup) String() string {
 func (*DeletedShareGroup) ProtoMessage() {}
 
 func (x *DeletedShareGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2002,7 +2121,7 @@ func (x *DeletedShareGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedShareGroup.ProtoReflect.Descriptor instead.
 func (*DeletedShareGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{26}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeletedShareGroup) GetGroupId() string {
@@ -2030,7 +2149,7 @@ type ReadShareGroupStateRequest struct {
 
 func (x *ReadShareGroupStateRequest) Reset() {
 	*x = ReadShareGroupStateRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2161,7 @@ func (x *ReadShareGroupStateRequest) String() string {
 func (*ReadShareGroupStateRequest) ProtoMessage() {}
 
 func (x *ReadShareGroupStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2174,7 @@ func (x *ReadShareGroupStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadShareGroupStateRequest.ProtoReflect.Descriptor instead.
 func (*ReadShareGroupStateRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{27}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReadShareGroupStateRequest) GetGroupId() string {
@@ -2078,7 +2197,7 @@ type ReadShareGroupStateResponse struct {
 
 func (x *ReadShareGroupStateResponse) Reset() {
 	*x = ReadShareGroupStateResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2090,7 +2209,7 @@ func (x *ReadShareGroupStateResponse) String() string {
 func (*ReadShareGroupStateResponse) ProtoMessage() {}
 
 func (x *ReadShareGroupStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2103,7 +2222,7 @@ func (x *ReadShareGroupStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadShareGroupStateResponse.ProtoReflect.Descriptor instead.
 func (*ReadShareGroupStateResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{28}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReadShareGroupStateResponse) GetState() *ShareGroupState {
@@ -2141,7 +2260,7 @@ type ShareGroupState struct {
 
 func (x *ShareGroupState) Reset() {
 	*x = ShareGroupState{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2272,7 @@ func (x *ShareGroupState) String() string {
 func (*ShareGroupState) ProtoMessage() {}
 
 func (x *ShareGroupState) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2285,7 @@ func (x *ShareGroupState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupState.ProtoReflect.Descriptor instead.
 func (*ShareGroupState) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{29}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ShareGroupState) GetGroupId() string {
@@ -2224,7 +2343,7 @@ type ShareGroupPartitionState struct {
 
 func (x *ShareGroupPartitionState) Reset() {
 	*x = ShareGroupPartitionState{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2236,7 +2355,7 @@ func (x *ShareGroupPartitionState) String() string {
 func (*ShareGroupPartitionState) ProtoMessage() {}
 
 func (x *ShareGroupPartitionState) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2249,7 +2368,7 @@ func (x *ShareGroupPartitionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPartitionState.ProtoReflect.Descriptor instead.
 func (*ShareGroupPartitionState) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{30}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ShareGroupPartitionState) GetTopic() string {
@@ -2302,7 +2421,7 @@ type ShareGroupPage struct {
 
 func (x *ShareGroupPage) Reset() {
 	*x = ShareGroupPage{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2314,7 +2433,7 @@ func (x *ShareGroupPage) String() string {
 func (*ShareGroupPage) ProtoMessage() {}
 
 func (x *ShareGroupPage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2327,7 +2446,7 @@ func (x *ShareGroupPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPage.ProtoReflect.Descriptor instead.
 func (*ShareGroupPage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{31}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ShareGroupPage) GetPage() int64 {
@@ -2368,7 +2487,7 @@ type ShareGroupTry struct {
 
 func (x *ShareGroupTry) Reset() {
 	*x = ShareGroupTry{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2499,7 @@ func (x *ShareGroupTry) String() string {
 func (*ShareGroupTry) ProtoMessage() {}
 
 func (x *ShareGroupTry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2512,7 @@ func (x *ShareGroupTry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupTry.ProtoReflect.Descriptor instead.
 func (*ShareGroupTry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{32}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ShareGroupTry) GetIndex() int32 {
@@ -2435,7 +2554,7 @@ type WriteShareGroupStateRequest struct {
 
 func (x *WriteShareGroupStateRequest) Reset() {
 	*x = WriteShareGroupStateRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2447,7 +2566,7 @@ func (x *WriteShareGroupStateRequest) String() string {
 func (*WriteShareGroupStateRequest) ProtoMessage() {}
 
 func (x *WriteShareGroupStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2460,7 +2579,7 @@ func (x *WriteShareGroupStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteShareGroupStateRequest.ProtoReflect.Descriptor instead.
 func (*WriteShareGroupStateRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{33}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WriteShareGroupStateRequest) GetState() *ShareGroupState {
@@ -2482,7 +2601,7 @@ type WriteShareGroupStateResponse struct {
 
 func (x *WriteShareGroupStateResponse) Reset() {
 	*x = WriteShareGroupStateResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2494,7 +2613,7 @@ func (x *WriteShareGroupStateResponse) String() string {
 func (*WriteShareGroupStateResponse) ProtoMessage() {}
 
 func (x *WriteShareGroupStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2507,7 +2626,7 @@ func (x *WriteShareGroupStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteShareGroupStateResponse.ProtoReflect.Descriptor instead.
 func (*WriteShareGroupStateResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{34}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WriteShareGroupStateResponse) GetError() *Error {
@@ -2565,14 +2684,18 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\x11_retry_backoff_msB \n" +
 	"\x1e_auto_offset_reset_duration_msB\x12\n" +
 	"\x10_isolation_levelB\x1d\n" +
-	"\x1b_partition_max_record_locks\"\xd1\x01\n" +
+	"\x1b_partition_max_record_locks\"\x97\x02\n" +
 	"\x10ShareAcknowledge\x12%\n" +
 	"\x0ecorrelation_id\x18\x01 \x01(\x04R\rcorrelationId\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12\x18\n" +
 	"\aoffsets\x18\x04 \x03(\x03R\aoffsets\x120\n" +
 	"\x04type\x18\x05 \x01(\x0e2\x1c.barnabas.v1.AcknowledgeTypeR\x04type\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xcc\x02\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12;\n" +
+	"\x04more\x18\a \x01(\v2\".barnabas.v1.ShareAcknowledgementsH\x00R\x04more\x88\x01\x01B\a\n" +
+	"\x05_more\"b\n" +
+	"\x15ShareAcknowledgements\x12I\n" +
+	"\x10acknowledgements\x18\x01 \x03(\v2\x1d.barnabas.v1.ShareAcknowledgeR\x10acknowledgements\"\xcc\x02\n" +
 	"\x14ShareConsumeResponse\x125\n" +
 	"\astarted\x18\x01 \x01(\v2\x19.barnabas.v1.ShareStartedH\x00R\astarted\x126\n" +
 	"\arecords\x18\x02 \x01(\v2\x1a.barnabas.v1.SharedRecordsH\x00R\arecords\x12D\n" +
@@ -2583,19 +2706,25 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\bresponseB\x13\n" +
 	"\x11_throttle_time_msB\f\n" +
 	"\n" +
-	"_heartbeat\"b\n" +
+	"_heartbeat\"\x9b\x01\n" +
 	"\fShareStarted\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x125\n" +
-	"\x17record_lock_duration_ms\x18\x02 \x01(\x05R\x14recordLockDurationMs\"D\n" +
+	"\x17record_lock_duration_ms\x18\x02 \x01(\x05R\x14recordLockDurationMs\x12&\n" +
+	"\faccepts_more\x18\x03 \x01(\bH\x00R\vacceptsMore\x88\x01\x01B\x0f\n" +
+	"\r_accepts_more\"D\n" +
 	"\rSharedRecords\x123\n" +
 	"\arecords\x18\x01 \x03(\v2\x19.barnabas.v1.SharedRecordR\arecords\"j\n" +
 	"\fSharedRecord\x123\n" +
 	"\x06record\x18\x01 \x01(\v2\x1b.barnabas.v1.ConsumedRecordR\x06record\x12%\n" +
-	"\x0edelivery_count\x18\x02 \x01(\x05R\rdeliveryCount\"\x8d\x01\n" +
+	"\x0edelivery_count\x18\x02 \x01(\x05R\rdeliveryCount\"\xd9\x01\n" +
 	"\x11ShareAcknowledged\x12%\n" +
 	"\x0ecorrelation_id\x18\x01 \x01(\x04R\rcorrelationId\x12'\n" +
 	"\x0frefused_offsets\x18\x02 \x03(\x03R\x0erefusedOffsets\x12(\n" +
-	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x18\n" +
+	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12A\n" +
+	"\x04more\x18\x04 \x01(\v2(.barnabas.v1.ShareAcknowledgementResultsH\x00R\x04more\x88\x01\x01B\a\n" +
+	"\x05_more\"W\n" +
+	"\x1bShareAcknowledgementResults\x128\n" +
+	"\aresults\x18\x01 \x03(\v2\x1e.barnabas.v1.ShareAcknowledgedR\aresults\"\x18\n" +
 	"\x16ListShareGroupsRequest\"|\n" +
 	"\x17ListShareGroupsResponse\x125\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1d.barnabas.v1.ListedShareGroupR\x06groups\x12*\n" +
@@ -2729,7 +2858,7 @@ func file_barnabas_v1_share_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_share_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_barnabas_v1_share_service_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_barnabas_v1_share_service_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_barnabas_v1_share_service_proto_goTypes = []any{
 	(ShareOrder)(0),                        // 0: barnabas.v1.ShareOrder
 	(ShareOffsetReset)(0),                  // 1: barnabas.v1.ShareOffsetReset
@@ -2740,39 +2869,41 @@ var file_barnabas_v1_share_service_proto_goTypes = []any{
 	(*ShareDrain)(nil),                     // 6: barnabas.v1.ShareDrain
 	(*ShareGroupSettings)(nil),             // 7: barnabas.v1.ShareGroupSettings
 	(*ShareAcknowledge)(nil),               // 8: barnabas.v1.ShareAcknowledge
-	(*ShareConsumeResponse)(nil),           // 9: barnabas.v1.ShareConsumeResponse
-	(*ShareStarted)(nil),                   // 10: barnabas.v1.ShareStarted
-	(*SharedRecords)(nil),                  // 11: barnabas.v1.SharedRecords
-	(*SharedRecord)(nil),                   // 12: barnabas.v1.SharedRecord
-	(*ShareAcknowledged)(nil),              // 13: barnabas.v1.ShareAcknowledged
-	(*ListShareGroupsRequest)(nil),         // 14: barnabas.v1.ListShareGroupsRequest
-	(*ListShareGroupsResponse)(nil),        // 15: barnabas.v1.ListShareGroupsResponse
-	(*ListedShareGroup)(nil),               // 16: barnabas.v1.ListedShareGroup
-	(*DescribeShareGroupsRequest)(nil),     // 17: barnabas.v1.DescribeShareGroupsRequest
-	(*DescribeShareGroupsResponse)(nil),    // 18: barnabas.v1.DescribeShareGroupsResponse
-	(*DescribedShareGroup)(nil),            // 19: barnabas.v1.DescribedShareGroup
-	(*ShareGroupMember)(nil),               // 20: barnabas.v1.ShareGroupMember
-	(*ShareGroupPartition)(nil),            // 21: barnabas.v1.ShareGroupPartition
-	(*AlterShareGroupOffsetsRequest)(nil),  // 22: barnabas.v1.AlterShareGroupOffsetsRequest
-	(*ShareGroupOffset)(nil),               // 23: barnabas.v1.ShareGroupOffset
-	(*AlterShareGroupOffsetsResponse)(nil), // 24: barnabas.v1.AlterShareGroupOffsetsResponse
-	(*AlterShareGroupConfigRequest)(nil),   // 25: barnabas.v1.AlterShareGroupConfigRequest
-	(*AlterShareGroupConfigResponse)(nil),  // 26: barnabas.v1.AlterShareGroupConfigResponse
-	(*DeleteShareGroupsRequest)(nil),       // 27: barnabas.v1.DeleteShareGroupsRequest
-	(*DeleteShareGroupsResponse)(nil),      // 28: barnabas.v1.DeleteShareGroupsResponse
-	(*DeletedShareGroup)(nil),              // 29: barnabas.v1.DeletedShareGroup
-	(*ReadShareGroupStateRequest)(nil),     // 30: barnabas.v1.ReadShareGroupStateRequest
-	(*ReadShareGroupStateResponse)(nil),    // 31: barnabas.v1.ReadShareGroupStateResponse
-	(*ShareGroupState)(nil),                // 32: barnabas.v1.ShareGroupState
-	(*ShareGroupPartitionState)(nil),       // 33: barnabas.v1.ShareGroupPartitionState
-	(*ShareGroupPage)(nil),                 // 34: barnabas.v1.ShareGroupPage
-	(*ShareGroupTry)(nil),                  // 35: barnabas.v1.ShareGroupTry
-	(*WriteShareGroupStateRequest)(nil),    // 36: barnabas.v1.WriteShareGroupStateRequest
-	(*WriteShareGroupStateResponse)(nil),   // 37: barnabas.v1.WriteShareGroupStateResponse
-	(*TopicPartitions)(nil),                // 38: barnabas.v1.TopicPartitions
-	(IsolationLevel)(0),                    // 39: barnabas.v1.IsolationLevel
-	(*ConsumedRecord)(nil),                 // 40: barnabas.v1.ConsumedRecord
-	(*Error)(nil),                          // 41: barnabas.v1.Error
+	(*ShareAcknowledgements)(nil),          // 9: barnabas.v1.ShareAcknowledgements
+	(*ShareConsumeResponse)(nil),           // 10: barnabas.v1.ShareConsumeResponse
+	(*ShareStarted)(nil),                   // 11: barnabas.v1.ShareStarted
+	(*SharedRecords)(nil),                  // 12: barnabas.v1.SharedRecords
+	(*SharedRecord)(nil),                   // 13: barnabas.v1.SharedRecord
+	(*ShareAcknowledged)(nil),              // 14: barnabas.v1.ShareAcknowledged
+	(*ShareAcknowledgementResults)(nil),    // 15: barnabas.v1.ShareAcknowledgementResults
+	(*ListShareGroupsRequest)(nil),         // 16: barnabas.v1.ListShareGroupsRequest
+	(*ListShareGroupsResponse)(nil),        // 17: barnabas.v1.ListShareGroupsResponse
+	(*ListedShareGroup)(nil),               // 18: barnabas.v1.ListedShareGroup
+	(*DescribeShareGroupsRequest)(nil),     // 19: barnabas.v1.DescribeShareGroupsRequest
+	(*DescribeShareGroupsResponse)(nil),    // 20: barnabas.v1.DescribeShareGroupsResponse
+	(*DescribedShareGroup)(nil),            // 21: barnabas.v1.DescribedShareGroup
+	(*ShareGroupMember)(nil),               // 22: barnabas.v1.ShareGroupMember
+	(*ShareGroupPartition)(nil),            // 23: barnabas.v1.ShareGroupPartition
+	(*AlterShareGroupOffsetsRequest)(nil),  // 24: barnabas.v1.AlterShareGroupOffsetsRequest
+	(*ShareGroupOffset)(nil),               // 25: barnabas.v1.ShareGroupOffset
+	(*AlterShareGroupOffsetsResponse)(nil), // 26: barnabas.v1.AlterShareGroupOffsetsResponse
+	(*AlterShareGroupConfigRequest)(nil),   // 27: barnabas.v1.AlterShareGroupConfigRequest
+	(*AlterShareGroupConfigResponse)(nil),  // 28: barnabas.v1.AlterShareGroupConfigResponse
+	(*DeleteShareGroupsRequest)(nil),       // 29: barnabas.v1.DeleteShareGroupsRequest
+	(*DeleteShareGroupsResponse)(nil),      // 30: barnabas.v1.DeleteShareGroupsResponse
+	(*DeletedShareGroup)(nil),              // 31: barnabas.v1.DeletedShareGroup
+	(*ReadShareGroupStateRequest)(nil),     // 32: barnabas.v1.ReadShareGroupStateRequest
+	(*ReadShareGroupStateResponse)(nil),    // 33: barnabas.v1.ReadShareGroupStateResponse
+	(*ShareGroupState)(nil),                // 34: barnabas.v1.ShareGroupState
+	(*ShareGroupPartitionState)(nil),       // 35: barnabas.v1.ShareGroupPartitionState
+	(*ShareGroupPage)(nil),                 // 36: barnabas.v1.ShareGroupPage
+	(*ShareGroupTry)(nil),                  // 37: barnabas.v1.ShareGroupTry
+	(*WriteShareGroupStateRequest)(nil),    // 38: barnabas.v1.WriteShareGroupStateRequest
+	(*WriteShareGroupStateResponse)(nil),   // 39: barnabas.v1.WriteShareGroupStateResponse
+	(*TopicPartitions)(nil),                // 40: barnabas.v1.TopicPartitions
+	(IsolationLevel)(0),                    // 41: barnabas.v1.IsolationLevel
+	(*ConsumedRecord)(nil),                 // 42: barnabas.v1.ConsumedRecord
+	(*Error)(nil),                          // 43: barnabas.v1.Error
 }
 var file_barnabas_v1_share_service_proto_depIdxs = []int32{
 	4,  // 0: barnabas.v1.ShareConsumeRequest.start:type_name -> barnabas.v1.ShareStart
@@ -2780,61 +2911,65 @@ var file_barnabas_v1_share_service_proto_depIdxs = []int32{
 	5,  // 2: barnabas.v1.ShareConsumeRequest.demand:type_name -> barnabas.v1.ShareDemand
 	6,  // 3: barnabas.v1.ShareConsumeRequest.drain:type_name -> barnabas.v1.ShareDrain
 	7,  // 4: barnabas.v1.ShareStart.settings:type_name -> barnabas.v1.ShareGroupSettings
-	38, // 5: barnabas.v1.ShareDemand.partitions:type_name -> barnabas.v1.TopicPartitions
+	40, // 5: barnabas.v1.ShareDemand.partitions:type_name -> barnabas.v1.TopicPartitions
 	0,  // 6: barnabas.v1.ShareGroupSettings.order:type_name -> barnabas.v1.ShareOrder
 	1,  // 7: barnabas.v1.ShareGroupSettings.auto_offset_reset:type_name -> barnabas.v1.ShareOffsetReset
-	39, // 8: barnabas.v1.ShareGroupSettings.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	41, // 8: barnabas.v1.ShareGroupSettings.isolation_level:type_name -> barnabas.v1.IsolationLevel
 	2,  // 9: barnabas.v1.ShareAcknowledge.type:type_name -> barnabas.v1.AcknowledgeType
-	10, // 10: barnabas.v1.ShareConsumeResponse.started:type_name -> barnabas.v1.ShareStarted
-	11, // 11: barnabas.v1.ShareConsumeResponse.records:type_name -> barnabas.v1.SharedRecords
-	13, // 12: barnabas.v1.ShareConsumeResponse.acknowledged:type_name -> barnabas.v1.ShareAcknowledged
-	12, // 13: barnabas.v1.SharedRecords.records:type_name -> barnabas.v1.SharedRecord
-	40, // 14: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
-	41, // 15: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
-	16, // 16: barnabas.v1.ListShareGroupsResponse.groups:type_name -> barnabas.v1.ListedShareGroup
-	41, // 17: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
-	19, // 18: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
-	7,  // 19: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
-	20, // 20: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
-	21, // 21: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
-	41, // 22: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
-	7,  // 23: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
-	23, // 24: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
-	41, // 25: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
-	7,  // 26: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
-	41, // 27: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
-	29, // 28: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
-	41, // 29: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
-	32, // 30: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
-	41, // 31: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	7,  // 32: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
-	7,  // 33: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
-	33, // 34: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
-	34, // 35: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
-	35, // 36: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
-	32, // 37: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
-	41, // 38: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	3,  // 39: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
-	14, // 40: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
-	17, // 41: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
-	22, // 42: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
-	25, // 43: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
-	27, // 44: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
-	30, // 45: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
-	36, // 46: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
-	9,  // 47: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
-	15, // 48: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
-	18, // 49: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
-	24, // 50: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
-	26, // 51: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
-	28, // 52: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
-	31, // 53: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
-	37, // 54: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
-	47, // [47:55] is the sub-list for method output_type
-	39, // [39:47] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	9,  // 10: barnabas.v1.ShareAcknowledge.more:type_name -> barnabas.v1.ShareAcknowledgements
+	8,  // 11: barnabas.v1.ShareAcknowledgements.acknowledgements:type_name -> barnabas.v1.ShareAcknowledge
+	11, // 12: barnabas.v1.ShareConsumeResponse.started:type_name -> barnabas.v1.ShareStarted
+	12, // 13: barnabas.v1.ShareConsumeResponse.records:type_name -> barnabas.v1.SharedRecords
+	14, // 14: barnabas.v1.ShareConsumeResponse.acknowledged:type_name -> barnabas.v1.ShareAcknowledged
+	13, // 15: barnabas.v1.SharedRecords.records:type_name -> barnabas.v1.SharedRecord
+	42, // 16: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
+	43, // 17: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
+	15, // 18: barnabas.v1.ShareAcknowledged.more:type_name -> barnabas.v1.ShareAcknowledgementResults
+	14, // 19: barnabas.v1.ShareAcknowledgementResults.results:type_name -> barnabas.v1.ShareAcknowledged
+	18, // 20: barnabas.v1.ListShareGroupsResponse.groups:type_name -> barnabas.v1.ListedShareGroup
+	43, // 21: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
+	21, // 22: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
+	7,  // 23: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
+	22, // 24: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
+	23, // 25: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
+	43, // 26: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
+	7,  // 27: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
+	25, // 28: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
+	43, // 29: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
+	7,  // 30: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
+	43, // 31: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
+	31, // 32: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
+	43, // 33: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
+	34, // 34: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
+	43, // 35: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	7,  // 36: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
+	7,  // 37: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
+	35, // 38: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
+	36, // 39: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
+	37, // 40: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
+	34, // 41: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
+	43, // 42: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	3,  // 43: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
+	16, // 44: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
+	19, // 45: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
+	24, // 46: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
+	27, // 47: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
+	29, // 48: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
+	32, // 49: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
+	38, // 50: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
+	10, // 51: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
+	17, // 52: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
+	20, // 53: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
+	26, // 54: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
+	28, // 55: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
+	30, // 56: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
+	33, // 57: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
+	39, // 58: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
+	51, // [51:59] is the sub-list for method output_type
+	43, // [43:51] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_share_service_proto_init() }
@@ -2853,19 +2988,22 @@ func file_barnabas_v1_share_service_proto_init() {
 	}
 	file_barnabas_v1_share_service_proto_msgTypes[1].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[4].OneofWrappers = []any{}
-	file_barnabas_v1_share_service_proto_msgTypes[6].OneofWrappers = []any{
+	file_barnabas_v1_share_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[7].OneofWrappers = []any{
 		(*ShareConsumeResponse_Started)(nil),
 		(*ShareConsumeResponse_Records)(nil),
 		(*ShareConsumeResponse_Acknowledged)(nil),
 	}
-	file_barnabas_v1_share_service_proto_msgTypes[29].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[8].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[11].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_share_service_proto_rawDesc), len(file_barnabas_v1_share_service_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   35,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

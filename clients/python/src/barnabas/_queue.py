@@ -30,6 +30,7 @@ _SHARE_CONSUME = Method("ShareService/ShareConsume", shares.ShareConsumeResponse
 _HEARTBEAT = shares.ShareConsumeRequest(heartbeat=True)
 _DRAIN = shares.ShareConsumeRequest(drain=shares.ShareDrain())
 _MAX_REASON_LENGTH = 1000
+_MAX_ACCEPTS_PER_MESSAGE = 1000
 _ACCEPT_DELAY = 0.002
 """While other handlers are running, an ACCEPT waits this long to share a message with theirs."""
 
@@ -49,6 +50,7 @@ class _Link:
     closed: bool = False
     is_busy: bool = False
     """Records have just arrived, so the stream's thread looks for acknowledgements without being woken."""
+    accepts_more: bool = False
     unanswered: dict[int, list[_Job]] = field(default_factory=dict)
     accepted: list[_Job] = field(default_factory=list)
     """Jobs whose ACCEPT has not been sent yet."""
@@ -205,6 +207,7 @@ class QueueSession(Session):
             case "started":
                 self._backoff.reset()
                 self._link = link
+                link.accepts_more = response.started.accepts_more
                 self._start.replaces_member_id = response.started.member_id
                 link.renewal_interval = response.started.record_lock_duration_ms / 3000
                 for job in [job for job in self._jobs.values() if job.link is None and job.outcome is not None]:
@@ -214,14 +217,17 @@ class QueueSession(Session):
                     self._on_record(link, shared)
                 self._start_handlers()
             case "acknowledged":
-                answer = response.acknowledged
-                answered = link.unanswered.pop(answer.correlation_id, [])
-                for job in answered:
-                    if self._jobs.get(job.key) is job:
-                        del self._jobs[job.key]
-                if answer.HasField("error") and answered:
-                    subject = f'A record of queue "{answered[0].record.topic}" may be processed again'
-                    self._connection.warn(subject, from_proto(answer.error))
+                for result in (response.acknowledged, *response.acknowledged.more.results):
+                    self._on_acknowledged(link, result)
+
+    def _on_acknowledged(self, link: _Link, result: shares.ShareAcknowledged) -> None:
+        jobs = link.unanswered.pop(result.correlation_id, [])
+        for job in jobs:
+            if self._jobs.get(job.key) is job:
+                del self._jobs[job.key]
+        if result.HasField("error") and jobs:
+            subject = f'A record of queue "{jobs[0].record.topic}" may be processed again'
+            self._connection.warn(subject, from_proto(result.error))
 
     def _on_record(self, link: _Link, shared: shares.SharedRecord) -> None:
         record = decode(shared.record.topic, shared.record.partition, shared.record)
@@ -281,11 +287,11 @@ class QueueSession(Session):
             if self._link is None or self._link.closed:
                 return
             job.link = self._link
-        self._send(job.link, [job])
+        job.link.stream.send(shares.ShareConsumeRequest(acknowledge=self._request(job.link, [job])))
 
     def _accept_soon(self, link: _Link, job: _Job) -> None:
         link.accepted.append(job)
-        if not self._running:
+        if not self._running or len(link.accepted) >= _MAX_ACCEPTS_PER_MESSAGE:
             self._send_accepted(link)
         elif len(link.accepted) == 1:
             link.accept_at = time.monotonic() + _ACCEPT_DELAY
@@ -297,14 +303,18 @@ class QueueSession(Session):
         for job in link.accepted:
             by_partition[job.record.topic, job.record.partition].append(job)
         link.accepted = []
-        for jobs in by_partition.values():
-            self._send(link, jobs)
+        requests = [self._request(link, jobs) for jobs in by_partition.values()]
+        if link.accepts_more and len(requests) > 1:
+            requests[0].more.acknowledgements.extend(requests[1:])
+            del requests[1:]
+        for request in requests:
+            link.stream.send(shares.ShareConsumeRequest(acknowledge=request))
 
-    def _send(self, link: _Link, jobs: list[_Job]) -> None:
+    def _request(self, link: _Link, jobs: list[_Job]) -> shares.ShareAcknowledge:
         """The jobs have the same partition and outcome."""
         correlation_id, first = next(self._correlation_ids), jobs[0]
         link.unanswered[correlation_id] = jobs
-        acknowledge = shares.ShareAcknowledge(
+        return shares.ShareAcknowledge(
             correlation_id=correlation_id,
             topic=first.record.topic,
             partition=first.record.partition,
@@ -312,7 +322,6 @@ class QueueSession(Session):
             type=first.outcome,
             reason=first.reason,
         )
-        link.stream.send(shares.ShareConsumeRequest(acknowledge=acknowledge))
 
 
 def share_start(

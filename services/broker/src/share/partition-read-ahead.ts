@@ -1,20 +1,21 @@
 /**
- * Reads ahead in one partition for a share group. Each partition has its own fetch window, so one whose records are not
- * being consumed does not block the others. Records are offered to the shard while it has capacity, and cached until
- * they are sent. Long runs of finished records are not read again.
+ * Reads ahead in one partition for a share group. Records are offered to the shard while it has capacity, and cached
+ * until they are sent. Long runs of finished records are not read again.
  */
-import { FetchSession } from '@barnabas/client/internals';
-import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
+import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { runSliced } from '@barnabas/common';
 import type { ReadAheadMemory, Steps } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError, ConsumedChunk } from '@barnabas/protocol';
 import type { SharePartition } from './core/index.js';
+import { PartitionFetch, WINDOW_BYTES } from './partition-fetch.js';
+import type { GroupFetch } from './partition-fetch.js';
 import { RecordCache } from './record-cache.js';
 import { decodeBatches, isAddressedTo, mayDecodeSlowly, toReadRecord } from './record-conversion.js';
 
 export interface ReadingPorts {
   readonly router: ClusterRouter;
+  readonly groupFetch: GroupFetch;
   readonly memory: ReadAheadMemory;
   /** Also read records of open and aborted transactions. */
   readonly readsUncommitted: boolean;
@@ -25,23 +26,14 @@ export interface ReadingPorts {
 
 type NextChunk = IteratorResult<ConsumedChunk, void>;
 
-const WINDOW_BYTES = 1024 * 1024;
-const MESSAGE_BYTES = 256 * 1024;
 /** A full cache is searched for finished records at most this often. */
 const EVICTION_INTERVAL_MS = 1_000;
 
-export const SHARE_FETCH_LIMITS = {
-  maxBytes: MESSAGE_BYTES,
-  minBytes: 0,
-  maxWaitMs: 0,
-};
-
 export class PartitionReadAhead {
   readonly readsUncommitted: boolean;
-  readonly #session: FetchSession;
   readonly #fetched: FetchedData[] = [];
   readonly #cache: RecordCache;
-  #subscription: FetchSubscription;
+  #subscription: PartitionFetch;
   /** The rest of the first fetched message, if it has been decoded in part. */
   #chunks: Iterator<ConsumedChunk, void> | undefined;
   #isSliced = false;
@@ -59,12 +51,9 @@ export class PartitionReadAhead {
     readonly partition: SharePartition,
     private readonly ports: ReadingPorts,
   ) {
-    const { router, readsUncommitted, memory } = ports;
+    const { readsUncommitted, memory } = ports;
     this.readsUncommitted = readsUncommitted;
-    const { READ_COMMITTED, READ_UNCOMMITTED } = v1.IsolationLevel;
-    const isolationLevel = readsUncommitted ? READ_UNCOMMITTED : READ_COMMITTED;
     this.#cache = new RecordCache(memory);
-    this.#session = new FetchSession(router, { ...SHARE_FETCH_LIMITS, isolationLevel, windowBytes: WINDOW_BYTES });
     memory.touch(this);
     partition.begin();
     this.#subscription = this.#subscribe();
@@ -149,7 +138,7 @@ export class PartitionReadAhead {
 
   /** Leaves the partition's state intact, so that another reader can resume. */
   close(): void {
-    this.#session.close();
+    this.#subscription.close();
     this.#cache.close();
     this.#isClosed = true;
     this.#postponed = undefined;
@@ -166,24 +155,24 @@ export class PartitionReadAhead {
 
   #release(data: FetchedData): void {
     this.ports.memory.add(-data.batches.length);
-    data.release();
+    this.#subscription.release(data);
   }
 
-  #subscribe(): FetchSubscription {
+  #subscribe(): PartitionFetch {
     const { topicId, partition } = this.partition.sharePartition;
     this.#messageOffset = this.partition.readOffset;
-    return this.#session.subscribe(
-      { topic: this.topic, topicId, partition },
-      { offset: this.#messageOffset },
-      {
-        onData: (data) => {
-          this.#fetched.push(data);
-          this.ports.memory.add(data.batches.length);
-          this.ports.onData();
-        },
-        onError: this.ports.onError,
+    const { READ_COMMITTED, READ_UNCOMMITTED } = v1.IsolationLevel;
+    return new PartitionFetch(this.ports.groupFetch, {
+      target: { topic: this.topic, topicId, partition },
+      offset: this.#messageOffset,
+      isolationLevel: this.readsUncommitted ? READ_UNCOMMITTED : READ_COMMITTED,
+      onData: (data) => {
+        this.#fetched.push(data);
+        this.ports.memory.add(data.batches.length);
+        this.ports.onData();
       },
-    );
+      onError: this.ports.onError,
+    });
   }
 
   #offer(chunk: ConsumedChunk, nowMs: number, ordersByKey: boolean): void {

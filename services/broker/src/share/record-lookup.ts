@@ -7,7 +7,7 @@ import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/cl
 import { deferred, KEEP_TURN, runSliced } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
-import { SHARE_FETCH_LIMITS } from './partition-read-ahead.js';
+import { SHARE_FETCH_LIMITS } from './partition-fetch.js';
 import { copyOf } from './record-cache.js';
 import { decodeBatches, mayDecodeSlowly } from './record-conversion.js';
 

@@ -459,3 +459,50 @@ describe('large records', () => {
     expect((await describeShareGroup()).partitions[0]).toMatchObject({ startOffset: COUNT + 1 });
   });
 });
+
+test('acknowledgements that share a message each get their result, also if a partition repeats', async () => {
+  for (const partition of [0, 0, 0, 1]) await send('a', { partition });
+  const consumer = new WireConsumer();
+  await consumer.got(4);
+  const [first, ...acknowledgements] = [
+    [0, 1],
+    [1, 0],
+    [0, 2],
+    [1, 0],
+  ].map(([partition, offset], correlationId) =>
+    v1.ShareAcknowledge.create({ correlationId, topic: 'orders', partition, offsets: [offset ?? 0], type: ACCEPT }),
+  );
+  const acknowledge = v1.ShareAcknowledge.create({ ...first, more: { acknowledgements } });
+  consumer.recorded.stream.write({ request: { $case: 'acknowledge', acknowledge } });
+  await consumer.close();
+  const results = [[], [], [0]].map((refusedOffsets, index) => ({ correlationId: index + 1, refusedOffsets }));
+  expect(consumer.recorded.messages.at(-1)?.response).toMatchObject({
+    acknowledged: { refusedOffsets: [], more: { results } },
+  });
+  await send('b');
+  expect(await new WireConsumer().got(2)).toEqual(['a/1', 'b/1']);
+});
+
+test('a partition whose records nobody takes does not stop the others, and is later read without gaps', async () => {
+  const count = 120;
+  for (let index = 0; index < count; index++) await send('x'.repeat(100_000));
+  const consumer = new WireConsumer({}, { onDemand: true, maxRecords: 1000 });
+  await consumer.recorded.until(() => consumer.recorded.messages.length > 0);
+  const demand = (partition: number) =>
+    consumer.recorded.stream.write({
+      request: {
+        $case: 'demand',
+        demand: { records: 1000, partitions: [{ topic: 'orders', partitions: [partition] }] },
+      },
+    });
+  demand(1);
+  for (let index = 1; index <= 50; index++) {
+    await send('other', { partition: 1 });
+    await consumer.got(index);
+  }
+  demand(0);
+  await consumer.got(50 + count);
+  await send('last');
+  await consumer.got(51 + count);
+  expect(consumer.records.slice(50).map(({ record }) => record?.offset)).toEqual([...Array(count + 1).keys()]);
+});

@@ -35,10 +35,11 @@ import type {
   ShareRecord,
   ShareShard,
 } from './core/index.js';
-import { endDelivery, TurnAgenda } from './core/index.js';
+import { combined, endDelivery, independentRuns, TurnAgenda } from './core/index.js';
 import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import { reportAbandoned } from './abandoned-records.js';
+import { GroupFetch } from './partition-fetch.js';
 import { PartitionReadAhead } from './partition-read-ahead.js';
 import { RecordLookup } from './record-lookup.js';
 import type { ShareMetrics } from './share-metrics.js';
@@ -98,6 +99,7 @@ export class ShareRunner implements Runner {
   readonly #abandoned = new Set<SharePartition>();
   readonly #agenda = new TurnAgenda();
   readonly #groupIds = new WeakMap<ShareMember, string>();
+  readonly #groupFetches = new WeakMap<ShareGroup, GroupFetch>();
   readonly #starting = new Set<string>();
   readonly #writes: RetryingWrites;
   readonly #lookup: RecordLookup;
@@ -229,13 +231,17 @@ export class ShareRunner implements Runner {
     this.#follow(groupId);
   }
 
-  async acknowledge(groupId: string, member: ShareMember, request: Acknowledgement): Promise<readonly number[]> {
-    const pendingWrite = this.#writes.request((shard, now) =>
-      shard.acknowledge(groupId, member.memberId, request, now),
+  /** Returns the rejected offsets of each request. */
+  async acknowledge(groupId: string, member: ShareMember, requests: readonly Acknowledgement[]): Promise<number[][]> {
+    const writes = independentRuns(requests).map((run) =>
+      this.#writes.request((shard, now) =>
+        combined(run.map((request) => shard.acknowledge(groupId, member.memberId, request, now))),
+      ),
     );
-    this.#scheduleDispatch(groupId, request.offsets.length >= member.maxRecords);
-    const rejected = await pendingWrite;
-    this.options.metrics.acknowledged(request.type, request.offsets.length - rejected.length);
+    this.#scheduleDispatch(groupId, member.held.size === 0);
+    const rejected = (await Promise.all(writes)).flat();
+    for (const [index, { type, offsets }] of requests.entries())
+      this.options.metrics.acknowledged(type, offsets.length - (rejected[index]?.length ?? 0));
     return rejected;
   }
 
@@ -300,11 +306,15 @@ export class ShareRunner implements Runner {
 
   #read(partition: SharePartition): void {
     const topic = this.options.image().topics.withId(partition.sharePartition.topicId)?.name;
-    if (topic === undefined) return;
+    const group = this.shard.group(partition.sharePartition.groupId);
+    if (topic === undefined || group === undefined) return;
+    const groupFetch = this.#groupFetches.get(group) ?? new GroupFetch(this.options.router);
+    this.#groupFetches.set(group, groupFetch);
     const readAhead = new PartitionReadAhead(topic, partition, {
       router: this.options.router,
       memory: this.options.readAheadMemory,
-      readsUncommitted: this.shard.group(partition.sharePartition.groupId)?.settings.readsUncommitted ?? false,
+      groupFetch,
+      readsUncommitted: group.settings.readsUncommitted,
       onData: () => this.#scheduleDispatch(partition.sharePartition.groupId),
       onError: (error) => this.#readingFailed(readAhead, error),
     });
@@ -577,13 +587,15 @@ export class ShareRunner implements Runner {
       offset,
       action: 'read the record from its topic, and make its producer send smaller records',
     });
-    await this.acknowledge(groupId, member, {
-      topicId,
-      partition,
-      offsets: [offset],
-      type: v1.AcknowledgeType.REJECT,
-      reason,
-    });
+    await this.acknowledge(groupId, member, [
+      {
+        topicId,
+        partition,
+        offsets: [offset],
+        type: v1.AcknowledgeType.REJECT,
+        reason,
+      },
+    ]);
   }
 
   /** Prefetches delayed records. Any that cannot be read now are read when they are due. */

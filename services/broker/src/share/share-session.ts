@@ -32,6 +32,7 @@ interface Running {
 }
 
 const MAX_OFFSETS = 10_000;
+const MAX_ACKNOWLEDGEMENTS = 1_000;
 
 export class ShareSession implements ShareConsumer {
   #isJoining = false;
@@ -153,22 +154,33 @@ export class ShareSession implements ShareConsumer {
     const { groupId, runner } = this.#running;
     const recordLockDurationMs = runner.shard.group(groupId)?.settings.recordLockDurationMs ?? 0;
     this.stream.write({
-      response: { $case: 'started', started: { memberId: this.#memberId, recordLockDurationMs } },
+      response: { $case: 'started', started: { memberId: this.#memberId, recordLockDurationMs, acceptsMore: true } },
     });
   }
 
   async #acknowledge(request: v1.ShareAcknowledge, { groupId, runner, member }: Running): Promise<void> {
-    const { correlationId, topic, partition, offsets, type, reason } = request;
-    if (offsets.length > MAX_OFFSETS) {
-      throw new BarnabasError('INVALID_REQUEST', `A message may acknowledge at most ${MAX_OFFSETS} records`);
-    }
-    const topicId = topicIdOf(topic, this.parts.coordinator.image);
-    const refusedOffsets = [
-      ...(await runner.acknowledge(groupId, member, { topicId, partition, offsets, type, reason })),
-    ];
-    const error = refusedOffsets.length === 0 ? undefined : errorToProto(notHeld());
+    const requests = acknowledgementsIn(request);
+    const { image } = this.parts.coordinator;
+    const refused = await runner.acknowledge(
+      groupId,
+      member,
+      requests.map(({ topic, partition, offsets, type, reason }) => ({
+        topicId: topicIdOf(topic, image),
+        partition,
+        offsets,
+        type,
+        reason,
+      })),
+    );
+    const results = requests.map(({ correlationId }, index): v1.ShareAcknowledged => {
+      const refusedOffsets = refused[index] ?? [];
+      const error = refusedOffsets.length === 0 ? undefined : errorToProto(notHeld());
+      return { correlationId, refusedOffsets, error, more: undefined };
+    });
+    const acknowledged = results.shift() as v1.ShareAcknowledged;
+    if (results.length > 0) acknowledged.more = { results };
     this.#outgoing.flush();
-    this.stream.write({ response: { $case: 'acknowledged', acknowledged: { correlationId, refusedOffsets, error } } });
+    this.stream.write({ response: { $case: 'acknowledged', acknowledged } });
   }
 
   #onFailed(error: unknown): void {
@@ -190,6 +202,19 @@ export class ShareSession implements ShareConsumer {
     const { groupId, runner, member } = this.#running;
     runner.leave(groupId, member, isBroken);
   }
+}
+
+function acknowledgementsIn(request: v1.ShareAcknowledge): v1.ShareAcknowledge[] {
+  const others = request.more?.acknowledgements ?? [];
+  if (others.length >= MAX_ACKNOWLEDGEMENTS || others.some(({ more }) => more !== undefined)) {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `A message may have at most ${MAX_ACKNOWLEDGEMENTS} acknowledgements, and only the first may have \`more\``,
+    );
+  }
+  const requests = [request, ...others];
+  if (requests.reduce((sum, { offsets }) => sum + offsets.length, 0) <= MAX_OFFSETS) return requests;
+  throw new BarnabasError('INVALID_REQUEST', `A message may acknowledge at most ${MAX_OFFSETS} records`);
 }
 
 function checkedDemand({ records }: v1.ShareDemand, { demand }: ShareMember): number {

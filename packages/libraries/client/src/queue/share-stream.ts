@@ -59,6 +59,7 @@ export class ShareLink {
   #isClosed = false;
   readonly #closed = deferred<void>();
   #nextId = 1;
+  #acceptsMore = false;
   readonly #sent = new Map<number, Batch>();
   #waiting: Batch[] = [];
   #isFlushDue = false;
@@ -197,6 +198,7 @@ export class ShareLink {
         if (response?.$case === 'started') {
           this.lockDurationMs = response.started.recordLockDurationMs;
           this.#memberId = response.started.memberId;
+          this.#acceptsMore = response.started.acceptsMore === true;
           isStarted = true;
           timer.cancel();
           started.resolve(stream);
@@ -205,7 +207,10 @@ export class ShareLink {
           if (this.#drainTimer !== undefined && this.#stream === undefined) return;
           this.#held += response.records.records.length;
           this.options.onRecords(response.records.records);
-        } else if (response?.$case === 'acknowledged') this.#onResponse(response.acknowledged);
+        } else if (response?.$case === 'acknowledged') {
+          this.#onResponse(response.acknowledged);
+          for (const result of response.acknowledged.more?.results ?? []) this.#onResponse(result);
+        }
       },
       onClose: (error) => {
         timer.cancel();
@@ -249,10 +254,10 @@ export class ShareLink {
     if (this.#stream === undefined) return;
     const batches = this.#waiting;
     this.#waiting = [];
-    for (const batch of batches) {
-      this.#sent.set(batch.request.correlationId, batch);
-      this.#stream.write({ request: { $case: 'acknowledge', acknowledge: batch.request } });
-    }
+    for (const batch of batches) this.#sent.set(batch.request.correlationId, batch);
+    const requests = batches.map(({ request }) => request);
+    for (const acknowledge of this.#acceptsMore ? bundled(requests) : requests)
+      this.#stream.write({ request: { $case: 'acknowledge', acknowledge } });
     if ((this.#stream.remainingBytes ?? Infinity) < DRAIN_BELOW_BYTES) this.#drain(this.#stream);
   }
 
@@ -290,6 +295,24 @@ export class ShareLink {
     this.#sent.clear();
     this.#waiting = [];
   }
+}
+
+const MAX_BUNDLED_OFFSETS = 1_000;
+
+/** Puts consecutive acknowledgements into one message, which the coordinator stores with one write. */
+function bundled(requests: readonly v1.ShareAcknowledge[]): v1.ShareAcknowledge[] {
+  const messages: v1.ShareAcknowledge[] = [];
+  let offsets = 0;
+  for (const request of requests) {
+    const last = messages.at(-1);
+    offsets += request.offsets.length;
+    // A reason can be long.
+    if (last === undefined || offsets > MAX_BUNDLED_OFFSETS || request.reason !== '') {
+      messages.push({ ...request });
+      offsets = request.offsets.length;
+    } else (last.more ??= { acknowledgements: [] }).acknowledgements.push(request);
+  }
+  return messages;
 }
 
 function closedError(): BarnabasError {

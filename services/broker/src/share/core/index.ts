@@ -8,3 +8,4 @@ export * from './share-partition.js';
 export * from './share-shard.js';
 export * from './share-state.js';
 export { TurnAgenda } from './turn-agenda.js';
+export { combined, independentRuns } from './acknowledgement-runs.js';

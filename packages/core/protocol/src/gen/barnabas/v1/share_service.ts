@@ -178,6 +178,14 @@ export interface ShareAcknowledge {
   type: AcknowledgeType;
   /** With REJECT and RELEASE: the reason to put in the dead letter's headers. Truncated to 1000 characters. */
   reason: string;
+  /** Further acknowledgements, which are applied after this one. Allowed only if `started` has `accepts_more`. */
+  more?: ShareAcknowledgements | undefined;
+}
+
+/** Acknowledgements that share a message. A message can have 1,000 acknowledgements and 10,000 offsets. */
+export interface ShareAcknowledgements {
+  /** They must not have `more` themselves. */
+  acknowledgements: ShareAcknowledge[];
 }
 
 /** A server message on a ShareConsume stream. */
@@ -204,6 +212,8 @@ export interface ShareStarted {
   memberId: string;
   /** How long the consumer may hold a record without renewing its lock, in milliseconds. */
   recordLockDurationMs: number;
+  /** Whether a message may carry several acknowledgements (ShareAcknowledge.more). */
+  acceptsMore?: boolean | undefined;
 }
 
 /** Records that the consumer holds until their locks expire. */
@@ -232,7 +242,17 @@ export interface ShareAcknowledged {
    */
   refusedOffsets: number[];
   /** INVALID_RECORD_STATE if any offsets were rejected. */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /** The results of the request's `more`. */
+  more?: ShareAcknowledgementResults | undefined;
+}
+
+/** Results that share a message. */
+export interface ShareAcknowledgementResults {
+  /** In the order of the acknowledgements. */
+  results: ShareAcknowledged[];
 }
 
 /** Requests a list of all share groups. */
@@ -932,7 +952,7 @@ export const ShareGroupSettings = {
 };
 
 function createBaseShareAcknowledge(): ShareAcknowledge {
-  return { correlationId: 0, topic: "", partition: 0, offsets: [], type: 0, reason: "" };
+  return { correlationId: 0, topic: "", partition: 0, offsets: [], type: 0, reason: "", more: undefined };
 }
 
 export const ShareAcknowledge = {
@@ -956,6 +976,9 @@ export const ShareAcknowledge = {
     }
     if (message.reason !== "") {
       writer.uint32(50).string(message.reason);
+    }
+    if (message.more !== undefined) {
+      ShareAcknowledgements.encode(message.more, writer.uint32(58).fork()).ldelim();
     }
     return writer;
   },
@@ -1019,6 +1042,13 @@ export const ShareAcknowledge = {
 
           message.reason = reader.string();
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.more = ShareAcknowledgements.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1039,6 +1069,54 @@ export const ShareAcknowledge = {
     message.offsets = object.offsets?.map((e) => e) || [];
     message.type = object.type ?? 0;
     message.reason = object.reason ?? "";
+    message.more = (object.more !== undefined && object.more !== null)
+      ? ShareAcknowledgements.fromPartial(object.more)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseShareAcknowledgements(): ShareAcknowledgements {
+  return { acknowledgements: [] };
+}
+
+export const ShareAcknowledgements = {
+  encode(message: ShareAcknowledgements, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.acknowledgements) {
+      ShareAcknowledge.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ShareAcknowledgements {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseShareAcknowledgements();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.acknowledgements.push(ShareAcknowledge.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ShareAcknowledgements>): ShareAcknowledgements {
+    return ShareAcknowledgements.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShareAcknowledgements>): ShareAcknowledgements {
+    const message = createBaseShareAcknowledgements();
+    message.acknowledgements = object.acknowledgements?.map((e) => ShareAcknowledge.fromPartial(e)) || [];
     return message;
   },
 };
@@ -1156,7 +1234,7 @@ export const ShareConsumeResponse = {
 };
 
 function createBaseShareStarted(): ShareStarted {
-  return { memberId: "", recordLockDurationMs: 0 };
+  return { memberId: "", recordLockDurationMs: 0, acceptsMore: undefined };
 }
 
 export const ShareStarted = {
@@ -1166,6 +1244,9 @@ export const ShareStarted = {
     }
     if (message.recordLockDurationMs !== 0) {
       writer.uint32(16).int32(message.recordLockDurationMs);
+    }
+    if (message.acceptsMore !== undefined) {
+      writer.uint32(24).bool(message.acceptsMore);
     }
     return writer;
   },
@@ -1191,6 +1272,13 @@ export const ShareStarted = {
 
           message.recordLockDurationMs = reader.int32();
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.acceptsMore = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1207,6 +1295,7 @@ export const ShareStarted = {
     const message = createBaseShareStarted();
     message.memberId = object.memberId ?? "";
     message.recordLockDurationMs = object.recordLockDurationMs ?? 0;
+    message.acceptsMore = object.acceptsMore ?? undefined;
     return message;
   },
 };
@@ -1315,7 +1404,7 @@ export const SharedRecord = {
 };
 
 function createBaseShareAcknowledged(): ShareAcknowledged {
-  return { correlationId: 0, refusedOffsets: [], error: undefined };
+  return { correlationId: 0, refusedOffsets: [], error: undefined, more: undefined };
 }
 
 export const ShareAcknowledged = {
@@ -1330,6 +1419,9 @@ export const ShareAcknowledged = {
     writer.ldelim();
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.more !== undefined) {
+      ShareAcknowledgementResults.encode(message.more, writer.uint32(34).fork()).ldelim();
     }
     return writer;
   },
@@ -1372,6 +1464,13 @@ export const ShareAcknowledged = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.more = ShareAcknowledgementResults.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1389,6 +1488,54 @@ export const ShareAcknowledged = {
     message.correlationId = object.correlationId ?? 0;
     message.refusedOffsets = object.refusedOffsets?.map((e) => e) || [];
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.more = (object.more !== undefined && object.more !== null)
+      ? ShareAcknowledgementResults.fromPartial(object.more)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseShareAcknowledgementResults(): ShareAcknowledgementResults {
+  return { results: [] };
+}
+
+export const ShareAcknowledgementResults = {
+  encode(message: ShareAcknowledgementResults, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.results) {
+      ShareAcknowledged.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ShareAcknowledgementResults {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseShareAcknowledgementResults();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.results.push(ShareAcknowledged.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ShareAcknowledgementResults>): ShareAcknowledgementResults {
+    return ShareAcknowledgementResults.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShareAcknowledgementResults>): ShareAcknowledgementResults {
+    const message = createBaseShareAcknowledgementResults();
+    message.results = object.results?.map((e) => ShareAcknowledged.fromPartial(e)) || [];
     return message;
   },
 };
