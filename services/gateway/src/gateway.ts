@@ -41,7 +41,7 @@ import {
   SubscribeService,
   TransactService,
 } from '@barnabas/api/subscribe';
-import { NodeRouting, ReadBuffers } from '@barnabas/api/routing';
+import { FanOut, NodeRouting, ReadBuffers } from '@barnabas/api/routing';
 import { ClockCheck } from './cluster/clock-check.js';
 import { GatewaySet } from './cluster/gateway-set.js';
 import type { SetMember } from './cluster/gateway-set.js';
@@ -125,6 +125,7 @@ class GatewayRole implements Gateway {
   readonly #forwarder: BatchForwarder;
   readonly #records: RecordQueues;
   readonly #produce: ProduceHandler;
+  readonly #fanOut: FanOut;
   readonly #logService: GatewayLogService;
   readonly #subscribe: SubscribeService;
   readonly #transact: TransactService;
@@ -222,6 +223,7 @@ class GatewayRole implements Gateway {
       streamBytes: config['barnabas.fetch.stream.buffer.bytes'],
       totalBytes: config['barnabas.fetch.buffer.bytes'],
     });
+    this.#fanOut = new FanOut(router, environment.memory, (fault) => this.#fail(fault));
     this.#logService = new GatewayLogService({
       produce: this.#produce,
       fetch: {
@@ -229,6 +231,7 @@ class GatewayRole implements Gateway {
         view,
         metrics,
         buffers,
+        fanOut: this.#fanOut,
         bufferBytes: config['barnabas.fetch.stream.buffer.bytes'],
         maxSubscriptions: config['barnabas.fetch.max.stream.subscriptions'],
         maxMessageBytes: config['fetch.max.bytes'],
@@ -240,6 +243,7 @@ class GatewayRole implements Gateway {
       router,
       metrics: new SubscribeMetrics(environment.metrics, 'gateway'),
       buffers,
+      fanOut: this.#fanOut,
       bufferBytes: config['barnabas.fetch.stream.buffer.bytes'],
       maxMessageBytes: config['fetch.max.bytes'],
       onFault: (fault) => this.#fail(fault),
@@ -402,6 +406,7 @@ class GatewayRole implements Gateway {
     await this.#stopEdges((edge) => edge.close?.());
     this.#records.close(closed());
     this.#forwarder.close();
+    this.#fanOut.close();
     this.#routing.close();
     this.#follower.stop();
     await this.#http?.close();

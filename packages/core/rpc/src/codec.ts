@@ -15,9 +15,20 @@ import type { MessageType } from './types.js';
 /** The identity function that grpc-js gets as its encoder and decoder. */
 export const asBytes = (bytes: Buffer): Buffer => bytes;
 
+/** Null until the message is first sent. */
+const sharedEncodings = new WeakMap<object, Uint8Array | null>();
+
+/** Marks a message that many streams send, so that they share its bytes. It must not be modified afterwards. */
+export function encodeOnce<T extends object>(message: T): T {
+  sharedEncodings.set(message, null);
+  return message;
+}
+
 /** Encodes a message to send. Throws MESSAGE_TOO_LARGE. */
 export function encodeMessage<T>(type: MessageType<T>, message: T, maxBytes: number): Buffer {
-  const bytes = encode(type, message);
+  const shared = sharedEncodings.get(message as object);
+  const bytes = shared ?? encode(type, message);
+  if (shared === null) sharedEncodings.set(message as object, bytes);
   if (bytes.byteLength > maxBytes) throw tooLarge(bytes.byteLength, maxBytes);
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -58,3 +58,4 @@ export { orderWrites } from './write-order/ordered-writes.js';
 export type { WriteTarget, WriteTargets } from './write-order/ordered-writes.js';
 export { memoryExhausted } from './call-errors.js';
 export { DecompressedBytes } from './memory/decompressed-bytes.js';
+export { encodeOnce } from './codec.js';

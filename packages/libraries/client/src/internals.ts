@@ -39,7 +39,13 @@ export { removedTransactions, transactionsAtGap } from './fetch/removed-transact
 export { LeaderFetchStream } from './fetch/leader-fetch-stream.js';
 export type { LeaderFetchStreamParts, StreamSubscriber } from './fetch/leader-fetch-stream.js';
 export type { ReplicaBatches, ReplicaPosition, ReplicaReadOptions } from './fetch/replica-batches.js';
-export type { FetchedData, FetchLimits, FetchListener } from './fetch/partition-fetcher.js';
+export type {
+  FetchedData,
+  FetchLimits,
+  FetchListener,
+  FetchPosition,
+  PartitionToRead,
+} from './fetch/partition-fetcher.js';
 export { callCoordinator, callTransactionCoordinator } from './transactions/coordinator-calls.js';
 export { GroupCalls } from './group/group-calls.js';
 export type { GroupCallOptions, GroupClient, WholeGroupClient } from './group/group-calls.js';

@@ -5,6 +5,7 @@
  * handlers/leader-requests.ts for their errors.
  */
 import type { Clock, InvariantError, Timers } from '@barnabas/common';
+import { SharedMessages } from '@barnabas/api/log';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
@@ -28,6 +29,7 @@ export class RoutedLog implements LogReads {
   readonly onFault: (fault: InvariantError) => void;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly sharedMessages: SharedMessages;
   readonly #parts: RoutedLogParts;
   readonly #open = new Set<RoutedReads>();
 
@@ -37,6 +39,7 @@ export class RoutedLog implements LogReads {
     this.onFault = onFault;
     this.clock = router.environment.clock;
     this.timers = router.environment.timers;
+    this.sharedMessages = new SharedMessages(this.timers);
     const consumeMessageBytes = Math.min(DEFAULT_MAX_BYTES, maxMessageBytes);
     this.limits = { maxSubscriptions, consumeBytes: bufferBytes, consumeMessageBytes };
   }

@@ -1,5 +1,5 @@
 /**
- * One client's reads through this gateway, from any number of leaders. The subscriptions run on a FetchSession, which
+ * One client's reads through this gateway, from any number of leaders. The subscriptions run on StreamFetches, which
  * finds the leaders and resumes at the same position after a leader change. To the client, the gateway looks like a
  * node that always leads.
  *
@@ -7,7 +7,7 @@
  *
  * Invariants:
  *   RRE1  queued data, plus data that the reader has taken but not released, is at most
- *         barnabas.fetch.stream.buffer.bytes plus one message per leader
+ *         barnabas.fetch.stream.buffer.bytes plus one message per leader, for shared and for own fetches each
  *   RRE2  a message with batches is sent only while the client's credit is above 0, so the credit is
  *         overdrawn by at most one message
  *   RRE3  a subscription's data is sent in offset order, and nothing follows its `ended`
@@ -16,13 +16,13 @@
  * A subscription is rejected or ended with INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INCONSISTENT_TOPIC_ID,
  * UNKNOWN_LEADER_EPOCH, OFFSET_OUT_OF_RANGE or KAFKA_STORAGE_ERROR.
  */
-import { FetchSession } from '@barnabas/client/internals';
-import type { ClusterRouter, FetchedData, FetchLimits, FetchSubscription } from '@barnabas/client/internals';
+import type { ClusterRouter, FetchedData, FetchLimits } from '@barnabas/client/internals';
 import { endedMessage } from '@barnabas/api/log';
 import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
-import type { FollowedView, ReadBuffers } from '@barnabas/api/routing';
+import { StreamFetches } from '@barnabas/api/routing';
+import type { FanOut, FollowedView, ReadBuffers, SharedWork, StreamFetch } from '@barnabas/api/routing';
 import { checkNotBehind, checkPartition, checkTopicId } from '../cluster/partition-checks.js';
 import type { GatewayMetrics } from '../metrics.js';
 
@@ -31,6 +31,7 @@ export interface RoutedReadParts {
   readonly view: FollowedView;
   readonly metrics: GatewayMetrics;
   readonly buffers: ReadBuffers;
+  readonly fanOut: FanOut;
   /** fetch.max.bytes. */
   readonly maxMessageBytes: number;
 }
@@ -43,7 +44,7 @@ interface Subscription {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
-  readonly source: FetchSubscription;
+  readonly source: StreamFetch;
 }
 
 interface Queued {
@@ -55,7 +56,7 @@ export class RoutedReads implements PartitionReads {
   readonly #parts: RoutedReadParts;
   readonly #sink: ReadSink;
   readonly #onClose: () => void;
-  readonly #session: FetchSession;
+  readonly #session: StreamFetches;
   readonly #bufferBytes: number;
   readonly #subscriptions = new Set<Subscription>();
   readonly #stopWatching: () => void;
@@ -76,7 +77,7 @@ export class RoutedReads implements PartitionReads {
     this.#sink = sink;
     this.#onClose = onClose;
     this.#bufferBytes = parts.buffers.take();
-    this.#session = new FetchSession(parts.router, {
+    this.#session = new StreamFetches(parts.router, parts.fanOut, {
       windowBytes: this.#bufferBytes,
       maxBytes: DEFAULT_MAX_BYTES,
       minBytes: 0,
@@ -108,10 +109,7 @@ export class RoutedReads implements PartitionReads {
       { topic: topic.name, topicId: topic.topicId, partition },
       { offset, lastEpoch },
       {
-        onData: (data) => {
-          this.#queue.push({ subscription, data });
-          this.#pump();
-        },
+        onData: (data, work) => this.#receive(subscription, data, work),
         onError: (error) => this.#end(subscription, error),
       },
       limitsOf(request, maxMessageBytes),
@@ -142,10 +140,19 @@ export class RoutedReads implements PartitionReads {
     this.#onClose();
   }
 
+  #receive(subscription: Subscription, data: FetchedData, work: SharedWork | undefined): void {
+    if (this.#queue.length === 0 && !this.#isBlocked && this.#credit > 0) {
+      this.#send(subscription, data, work);
+      return;
+    }
+    this.#queue.push({ subscription, data });
+    this.#pump();
+  }
+
   /** Sends queued data while the client's credit and transport allow. */
   #pump(): void {
     // The sink may grant credit while it takes a message, which calls this method again.
-    if (this.#isPumping) return;
+    if (this.#isPumping || this.#queue.length === 0) return;
     this.#isPumping = true;
     let sent = 0;
     for (let next = this.#queue[0]; next !== undefined; next = this.#queue[sent]) {
@@ -160,7 +167,7 @@ export class RoutedReads implements PartitionReads {
     this.#isPumping = false;
   }
 
-  #send({ id, topic }: Subscription, data: FetchedData): void {
+  #send({ id, topic }: Subscription, data: FetchedData, work?: SharedWork): void {
     const { batches, highWatermark, logStartOffset, lastStableOffset, leaderEpoch, nextOffset, release } = data;
     this.#credit -= batches.length;
     this.#parts.metrics.fetched(topic, batches.length);
@@ -176,9 +183,9 @@ export class RoutedReads implements PartitionReads {
       error: undefined,
       diverging: undefined,
       preferredReadReplica: undefined,
-      ...(data.isFiltered === true && { filtered: true }),
     };
-    if (!this.#sink(message, release)) this.#isBlocked = true;
+    if (!this.#sink(data.isFiltered === true ? { ...message, filtered: true } : message, release, work))
+      this.#isBlocked = true;
   }
 
   #end(subscription: Subscription, error: BarnabasError): void {

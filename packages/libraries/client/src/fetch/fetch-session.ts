@@ -38,6 +38,17 @@ export interface FetchSubscription {
   readonly isServed: boolean;
   /** Stops delivery. Data already delivered must still be released. */
   close(): void;
+  /**
+   * Like `close`, but keeps the stream to the node open, and calls `onLost` when it ends. A node ends a stream whose
+   * caller has lost a permission. Does nothing and returns undefined unless a node has accepted the subscription.
+   */
+  park?(onLost: () => void): ParkedSubscription | undefined;
+}
+
+export interface ParkedSubscription {
+  /** The leader epoch of the last record delivered; -1 if unknown. */
+  readonly lastEpoch: number;
+  readonly close: () => void;
 }
 
 /** The objects that accompany delivered data. */
@@ -46,6 +57,8 @@ const DATA_OVERHEAD_BYTES = 768;
 interface Attached {
   readonly stream: LeaderFetchStream;
   readonly endpoint: LeaderEndpoint;
+  /** The `onLost` callbacks of parked subscriptions. */
+  readonly parked: Set<() => void>;
 }
 
 export class FetchSession {
@@ -97,6 +110,7 @@ export class FetchSession {
         return fetcher.isServed;
       },
       close: () => this.#closeFetcher(fetcher),
+      park: (onLost) => this.#park(fetcher, onLost),
     };
   }
 
@@ -122,8 +136,8 @@ export class FetchSession {
   #pass(): void {
     const nowMs = this.#now();
     for (const fetcher of this.#fetchers) this.#route(fetcher, nowMs);
-    for (const [address, { stream }] of this.#streams) {
-      if (stream.subscriptions === 0) this.#dropStream(address);
+    for (const [address, { stream, parked }] of this.#streams) {
+      if (stream.subscriptions === 0 && parked.size === 0) this.#dropStream(address);
     }
   }
 
@@ -251,9 +265,10 @@ export class FetchSession {
         if (this.#streams.get(address)?.stream === stream) this.#streams.delete(address);
         this.#window.remove(stream);
         if (isUnreachable(error)) this.#router.reportUnreachable(endpoint);
+        for (const onLost of [...attached.parked]) onLost();
       },
     });
-    const attached = { stream, endpoint };
+    const attached: Attached = { stream, endpoint, parked: new Set() };
     this.#streams.set(address, attached);
     if (this.#credit === 'granted') this.#window.add(stream);
     // This still announces that responses may be bundled.
@@ -290,12 +305,26 @@ export class FetchSession {
     this.#requestPass();
   }
 
+  #park(fetcher: PartitionFetcher, onLost: () => void): ParkedSubscription | undefined {
+    const stream = fetcher.acceptedStream;
+    const attached = stream && this.#streams.get(stream.address);
+    if (attached === undefined || attached.stream !== stream) return undefined;
+    attached.parked.add(onLost);
+    this.#closeFetcher(fetcher);
+    const close = (): void => {
+      attached.parked.delete(onLost);
+      this.#requestPass();
+    };
+    return { lastEpoch: fetcher.lastEpoch, close };
+  }
+
   #dropStream(address: string): void {
     const attached = this.#streams.get(address);
     if (attached === undefined) return;
     this.#streams.delete(address);
     attached.stream.cancel();
     this.#window.remove(attached.stream);
+    for (const onLost of [...attached.parked]) onLost();
   }
 
   #wakeAt(atMs: number): void {

@@ -114,6 +114,8 @@ export class PartitionFetcher {
   /** The latest leader epoch seen for this topic; -1 if none. */
   #seenEpoch = -1;
   #attached: { readonly stream: LeaderFetchStream; readonly id: number } | undefined;
+  /** Whether the current attachment has received a response. */
+  #isAccepted = false;
   #failures = 0;
   readonly #reports = new ReportLimit();
   #retryAtMs = 0;
@@ -156,6 +158,15 @@ export class PartitionFetcher {
     this.#topicId = topicId;
     this.#seenEpoch = this.#lastEpoch;
     return 'same';
+  }
+
+  get lastEpoch(): number {
+    return this.#lastEpoch;
+  }
+
+  /** The stream on which a node has accepted the subscription, if any. */
+  get acceptedStream(): LeaderFetchStream | undefined {
+    return this.#isAccepted ? this.#attached?.stream : undefined;
   }
 
   /** Consecutive failures. */
@@ -204,6 +215,7 @@ export class PartitionFetcher {
       },
     });
     this.#attached = { stream, id };
+    this.#isAccepted = false;
   }
 
   /** Detaches from the current stream, if any. */
@@ -231,6 +243,7 @@ export class PartitionFetcher {
   #deliver(response: v1.FetchResponse, ports: AttachmentPorts): void {
     const { batches } = response;
     if (ports.admit?.(response) === false) return;
+    this.#isAccepted = true;
     this.#failures = 0;
     if (batches.length > 0) {
       this.#reports.reset();
@@ -245,7 +258,7 @@ export class PartitionFetcher {
     if (isUnfiltered) ports.onUnfiltered?.();
     this.#listener.onData({
       batches: isUnfiltered ? filterBatches(batches, filter, true).batches : batches,
-      ...(filter && { isFiltered: true }),
+      isFiltered: filter !== undefined,
       nextOffset: response.nextOffset,
       highWatermark: response.highWatermark,
       logStartOffset: response.logStartOffset,

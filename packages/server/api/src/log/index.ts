@@ -1,4 +1,5 @@
 /** Implements barnabas.v1.LogService on top of an interface that both brokers and gateways provide. */
+export { SharedMessages } from '../fan-out/shared-records.js';
 export { timeToTry } from './deadline.js';
 export { endedMessage, FetchStream } from './fetch/fetch-stream.js';
 export { listOffsets } from './fetch/list-offsets.js';

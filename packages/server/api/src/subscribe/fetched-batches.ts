@@ -9,6 +9,7 @@ import { ConsumedRecordsEncoder, sizeOfUnsigned, v1, writeUnsigned } from '@barn
 import type { FetchedData } from '@barnabas/client/internals';
 import { DecompressedBytes } from '@barnabas/rpc';
 import type { StreamMemory } from '@barnabas/rpc';
+import type { SharedWork } from '../fan-out/shared-work.js';
 import type { FetchedRecords, IdentifiedPartition, RecordChunk, TakeLimits } from './core/index.js';
 import { EncodedResponse } from './wire.js';
 
@@ -48,7 +49,11 @@ export function encodeHeader({ topic, topicId, partition }: IdentifiedPartition)
 export class FetchedBatches implements FetchedRecords {
   readonly #encodedHeader: EncodedHeader;
   readonly #data: FetchedData;
-  readonly #encoder: ConsumedRecordsEncoder;
+  readonly #source: ConstructorParameters<typeof ConsumedRecordsEncoder>[0];
+  readonly #work: SharedWork | undefined;
+  /** Created only if this stream cannot use the shared message. */
+  #encoder: ConsumedRecordsEncoder | undefined;
+  #hasTakenShared = false;
   readonly #endOffset: number;
   readonly #decompressed: DecompressedBytes;
 
@@ -60,30 +65,53 @@ export class FetchedBatches implements FetchedRecords {
     endOffset: number,
     maxRecordBytes?: number,
     memory?: StreamMemory,
+    work?: SharedWork,
   ) {
     this.#encodedHeader = encodedHeader;
     this.#data = data;
     this.#endOffset = endOffset;
-    this.#encoder = new ConsumedRecordsEncoder({
-      batches: data.batches,
-      from,
-      nextOffset: data.nextOffset,
-      maxRecordBytes,
-    });
+    this.#source = { batches: data.batches, from, nextOffset: data.nextOffset, maxRecordBytes };
     this.#decompressed = new DecompressedBytes(memory);
-    this.#decompressed.set(this.#encoder.decompressedBytes);
+    this.#work = work;
+    if (this.#sharedChunk() === undefined) this.#decompressed.set(this.#ownEncoder().decompressedBytes);
   }
 
   get isDone(): boolean {
-    return this.#encoder.isDone;
+    return this.#encoder?.isDone ?? this.#hasTakenShared;
   }
 
   take(limits: TakeLimits): RecordChunk {
+    const shared = this.#encoder === undefined ? this.#sharedChunk() : undefined;
+    if (shared !== undefined && shared.records <= limits.maxRecords && shared.bytes <= limits.maxBytes) {
+      this.#hasTakenShared = true;
+      return shared;
+    }
+    const encoder = this.#ownEncoder();
+    const chunk = this.#encode(encoder, limits);
+    this.#decompressed.set(encoder.decompressedBytes);
+    return chunk;
+  }
+
+  #ownEncoder(): ConsumedRecordsEncoder {
+    this.#encoder ??= new ConsumedRecordsEncoder(this.#source);
+    return this.#encoder;
+  }
+
+  /** The message that other streams send too. Undefined unless one message holds all the records. */
+  #sharedChunk(): RecordChunk | undefined {
+    return this.#work?.get(`subscribe ${this.#source.maxRecordBytes}`, () => {
+      const encoder = new ConsumedRecordsEncoder(this.#source);
+      const chunk = this.#encode(encoder, { maxRecords: Infinity, maxBytes: Infinity });
+      const heldBytes = (chunk.payload as EncodedResponse).bytes.length;
+      return encoder.isDone && chunk.records > 0 ? { chunk, heldBytes } : undefined;
+    })?.chunk;
+  }
+
+  #encode(encoder: ConsumedRecordsEncoder, limits: TakeLimits): RecordChunk {
     const { head, partitionFields } = this.#encodedHeader;
     const headBytes = PREFIX_BYTES + head.length;
     const frame = { tag: RECORDS_TAG, headBytes, tailBytes: partitionFields.length + TAIL_BYTES };
-    const { buffer, end, records, bytes, nextOffset, leaderEpoch } = this.#encoder.next(frame, limits);
-    this.#decompressed.set(this.#encoder.decompressedBytes);
+    const { buffer, end, records, bytes, nextOffset, leaderEpoch } = encoder.next(frame, limits);
     const positionBytes = partitionFields.length + 1 + sizeOfUnsigned(nextOffset) + 1 + sizeOfUnsigned(leaderEpoch);
     let at = writeField(buffer, end, POSITION_TAG, positionBytes);
     at += partitionFields.copy(buffer, at);

@@ -17,14 +17,17 @@
  *         from. If the network silently drops all packets, the session timeout therefore runs from the last contact,
  *         not from when the connection is declared dead, which may be half a minute later
  */
-import { FetchSession, Membership } from '@barnabas/client/internals';
+import { Membership } from '@barnabas/client/internals';
 import type { FetchedOffset } from '@barnabas/client';
-import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { InvariantError, TurnBuffer } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import { LOCAL_PEER, peerHost } from '@barnabas/rpc';
 import type { CallContext, FaultListener, MessageStream } from '@barnabas/rpc';
+import type { FanOut } from '../fan-out/fan-out.js';
+import { StreamFetches } from '../fan-out/stream-fetches.js';
+import type { StreamFetch } from '../fan-out/stream-fetches.js';
 import { outageOf } from './routing/outage.js';
 import type { ReadBuffers } from './routing/read-buffers.js';
 import { Subscription } from './core/index.js';
@@ -45,6 +48,8 @@ export interface SubscribeParts {
   readonly bufferBytes: number;
   /** Divides that memory among the streams. If absent, each stream gets `bufferBytes`. */
   readonly buffers?: ReadBuffers;
+  /** If absent, streams share no fetches. */
+  readonly fanOut?: FanOut;
   /** The maximum size of a message from a leader. A message always holds at least one batch. */
   readonly maxMessageBytes: number;
   readonly onFault: FaultListener;
@@ -76,7 +81,7 @@ interface Running {
   readonly start: CheckedStart;
   readonly subscription: Subscription;
   readonly membership: Membership;
-  readonly fetches: FetchSession;
+  readonly fetches: StreamFetches;
 }
 
 export class SubscribeSession {
@@ -84,7 +89,7 @@ export class SubscribeSession {
   readonly #context: Pick<CallContext, 'peer' | 'method'> & Partial<Pick<CallContext, 'caller' | 'memory'>>;
   readonly #parts: SubscribeParts;
   readonly #onOver: () => void;
-  readonly #fetching = new Map<number, FetchSubscription>();
+  readonly #fetching = new Map<number, StreamFetch>();
   /** Subscribed topics that were unknown at the last check: each is reported once. */
   #missing: ReadonlySet<string> = new Set();
   #running: Running | undefined;
@@ -160,7 +165,7 @@ export class SubscribeSession {
     this.#bufferBytes = buffers?.take() ?? this.#parts.bufferBytes;
     const { isolationLevel, rackId } = start;
     const subscription = new Subscription(start.settings, this.#now());
-    const fetches = new FetchSession(router, {
+    const fetches = new StreamFetches(router, this.#parts.fanOut, {
       windowBytes: this.#bufferBytes,
       maxBytes: Math.min(PARTITION_BYTES, maxMessageBytes),
       minBytes: 0,
@@ -311,7 +316,7 @@ export class SubscribeSession {
       { ...named(partition), topicId: partition.topicId || undefined },
       { offset, lastEpoch: leaderEpoch },
       {
-        onData: (data: FetchedData) => {
+        onData: (data, work) => {
           if (data.batches.length === 0) {
             data.release();
             return;
@@ -324,6 +329,7 @@ export class SubscribeSession {
             endOffset,
             start.maxRecordBytes,
             this.#context.memory,
+            work,
           );
           from = data.nextOffset;
           this.#input(() => subscription.fetched(generation, records));

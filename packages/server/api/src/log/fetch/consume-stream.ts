@@ -30,6 +30,8 @@ import {
 import type { ConsumedChunk } from '@barnabas/protocol';
 import { DecompressedBytes } from '@barnabas/rpc';
 import type { CallContext, ResponseStream } from '@barnabas/rpc';
+import { concatRecords, decodeAll } from '../../fan-out/shared-records.js';
+import type { SharedWork } from '../../fan-out/shared-work.js';
 import { timeToTry } from '../deadline.js';
 import { UnreportedPositions } from './consume-positions.js';
 import { checkConsume, findExtents } from './consume-start.js';
@@ -83,6 +85,7 @@ interface Fetched {
   readonly batches: Buffer;
   readonly nextOffset: number;
   readonly release: (() => void) | undefined;
+  readonly work: SharedWork | undefined;
 }
 
 export class ConsumeStream {
@@ -93,7 +96,11 @@ export class ConsumeStream {
   readonly #readings = new Map<number, Reading>();
   readonly #fetched: Fetched[] = [];
   /** The rest of the message that is being sent. */
-  #chunks: Generator<ConsumedChunk, void, undefined> | undefined;
+  #chunks: Iterator<ConsumedChunk> | undefined;
+  /** Identifies the calls that decode batches to the same records. */
+  readonly #workKey: string;
+  /** Whether the latest records are shared with other calls. */
+  #isSharing = false;
   /** The records for the next message, from any partitions. */
   readonly #outgoing: TurnBuffer<v1.ConsumedRecord[]>;
   /** Positions that may be reported only after those records (CST3). */
@@ -129,6 +136,7 @@ export class ConsumeStream {
     this.#request = request;
     this.#stream = stream;
     this.#log = log;
+    this.#workKey = `consume ${request.maxRecordBytes ?? 0}`;
     this.#left = request.maxRecords === 0 ? Infinity : request.maxRecords;
     this.#waitMs = timeToTry(context);
     this.#calledAtMs = log.clock.now();
@@ -137,7 +145,7 @@ export class ConsumeStream {
     this.#outgoing = new TurnBuffer(log.timers, (chunks) => this.#guarded(() => this.#sendRecords(chunks)));
     this.#reads = new FilteredReads(
       log,
-      (message, release) => this.#receive(message, release),
+      (message, release, work) => this.#receive(message, release, work),
       context.caller,
       context.memory,
     );
@@ -397,12 +405,12 @@ export class ConsumeStream {
   // --- records ---
 
   /** Credit alone throttles the reads, so this sink never reports that it is full. */
-  #receive(message: v1.FetchResponse, release?: () => void): boolean {
+  #receive(message: v1.FetchResponse, release?: () => void, work?: SharedWork): boolean {
     const reading = this.#readings.get(message.subscriptionId);
     if (this.#isOver || reading === undefined) return true;
     this.#guarded(() => {
       if (message.ended) this.#ended(reading, message);
-      else this.#take(reading, message, release);
+      else this.#take(reading, message, release, work);
     });
     return true;
   }
@@ -419,13 +427,13 @@ export class ConsumeStream {
     }
   }
 
-  #take(reading: Reading, message: v1.FetchResponse, release: (() => void) | undefined): void {
+  #take(reading: Reading, message: v1.FetchResponse, release: (() => void) | undefined, work?: SharedWork): void {
     const { batches, nextOffset, highWatermark, lastStableOffset } = message;
     const isCommitted = this.#request.isolationLevel === v1.IsolationLevel.READ_COMMITTED;
     const end = isCommitted ? lastStableOffset : highWatermark;
-    this.#fetched.push({ reading, from: reading.position, batches, nextOffset, release });
+    this.#fetched.push({ reading, from: reading.position, batches, nextOffset, release, work });
     reading.position = nextOffset;
-    if (batches.length > 0) reading.lastEpoch = lastLeaderEpoch(batches);
+    if (batches.length > 0) reading.lastEpoch = work?.lastEpoch ?? lastLeaderEpoch(batches);
     // A corrupt log is detected only when there is data to read.
     if (reading.failure !== undefined && (batches.length > 0 || nextOffset >= end)) {
       reading.failure = undefined;
@@ -459,14 +467,23 @@ export class ConsumeStream {
     return true;
   }
 
-  #chunksOf({ reading, from, batches }: Fetched): Generator<ConsumedChunk, void, undefined> {
+  #chunksOf({ reading, from, batches, nextOffset, work }: Fetched): Iterator<ConsumedChunk> {
     // Once a partition has been read to its end, any further data was written after the call began.
     const until = reading.isDone ? from : (reading.extent?.until ?? from);
     const wanted = { topic: this.#request.topic, partition: reading.partition, from, until };
+    const maxRecordBytes = this.#request.maxRecordBytes || undefined;
+    const shared =
+      until < nextOffset ? undefined : work?.get(this.#workKey, () => decodeAll(wanted, batches, maxRecordBytes));
+    this.#isSharing = shared !== undefined;
+    if (shared !== undefined) {
+      // A stream that becomes blocked keeps the records after the round. Small ones are within its copy's reservation.
+      if (shared.heldBytes > batches.length) this.#decompressed.set(shared.heldBytes);
+      return shared.chunks.values();
+    }
     // A local log has verified the CRCs of what it read. Data from the network must be verified again.
     return consumedRecords(wanted, batches, {
       checkCrcs: this.#log.isRouted,
-      maxRecordBytes: this.#request.maxRecordBytes || undefined,
+      maxRecordBytes,
       onDecompressed: this.#decompressed.set,
     });
   }
@@ -491,10 +508,11 @@ export class ConsumeStream {
     });
   }
 
-  #sendRecords(chunks: readonly v1.ConsumedRecord[][]): void {
-    const records: v1.ConsumedRecord[] = [];
-    for (const chunk of chunks) for (const record of chunk) records.push(record);
-    this.#send(records, NOBODY_NAMED);
+  #sendRecords(chunks: readonly [v1.ConsumedRecord[], ...v1.ConsumedRecord[][]]): void {
+    const shared = this.#isSharing && this.#positions?.isEmpty ? this.#log.sharedMessages?.of(chunks) : undefined;
+    if (shared === undefined) this.#send(concatRecords(chunks), NOBODY_NAMED);
+    else this.#isBlocked = !this.#stream.write(shared);
+    if (this.#laterPositions.size === 0) return;
     for (const [reading, offset] of this.#laterPositions) this.#reach(reading, offset);
     this.#laterPositions.clear();
   }

@@ -13,6 +13,7 @@ import type { Steps, Timer, Timers } from '@barnabas/common';
 import { checkFilter, filterBatchesInSteps } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
+import type { SharedWork } from '../../fan-out/shared-work.js';
 import type { LogReads, PartitionRead, PartitionReads, ReadSink } from './port.js';
 
 const TURN_BYTES = 256 * 1024;
@@ -48,7 +49,7 @@ export class FilteredReads implements PartitionReads {
     this.#sink = sink;
     this.#timers = log.timers;
     this.#checkCrcs = log.isRouted;
-    this.#reads = log.open((message, release) => this.#receive(message, release), caller, memory);
+    this.#reads = log.open((message, release, work) => this.#receive(message, release, work), caller, memory);
   }
 
   get credit(): number {
@@ -95,9 +96,9 @@ export class FilteredReads implements PartitionReads {
     this.#reads.close();
   }
 
-  #receive(message: v1.FetchResponse, release: (() => void) | undefined): boolean {
+  #receive(message: v1.FetchResponse, release: (() => void) | undefined, work?: SharedWork): boolean {
     const filtering = this.#filterings.get(message.subscriptionId);
-    if (filtering === undefined) return this.#send(message, release);
+    if (filtering === undefined) return this.#send(message, release, work);
     const mayContinue = runSliced(this.#timers, this.#filter(filtering, message, release), this);
     if (typeof mayContinue === 'boolean') return mayContinue;
     this.#suspended += 1;
@@ -154,8 +155,8 @@ export class FilteredReads implements PartitionReads {
     this.#send(held, release);
   }
 
-  #send(message: v1.FetchResponse, release: (() => void) | undefined): boolean {
-    if (!this.#sink(message, release)) this.#isSinkFull = true;
+  #send(message: v1.FetchResponse, release: (() => void) | undefined, work?: SharedWork): boolean {
+    if (!this.#sink(message, release, work)) this.#isSinkFull = true;
     return !this.#isSinkFull;
   }
 

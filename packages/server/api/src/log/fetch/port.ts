@@ -5,6 +5,8 @@
 import type { Clock, InvariantError, Timers } from '@barnabas/common';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
+import type { SharedMessages } from '../../fan-out/shared-records.js';
+import type { SharedWork } from '../../fan-out/shared-work.js';
 
 export interface LogReads {
   /** Opens one client's reads, which share one credit. `caller` identifies the client if the node forwards reads. */
@@ -27,6 +29,8 @@ export interface LogReads {
   readonly limits: ReadLimits;
   /** Whether this node also reads partitions that other nodes lead, and so can resume a leaderless partition. */
   readonly isRouted: boolean;
+  /** Present if this node shares fetches between streams. */
+  readonly sharedMessages?: SharedMessages;
 }
 
 export interface ReadLimits {
@@ -54,9 +58,9 @@ export interface OffsetLookup {
 /**
  * Receives a subscription's messages, the last of which has `ended`. Returns false if the client's transport is full,
  * in which case `drained` is called later. Call `release` once the batches are no longer needed. It is absent if they
- * are not charged to anything but the credit.
+ * are not charged to anything but the credit. `work` is present if other streams get the same batches.
  */
-export type ReadSink = (message: v1.FetchResponse, release?: () => void) => boolean;
+export type ReadSink = (message: v1.FetchResponse, release?: () => void, work?: SharedWork) => boolean;
 
 /**
  * Invariants:

@@ -4,3 +4,7 @@ export { NodeRouting } from './node-routing.js';
 export { outageOf } from './outage.js';
 export { ReadBuffers } from './read-buffers.js';
 export type { NodeRoutingParts } from './node-routing.js';
+export { FanOut } from '../../fan-out/fan-out.js';
+export type { SharedWork } from '../../fan-out/shared-work.js';
+export { StreamFetches } from '../../fan-out/stream-fetches.js';
+export type { StreamFetch } from '../../fan-out/stream-fetches.js';
