@@ -78,7 +78,14 @@ const logParts = {
     'packages/core/protocol',
     'packages/libraries/client/src/group',
   ],
+  'packages/server/api/src/fan-out': [
+    'packages/core/common',
+    'packages/core/protocol',
+    'packages/core/rpc',
+    'packages/libraries/client',
+  ],
   'packages/server/api/src/subscribe': [
+    'packages/server/api/src/fan-out',
     'packages/server/api/src/subscribe/core',
     'packages/core/common',
     'packages/core/protocol',
@@ -88,6 +95,7 @@ const logParts = {
     'packages/server/api',
   ],
   'packages/server/api/src/log': [
+    'packages/server/api/src/fan-out',
     'packages/core/common',
     'packages/core/protocol',
     'packages/core/rpc',
