@@ -1,5 +1,6 @@
 /** Every reader crosses every kind of offset gap, and no lag counts one. The `gaps` suite adds more Kafka clients. */
 import path from 'node:path';
+import { totalRecords } from '@barnabas/client/internals';
 import { Kafka, logLevel } from 'kafkajs';
 import { command } from '../support/command';
 import { ISOLATION_LEVELS, startGappedCluster } from '../support/gapped-topics';
@@ -45,6 +46,27 @@ test('the restored disk has skipped billions of offsets', async () => {
 describe.each(ISOLATION_LEVELS)('with %s', (level) => {
   test('a consumer reads to the end', () => expectEach((topic) => consume(topic, level), undefined, level));
 
+  test.each([1, 10_000_000])('currentLag counts records, with a fetch window of %d bytes', async (fetchMaxBytes) => {
+    for (const { topic, offsets } of cluster.topics) {
+      const partition = { topic, partition: 0 };
+      const consumer = cluster.client.consumer({ isolationLevel: level, fetchMaxBytes });
+      await consumer.assign([{ ...partition, position: 'earliest' }]);
+      await consumer[Symbol.asyncIterator]().next();
+      await until(() => consumer.currentLag(partition) === offsets[level].length - 1);
+      await consumer.close();
+    }
+  });
+
+  test('the leader counts the records of a range', () =>
+    expectEach(
+      (topic) =>
+        totalRecords(cluster.client.admin(), [
+          { topic, partition: 0, offset: 1, to: 6, includesAborted: level === 'read_uncommitted' },
+        ]),
+      (offsets) => offsets.filter((offset) => offset >= 1 && offset < 6).length,
+      level,
+    ));
+
   test('consume --last finds the records before a gap', () =>
     expectEach(
       async (topic) =>
@@ -86,6 +108,14 @@ test('the lag of a group is the number of records after its offset', async () =>
       (offsets) => offsets.filter((one) => one >= offset).length,
     );
   }
+});
+
+test.each([['delete'], ['delete-records', '--all']])('topics %s warns of records, not offsets', async (...args) => {
+  const { err } = await command(['topics', ...args, 'skipped-middle'], {
+    bootstrap: cluster.bootstrap,
+    isInteractive: true,
+  });
+  expect(err).toContain(' 4 records');
 });
 
 test('the consumer benchmark ends', async () => {

@@ -16,15 +16,24 @@ export interface CommandOptions {
   readonly stdin?: Readable;
   /** Receives standard output, for callers that need it before the command exits. */
   readonly stdout?: Captured;
+  /** Lets the command ask for confirmation. */
+  readonly isInteractive?: boolean;
   readonly interrupted?: AbortSignal;
 }
 
 /** Runs a command line to completion. */
 export async function command(argv: readonly string[], options: CommandOptions) {
   const { bootstrap, environment = {}, stdin = Readable.from([]), stdout = new Captured() } = options;
-  const { interrupted = new AbortController().signal } = options;
+  const { interrupted = new AbortController().signal, isInteractive = false } = options;
   const stderr = new Captured();
-  const streams = { stdin, stdout, stderr, stdoutIsTerminal: false, stderrIsTerminal: false };
+  const streams = {
+    stdin,
+    stdout,
+    stderr,
+    stdoutIsTerminal: false,
+    stdinIsTerminal: isInteractive,
+    stderrIsTerminal: isInteractive,
+  };
   const code = await main(['--bootstrap', bootstrap, ...argv], {
     terminal: { ...streams, environment, interrupted },
   });

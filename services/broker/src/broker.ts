@@ -241,6 +241,7 @@ class Broker implements Role {
     const replicas = localReplicas({
       brokerId: nodeId,
       clock,
+      timers,
       driver: () => this.#node?.driver,
       mirror: (partition) => this.#node?.mirrors?.progress(partition),
     });

@@ -40,6 +40,7 @@ import type { GroupCoordinatorOptions } from './group/group-coordinator.js';
 import type { CoordinatorLog } from './coordinator/coordinator-log.js';
 import { ReplicaCoordinatorLog } from './coordinator/replica-coordinator-log.js';
 import { sampleGroupLag } from './group/group-lag.js';
+import { leaderQueries, maxFollowerLag } from './replication/follower-lag.js';
 import { GroupMetrics } from './group/group-metrics.js';
 import { groupSettingsOf } from './group/group-settings.js';
 import { OffsetsTopic } from './group/offsets-topic.js';
@@ -641,13 +642,7 @@ export class ReplicaNode {
       underMinIsr: count(({ isLeader, isUnderMinIsr }) => isLeader && isUnderMinIsr),
       atMinIsr: count(({ isLeader, isr, requiredIsr }) => isLeader && isr.length === requiredIsr),
       underReplicated: count(({ isLeader, isr, replicas }) => isLeader && isr.length < replicas.length),
-      maxLag: () => {
-        let max = 0;
-        for (const { following, logEndOffset } of driver.partitions()) {
-          if (following !== undefined) max = Math.max(max, following.leaderLogEndOffset - logEndOffset);
-        }
-        return max;
-      },
+      maxLag: maxFollowerLag(() => driver.partitions(), leaderQueries(router)),
       producerIds: () => {
         let producers = 0;
         for (const partition of driver.partitions()) producers += driver.openedLog(partition)?.producers().length ?? 0;

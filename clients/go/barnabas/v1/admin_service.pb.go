@@ -3474,7 +3474,7 @@ type ReplicaState struct {
 	BrokerId int32 `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
 	// The first offset that the replica does not have on disk; -1 if it has not contacted this leader.
 	LogEndOffset int64 `protobuf:"varint,2,opt,name=log_end_offset,json=logEndOffset,proto3" json:"log_end_offset,omitempty"`
-	// Number of records by which the replica lags behind the leader; -1 if unknown.
+	// Number of records by which the replica lags behind the leader; 0 only if it has every offset, and -1 if unknown.
 	Lag int64 `protobuf:"varint,3,opt,name=lag,proto3" json:"lag,omitempty"`
 	// Milliseconds since the replica was last caught up with the leader; 0 for the leader, -1 if it never was.
 	CaughtUpMs int64 `protobuf:"varint,4,opt,name=caught_up_ms,json=caughtUpMs,proto3" json:"caught_up_ms,omitempty"`

@@ -31,7 +31,8 @@ const (
 	HistorySubject_HISTORY_SUBJECT_BROKER HistorySubject = 1
 	// Each topic with partitions that the broker leads. The metrics are the same as for BROKER.
 	HistorySubject_HISTORY_SUBJECT_TOPIC HistorySubject = 2
-	// Each consumer group that the broker coordinates: lag, in records, and committed, the sum of its committed offsets.
+	// Each consumer group that the broker coordinates: lag, in records; committed, the sum of its committed offsets; and
+	// consumed, a running total of the records that its commits have passed, which older brokers omit.
 	HistorySubject_HISTORY_SUBJECT_GROUP HistorySubject = 3
 	// The disk of each log directory: used_bytes and total_bytes.
 	HistorySubject_HISTORY_SUBJECT_DISK HistorySubject = 4

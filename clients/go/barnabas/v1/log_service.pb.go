@@ -2181,9 +2181,13 @@ type ListOffsetsEntry struct {
 	TopicId *string `protobuf:"bytes,9,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	// With `latest`: a consumer's next offset, for which the result reports `lag`. With `at_offset`: if present, aborted
 	// records are skipped, because they are not lag. Ignored with other specs.
-	LagFrom       *int64 `protobuf:"varint,14,opt,name=lag_from,json=lagFrom,proto3,oneof" json:"lag_from,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LagFrom *int64 `protobuf:"varint,14,opt,name=lag_from,json=lagFrom,proto3,oneof" json:"lag_from,omitempty"`
+	// With `latest` and `lag_from`: `lag` counts only the records before this offset. Older brokers ignore it.
+	LagTo *int64 `protobuf:"varint,15,opt,name=lag_to,json=lagTo,proto3,oneof" json:"lag_to,omitempty"`
+	// With `latest` and `lag_from`: `lag` counts aborted records too. Older brokers ignore it.
+	LagIncludesAborted *bool `protobuf:"varint,16,opt,name=lag_includes_aborted,json=lagIncludesAborted,proto3,oneof" json:"lag_includes_aborted,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ListOffsetsEntry) Reset() {
@@ -2337,6 +2341,20 @@ func (x *ListOffsetsEntry) GetLagFrom() int64 {
 		return *x.LagFrom
 	}
 	return 0
+}
+
+func (x *ListOffsetsEntry) GetLagTo() int64 {
+	if x != nil && x.LagTo != nil {
+		return *x.LagTo
+	}
+	return 0
+}
+
+func (x *ListOffsetsEntry) GetLagIncludesAborted() bool {
+	if x != nil && x.LagIncludesAborted != nil {
+		return *x.LagIncludesAborted
+	}
+	return false
 }
 
 type isListOffsetsEntry_Spec interface {
@@ -3268,7 +3286,7 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x93\x01\n" +
 	"\x12ListOffsetsRequest\x127\n" +
 	"\aentries\x18\x01 \x03(\v2\x1d.barnabas.v1.ListOffsetsEntryR\aentries\x12D\n" +
-	"\x0fisolation_level\x18\x02 \x01(\x0e2\x1b.barnabas.v1.IsolationLevelR\x0eisolationLevel\"\xc9\x04\n" +
+	"\x0fisolation_level\x18\x02 \x01(\x0e2\x1b.barnabas.v1.IsolationLevelR\x0eisolationLevel\"\xc0\x05\n" +
 	"\x10ListOffsetsEntry\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1c\n" +
@@ -3285,11 +3303,15 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"endOfEpoch\x125\n" +
 	"\x14current_leader_epoch\x18\b \x01(\x05H\x01R\x12currentLeaderEpoch\x88\x01\x01\x12\x1e\n" +
 	"\btopic_id\x18\t \x01(\tH\x02R\atopicId\x88\x01\x01\x12\x1e\n" +
-	"\blag_from\x18\x0e \x01(\x03H\x03R\alagFrom\x88\x01\x01B\x06\n" +
+	"\blag_from\x18\x0e \x01(\x03H\x03R\alagFrom\x88\x01\x01\x12\x1a\n" +
+	"\x06lag_to\x18\x0f \x01(\x03H\x04R\x05lagTo\x88\x01\x01\x125\n" +
+	"\x14lag_includes_aborted\x18\x10 \x01(\bH\x05R\x12lagIncludesAborted\x88\x01\x01B\x06\n" +
 	"\x04specB\x17\n" +
 	"\x15_current_leader_epochB\v\n" +
 	"\t_topic_idB\v\n" +
-	"\t_lag_from\"O\n" +
+	"\t_lag_fromB\t\n" +
+	"\a_lag_toB\x17\n" +
+	"\x15_lag_includes_aborted\"O\n" +
 	"\x13ListOffsetsResponse\x128\n" +
 	"\aresults\x18\x01 \x03(\v2\x1e.barnabas.v1.ListOffsetsResultR\aresults\"\xee\x01\n" +
 	"\x11ListOffsetsResult\x12\x14\n" +

@@ -55,4 +55,6 @@ export type { MembershipListener, MembershipOptions } from './group/membership.j
 export { MemberOffsets, NOBODYS_MEMBER } from './group/member-offsets.js';
 export type { CommitOptions, MemberPorts, PartitionToFetch } from './group/member-offsets.js';
 export { isSupportTopic, listUserTopics, supportTopicsAmong } from './admin/component-topics.js';
-export { countRecordsFrom, endOfRecords, startOfNewestRecords } from './admin/offset-gaps.js';
+export { countRecordsFrom, endOfRecords, startOfNewestRecords, totalRecords } from './admin/offset-gaps.js';
+export { MAX_UNCOUNTED_OFFSETS, countQuery, recordsFound } from './consumer/record-counts.js';
+export type { CountedRange } from './consumer/record-counts.js';

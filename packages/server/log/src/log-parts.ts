@@ -134,6 +134,7 @@ export class LogParts {
     });
     this.reader = new LogReader({
       ...shared,
+      timers: environment.timers,
       health: this.health,
       repair: () => this.repair,
       tier: () => this.tier,

@@ -243,8 +243,12 @@ export class StoredPartitionLog implements PartitionLog {
     return this.#parts.reader.recordAtOrAfter(offset, maxOffset, committedOnly);
   }
 
-  countRecords(from: number, to: number): Promise<number> {
-    return this.#parts.reader.countRecords(from, to, this.losses);
+  countRecords(
+    from: number,
+    to: number,
+    options?: { readonly includesAborted?: boolean | undefined },
+  ): Promise<number> {
+    return this.#parts.reader.countRecords(from, to, this.losses, options?.includesAborted === true);
   }
 
   offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined> {

@@ -215,8 +215,8 @@ export interface PartitionLog extends TopicPartition {
     offset: number,
     options: Pick<ReadRequest, 'maxOffset' | 'committedOnly'>,
   ): Promise<TimestampAndOffset | undefined>;
-  /** Counts the records from `from` up to `to`, without gaps, markers and aborted records. See read/record-counter.ts. */
-  countRecords(from: number, to: number): Promise<number>;
+  /** Counts the records from `from` up to `to`, without gaps, markers and, by default, aborted records. */
+  countRecords(from: number, to: number, options?: { readonly includesAborted?: boolean | undefined }): Promise<number>;
   /** The record with the largest timestamp, the first of them if there are several. */
   offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined>;
   /** Returns the end offset of the largest epoch that does not exceed the given one, or undefined if there is none. */

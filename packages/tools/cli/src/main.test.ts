@@ -53,7 +53,7 @@ describe('usage', () => {
     [['produce'], "missing required argument 'topic'"],
     [
       ['consume', 't', '--offset', '1.5'],
-      'Must be an offset, -N for N records before the end, "beginning" or "end"; see',
+      'Must be an offset, -N for N offsets before the end, "beginning" or "end"; see',
     ],
     [['consume', 't', '--offset', '99999999999999999999'], 'Must be an offset'],
     [['consume', 't', '--max-messages', '0'], 'Must be a whole number, at least 1; see'],

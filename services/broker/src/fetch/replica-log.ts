@@ -111,7 +111,14 @@ export class ReplicaLog implements LogReads {
     rack: string,
     limited: Limited,
   ): Promise<v1.ListOffsetsResult> {
-    const { topic, partition, lagFrom, currentLeaderEpoch = -1 } = entry;
+    const {
+      topic,
+      partition,
+      lagFrom,
+      lagTo = Infinity,
+      lagIncludesAborted: includesAborted,
+      currentLeaderEpoch = -1,
+    } = entry;
     const { lookup, driver } = this.parts;
     try {
       const replica = rack === '' ? lookup.partition(entry) : lookup.readable(entry);
@@ -125,8 +132,9 @@ export class ReplicaLog implements LogReads {
       const { offset, timestamp, leaderEpoch } = found ?? NOTHING;
       const result = { topic, partition, offset, timestampMs: timestamp, leaderEpoch, error: undefined };
       if (lagFrom === undefined || entry.spec?.$case !== 'latest') return result;
-      if (lagFrom >= offset) return { ...result, lag: 0 };
-      const lag = await limited(() => log.countRecords(lagFrom, offset)).catch((error: unknown) => {
+      const to = Math.min(offset, lagTo);
+      if (lagFrom >= to) return { ...result, lag: 0 };
+      const lag = await limited(() => log.countRecords(lagFrom, to, { includesAborted })).catch((error: unknown) => {
         if (!(error instanceof BarnabasError)) throw error;
         // A batch could not be read. The end offset is still valid.
         return undefined;

@@ -8,7 +8,8 @@ import { runSliced } from '@barnabas/common';
 import type { Metrics, Sample, Steps } from '@barnabas/common';
 import { listEachOffset } from '@barnabas/client';
 import type { FoundOffset, OffsetQuery } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client/internals';
+import { countQuery, recordsFound } from '@barnabas/client/internals';
+import type { ClusterRouter, CountedRange } from '@barnabas/client/internals';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { GroupCoordinator } from './group-coordinator.js';
 
@@ -117,26 +118,74 @@ export interface GroupProgress {
   lag: number;
   /** The sum of its committed offsets. */
   committed: number;
+  /** A running total of the records that its commits have passed. It decreases when the group rewinds. */
+  consumed: number;
+  /** Its committed offsets, by topic id and partition. */
+  readonly offsets: Map<string, number>;
 }
 
-/** Omits timestamps, which need disk reads. A group is omitted while any of its partitions' leaders is unresponsive. */
-export async function groupProgress(parts: GroupLagParts): Promise<readonly GroupProgress[]> {
+/** Omits timestamps, which need disk reads. A group's lag is NaN while any of its partitions' leaders is unresponsive. */
+export async function groupProgress(
+  parts: GroupLagParts,
+  previous: ReadonlyMap<string, GroupProgress>,
+  query: typeof queryOffsets = queryOffsets,
+): Promise<ReadonlyMap<string, GroupProgress>> {
   const all = new Map<string, GroupProgress>();
-  for (const { group, position } of await commitsOf(parts)) {
-    const progress = all.get(group) ?? { group, lag: 0, committed: 0 };
-    progress.lag += position.records;
-    progress.committed += position.offset;
-    all.set(group, progress);
+  const passed = new Map<string, PassedRange>();
+  await runSliced(parts.router.environment.timers, sumCommits(await commitsOf(parts, query), previous, all, passed));
+  const ranges = [...passed.values()];
+  const results = await query(parts.router, ranges.map(countQuery));
+  for (const [index, range] of ranges.entries()) {
+    const found = results[index];
+    for (const { progress, partition } of range.readers) {
+      // The next sample counts the range instead.
+      if (found === undefined || found instanceof BarnabasError) progress.offsets.set(partition, range.offset);
+      else progress.consumed += recordsFound(range, found);
+    }
   }
-  return [...all.values()].filter(({ lag }) => !Number.isNaN(lag));
+  return all;
+}
+
+/** Offsets that groups have committed since the previous sample. */
+interface PassedRange extends CountedRange {
+  readonly readers: { readonly progress: GroupProgress; readonly partition: string }[];
+}
+
+function* sumCommits(
+  commits: readonly Commit[],
+  previous: ReadonlyMap<string, GroupProgress>,
+  all: Map<string, GroupProgress>,
+  passed: Map<string, PassedRange>,
+): Steps<void> {
+  for (const [index, { group, position }] of commits.entries()) {
+    const { consumed = 0, offsets } = previous.get(group) ?? {};
+    const progress: GroupProgress = all.get(group) ?? { group, lag: 0, committed: 0, consumed, offsets: new Map() };
+    all.set(group, progress);
+    const partition = `${position.topicId}/${position.partition}`;
+    const [from, to] = [offsets?.get(partition) ?? position.offset, position.offset];
+    progress.lag += position.records;
+    progress.committed += to;
+    progress.offsets.set(partition, to);
+    if (to <= from) progress.consumed -= from - to;
+    else {
+      const key = `${partition}/${from}/${to}`;
+      const range: PassedRange = passed.get(key) ?? { ...position, offset: from, to, readers: [] };
+      range.readers.push({ progress, partition });
+      passed.set(key, range);
+    }
+    if ((index + 1) % COMMITS_PER_STEP === 0) yield;
+  }
 }
 
 /** Each position is looked up once. All groups that have caught up with a partition have the same one. */
-async function commitsOf({ groups, router }: GroupLagParts): Promise<readonly Commit[]> {
+async function commitsOf(
+  { groups, router }: GroupLagParts,
+  query: typeof queryOffsets = queryOffsets,
+): Promise<readonly Commit[]> {
   const byKey = new Map<string, Position>();
   const commits = await runSliced(router.environment.timers, collectCommits(groups, byKey));
   const positions = [...byKey.values()];
-  const ends = await queryOffsets(
+  const ends = await query(
     router,
     positions.map(({ topic, topicId, partition, offset }) => ({
       topic,

@@ -5,10 +5,10 @@
  * Per-partition errors: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, LEADER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR
  * (the leader's log is offline). A full disk is reported alongside the offsets.
  */
-import type { Clock } from '@barnabas/common';
+import type { Clock, Timers } from '@barnabas/common';
 import type { LocalReplicas } from '@barnabas/api';
-import { errorToProto } from '@barnabas/protocol';
-import type { BarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorToProto } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
 import { replicaErrors } from '../core/index.js';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 
@@ -17,11 +17,16 @@ export interface DescribeReplicasAccess {
   /** Undefined before the logs are open. */
   readonly driver: () => ReplicaDriver | undefined;
   readonly clock: Pick<Clock, 'monotonic'>;
+  readonly timers: Timers;
   /** Returns a mirror's progress against its source, or undefined for other partitions. */
   readonly mirror?: (partition: ReplicaPartition) => v1.MirrorProgress | undefined;
 }
 
-export function localReplicas({ brokerId, driver, clock, mirror }: DescribeReplicasAccess): LocalReplicas {
+/** Health checks use this call, so it must not wait for a slow disk. Lag that is not counted by then stays in offsets. */
+const MAX_COUNTING_MS = 1_000;
+const CONCURRENT_COUNTS = 16;
+
+export function localReplicas({ brokerId, driver, clock, timers, mirror }: DescribeReplicasAccess): LocalReplicas {
   const describeReplica = (topic: string, partition: number): v1.DescribeReplicasResult => {
     const replica = driver()?.find(topic, partition);
     const error = replica === undefined ? replicaErrors.unknownPartition({ topic, partition }) : replica.leaderError();
@@ -36,12 +41,48 @@ export function localReplicas({ brokerId, driver, clock, mirror }: DescribeRepli
       ...(writeError !== undefined && { writeError: errorToProto(writeError) }),
     };
   };
+  const withCountedLag = async (result: v1.DescribeReplicasResult): Promise<v1.DescribeReplicasResult> => {
+    const replica = driver()?.find(result.topic, result.partition);
+    const log = replica && driver()?.openedLog(replica);
+    const count = async (state: v1.ReplicaState): Promise<v1.ReplicaState> => {
+      if (log === undefined || !mayIncludeGaps(state)) return state;
+      try {
+        const records = await log.countRecords(state.logEndOffset, result.logEndOffset, { includesAborted: true });
+        // A replica that lacks only a gap or a marker has not caught up.
+        return { ...state, lag: Math.max(1, records) };
+      } catch (error) {
+        if (!(error instanceof BarnabasError)) throw error;
+        // A batch could not be read. The offsets are still valid.
+        return state;
+      }
+    };
+    return { ...result, replicas: await Promise.all(result.replicas.map(count)) };
+  };
   return {
     brokerId,
-    describe: (topics) =>
-      topics.flatMap(({ topic, partitions }) => partitions.map((number) => describeReplica(topic, number))),
+    describe: async (topics) => {
+      const results = topics.flatMap(({ topic, partitions }) => partitions.map((one) => describeReplica(topic, one)));
+      const waiting = [...results.entries()].filter(([, { replicas }]) => replicas.some(mayIncludeGaps));
+      if (waiting.length === 0) return results;
+      const work = async (): Promise<void> => {
+        for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
+          results[next[0]] = await withCountedLag(next[1]);
+          await timers.slicer?.pause();
+        }
+      };
+      await new Promise((resolve, reject) => {
+        const timer = timers.after(MAX_COUNTING_MS, () => resolve(undefined));
+        Promise.all(Array.from({ length: CONCURRENT_COUNTS }, work))
+          .finally(() => timer.cancel())
+          .then(resolve, reject);
+      });
+      waiting.length = 0;
+      return [...results];
+    },
   };
 }
+
+const mayIncludeGaps = ({ lag }: v1.ReplicaState): boolean => lag > 1;
 
 function described(partition: ReplicaPartition, now: number): v1.DescribeReplicasResult {
   const { topic, partition: number, leader, leaderEpoch, logStartOffset, highWatermark, logEndOffset } = partition;

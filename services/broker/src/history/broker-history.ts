@@ -23,7 +23,12 @@ const everyInterval = (intervalMs: number) => ({ intervalMs, intervals: HOURS_MS
 const RETENTION = {
   broker: { ...everyInterval(10_000), metrics: TRAFFIC, maxNames: 1, empty: 0 },
   topics: { ...everyInterval(60_000), metrics: TRAFFIC, maxNames: MAX_NAMES, empty: 0 },
-  groups: { ...everyInterval(30_000), metrics: ['lag', 'committed'], maxNames: MAX_NAMES, empty: Number.NaN },
+  groups: {
+    ...everyInterval(30_000),
+    metrics: ['lag', 'committed', 'consumed'],
+    maxNames: MAX_NAMES,
+    empty: Number.NaN,
+  },
   disks: { ...everyInterval(60_000), metrics: ['used_bytes', 'total_bytes'], maxNames: MAX_DISKS, empty: Number.NaN },
 } satisfies Record<string, IntervalOptions>;
 
@@ -54,8 +59,8 @@ export class BrokerHistory implements LocalHistory {
     this.#passed(topic, [0, 0, records, bytes]);
   }
 
-  recordGroup(group: string, lag: number, committed: number): void {
-    this.#groups.set(group, this.clock.now(), [lag, committed]);
+  recordGroup(group: string, lag: number, committed: number, consumed: number): void {
+    this.#groups.set(group, this.clock.now(), [lag, committed, consumed]);
   }
 
   recordDisk(directory: string, usedBytes: number, totalBytes: number): void {

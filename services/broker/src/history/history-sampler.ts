@@ -3,6 +3,7 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { LogManager } from '@barnabas/log';
 import { groupProgress } from '../group/group-lag.js';
+import type { GroupProgress } from '../group/group-lag.js';
 import type { GroupCoordinator } from '../group/group-coordinator.js';
 import type { BrokerHistory } from './broker-history.js';
 
@@ -25,6 +26,7 @@ export class HistorySampler {
   #timer: Timer | undefined;
   #pauseMs = INITIAL_DELAY_MS;
   #isStopped = false;
+  #progress: ReadonlyMap<string, GroupProgress> = new Map();
 
   constructor(private readonly options: HistorySamplerOptions) {}
 
@@ -57,8 +59,9 @@ export class HistorySampler {
   async #sampleGroups(): Promise<void> {
     const { history, groups, router } = this.options;
     if (router === undefined) return;
-    for (const { group, lag, committed } of await groupProgress({ groups, router })) {
-      history.recordGroup(group, lag, committed);
+    this.#progress = await groupProgress({ groups, router }, this.#progress);
+    for (const { group, lag, committed, consumed } of this.#progress.values()) {
+      if (!Number.isNaN(lag)) history.recordGroup(group, lag, committed, consumed);
     }
   }
 }

@@ -76,6 +76,7 @@ export class SourceEndOffsets {
     const entries = partitions.map(({ position, ...followed }) => ({
       ...followed,
       lagFrom: position?.(),
+      lagIncludesAborted: true,
       spec: { $case: 'latest', latest: true } as const,
       currentLeaderEpoch: -1,
     }));

@@ -198,7 +198,15 @@ async function describePartitions(
   const countFrom = (from: 'startOffset' | 'finishedTo') => {
     const queries = states.map((state) => {
       const { topicId, partition } = state.partition.sharePartition;
-      return { topic: state.topic, topicId, partition, spec: 'latest' as const, lagFrom: state[from] };
+      const lagIncludesAborted = group.settings.readsUncommitted;
+      return {
+        topic: state.topic,
+        topicId,
+        partition,
+        spec: 'latest' as const,
+        lagFrom: state[from],
+        lagIncludesAborted,
+      };
     });
     return listOffsets(router, queries, options).catch(() => []);
   };

@@ -5,6 +5,7 @@
  */
 import { MAX_OFFSET_DELTA, fillerBatch } from './compacted.js';
 import { forEachBatch, readBatchHeader } from './header.js';
+import { RECORDS_AT } from './layout.js';
 import type { BatchHeader } from './types.js';
 
 /** Whether the batch only spans offsets. */
@@ -20,6 +21,11 @@ export function gapBatches(from: number, to: number, partitionLeaderEpoch: numbe
     batches.push(fillerBatch({ baseOffset, lastOffset, partitionLeaderEpoch }));
   }
   return batches;
+}
+
+/** Whether `mergeGaps` has empty batches to merge. Reads no header, because only an empty batch is that short. */
+export function hasAdjacentGaps(batches: readonly Buffer[]): boolean {
+  return batches.some(({ length }, index) => length === RECORDS_AT && batches[index + 1]?.length === length);
 }
 
 /**

@@ -8,7 +8,7 @@ export type { EncodedRecords, EncodedSource, EncodeFrame, EncodeLimits } from '.
 export { buildTransactionMarker, MARKER_BATCH, markerRecord, readControlRecord } from './control.js';
 export type { ControlRecord, TransactionMarker, TransactionOutcome } from './control.js';
 export { checkFilter, filterBatches, filterBatchesInSteps } from './filter.js';
-export { gapBatches, isGap, mergeGaps, withoutGaps } from './gaps.js';
+export { gapBatches, hasAdjacentGaps, isGap, mergeGaps, withoutGaps } from './gaps.js';
 export { checkMaxRecordBytes } from './oversized-records.js';
 export {
   countRecords,

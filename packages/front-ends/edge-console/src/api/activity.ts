@@ -166,7 +166,8 @@ async function slowestGroups(view: CallerView, sinceMs: number, now: number) {
 export function progressIn({ series }: History, groupId: string) {
   const metrics = series.get(groupId);
   const lags = metrics?.get('lag') ?? [];
-  return { lags, committed: metrics?.get('committed') ?? [], lag: newestOf(lags) };
+  // Older brokers record only the offsets, which also grow across gaps.
+  return { lags, committed: metrics?.get('consumed') ?? metrics?.get('committed') ?? [], lag: newestOf(lags) };
 }
 
 /** A group's consume rate, and the produce rate of its topics. */

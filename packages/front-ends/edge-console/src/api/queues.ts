@@ -1,5 +1,6 @@
 /** Console API for queues, which are share groups: queue depth, consumers, and redriving dead letters. */
 import type { Admin, ShareGroupDescription } from '@barnabas/client';
+import { totalRecords } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 import { z } from 'zod';
 import { change, part } from '../pages.js';
@@ -66,14 +67,14 @@ async function queue(admin: Admin, groupId: string) {
 /** Counts the records in the dead letter topic that have not been redriven yet. Other groups may share the topic. */
 async function deadLetterStats(admin: Admin, groupId: string, topic: string) {
   const [described] = await admin.describeTopics([topic]);
-  const listOffsets = (spec: 'earliest' | 'latest') =>
-    admin.listOffsets((described?.partitions ?? []).map(({ partition }) => ({ topic, partition, spec })));
-  const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
+  const starts = await admin.listOffsets(
+    (described?.partitions ?? []).map(({ partition }) => ({ topic, partition, spec: 'earliest' })),
+  );
   const redriven = await part(admin.shareGroups().describe([`${groupId}.redrive`]));
   const done = 'value' in redriven ? (redriven.value[0]?.partitions ?? []) : [];
-  const remaining = ends.map(({ partition, offset }, index) => {
+  const remaining = starts.map(({ partition, offset }) => {
     const from = done.find((item) => item.topic === topic && item.partition === partition)?.startOffset ?? 0;
-    return offset - Math.max(from, starts[index]?.offset ?? 0);
+    return { topic, partition, offset: Math.max(from, offset) };
   });
-  return remaining.reduce((sum, item) => sum + Math.max(0, item), 0);
+  return totalRecords(admin, remaining);
 }

@@ -1,20 +1,30 @@
 /** Lookups for tools that cannot assume that every offset has a record. Protocol: docs/protocols/fetch.md, section 8. */
+import { countQuery, recordsFound } from '../consumer/record-counts.js';
+import type { CountedRange } from '../consumer/record-counts.js';
 import type { TopicPartition } from '../records.js';
 import type { Admin } from './admin.js';
 
 type Lookups = Pick<Admin, 'listOffsets'>;
 
-/** Counts the records of each partition from an offset to its end. With older brokers, it counts offsets. */
+/** Counts the records in each range. With older brokers, it counts offsets. */
 export async function countRecordsFrom(
   admin: Lookups,
-  starts: readonly (TopicPartition & { readonly offset: number })[],
+  ranges: readonly CountedRange[],
   options?: Parameters<Admin['listOffsets']>[1],
 ): Promise<number[]> {
-  const ends = await admin.listOffsets(
-    starts.map(({ topic, partition, offset }) => ({ topic, partition, spec: 'latest', lagFrom: offset })),
-    options,
-  );
-  return ends.map(({ lag, offset }, index) => lag ?? Math.max(0, offset - (starts[index]?.offset ?? 0)));
+  if (ranges.length === 0) return [];
+  const ends = await admin.listOffsets(ranges.map(countQuery), options);
+  return ends.map((end, index) => recordsFound(ranges[index] as CountedRange, end));
+}
+
+/** The sum of `countRecordsFrom`. */
+export async function totalRecords(
+  admin: Lookups,
+  ranges: readonly CountedRange[],
+  options?: Parameters<Admin['listOffsets']>[1],
+): Promise<number> {
+  const nonEmpty = ranges.filter(({ offset, to = Infinity }) => offset < to);
+  return (await countRecordsFrom(admin, nonEmpty, options)).reduce((sum, records) => sum + records, 0);
 }
 
 /** For readers that move backward: the offset after the last record from `from` up to `to`, or `from` if there is none. */

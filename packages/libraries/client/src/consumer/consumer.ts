@@ -279,10 +279,12 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     return this.assignment().filter((partition) => this.#find(partition).isPaused);
   }
 
-  /** Returns how many offsets the position is behind the last known end of the partition; undefined until known. */
+  /**
+   * Returns the number of records between the position and the last known end of the partition; undefined until known.
+   * The call has unfetched records counted in the background. Until then, the result may include gaps among them.
+   */
   currentLag(partition: TopicPartition): number | undefined {
-    const { endOffset, position } = this.#find(partition);
-    return endOffset === undefined || position < 0 ? undefined : Math.max(0, endOffset - position);
+    return this.#reading.lagOf(this.#find(partition));
   }
 
   /** Returns the consumer's totals and current lag. */

@@ -30,6 +30,10 @@ export interface OffsetQuery extends TopicPartition {
   readonly spec: OffsetSpec;
   /** With `latest`: a consumer's next offset, for which the result reports `lag`. With `atOffset`: skips aborted records. */
   readonly lagFrom?: number | undefined;
+  /** `lag` counts only the records before this offset. Older brokers ignore it. */
+  readonly lagTo?: number | undefined;
+  /** `lag` counts aborted records too. Older brokers ignore it. */
+  readonly lagIncludesAborted?: boolean | undefined;
 }
 
 /** The result of an offset lookup. The offset is -1 if no record matches. */
@@ -93,10 +97,10 @@ function check({ topic, partition, spec }: OffsetQuery): void {
 }
 
 function toEntry(
-  { topic, topicId, partition, spec, lagFrom }: OffsetQuery,
+  { topic, topicId, partition, spec, lagFrom, lagTo, lagIncludesAborted }: OffsetQuery,
   currentLeaderEpoch = -1,
 ): v1.ListOffsetsEntry {
-  return { topic, topicId, partition, spec: toSpec(spec), currentLeaderEpoch, lagFrom };
+  return { topic, topicId, partition, spec: toSpec(spec), currentLeaderEpoch, lagFrom, lagTo, lagIncludesAborted };
 }
 
 function toSpec(spec: OffsetSpec): v1.ListOffsetsEntry['spec'] {

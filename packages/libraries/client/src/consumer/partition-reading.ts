@@ -16,6 +16,7 @@ import type { ConsumerRecord, TopicPartition } from '../records.js';
 import type { AssignedPartition } from './assigned-partition.js';
 import { BatchReader, unreadableBatchError } from './batch-reader.js';
 import type { NextItem } from './batch-reader.js';
+import { ConsumerLag } from './consumer-lag.js';
 import { RecordDelivery } from './record-delivery.js';
 import type { AssignedBatch } from './record-delivery.js';
 import { toWireFilter } from './record-filter.js';
@@ -41,6 +42,7 @@ export class Reading {
   readonly #isolationLevel: v1.IsolationLevel;
   readonly #session: FetchSession;
   readonly #reader: BatchReader;
+  readonly #lag: ConsumerLag;
   readonly #finder: PositionFinder;
   readonly #unreadable: UnreadablePartitions;
   #assigned = new Map<string, AssignedPartition>();
@@ -70,6 +72,7 @@ export class Reading {
       filter: toWireFilter(options.filter),
     });
     this.#reader = new BatchReader({ ...options, intercept: this.#interceptor() });
+    this.#lag = new ConsumerLag(router, this.#isolationLevel);
     this.#finder = new PositionFinder(this.lookup, options, {
       onFound: () => this.changed(),
       onFailed: (assigned, error) => this.#failPartition(assigned, error),
@@ -82,6 +85,12 @@ export class Reading {
   /** The dependencies of position lookups. */
   get lookup(): StartPositionsParts {
     return { router: this.#router, options: this.#options, isolationLevel: this.#isolationLevel };
+  }
+
+  lagOf(assigned: AssignedPartition): number | undefined {
+    const { records, nextOffset } = this.delivery.restOfBatch(assigned);
+    const later = this.#lag.recordsFrom(assigned, nextOffset);
+    return later === undefined ? undefined : records + later;
   }
 
   // --- assignment ---
@@ -262,6 +271,7 @@ export class Reading {
   #onData(assigned: AssignedPartition, generation: number, data: FetchedData): void {
     const isCommitted = this.#isolationLevel === v1.IsolationLevel.READ_COMMITTED;
     assigned.endOffset = isCommitted ? data.lastStableOffset : data.highWatermark;
+    if (generation === assigned.generation) this.#lag.fetched(assigned, data);
     this.#reader.push(assigned, generation, data);
     this.signal();
   }

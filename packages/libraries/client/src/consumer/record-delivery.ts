@@ -51,6 +51,13 @@ export class RecordDelivery {
     return this.#inProgress === undefined ? [] : [this.#inProgress, ...this.#otherInProgress];
   }
 
+  /** The undelivered records of the partition's current batch, and the offset after them. */
+  restOfBatch(assigned: AssignedPartition): { readonly records: number; readonly nextOffset: number } {
+    const current = this.#liveCurrent();
+    if (current?.assigned !== assigned) return { records: 0, nextOffset: assigned.position };
+    return { records: current.records.length - current.index, nextOffset: current.batch.nextOffset };
+  }
+
   /** Marks the previous delivery as processed and returns the next record. */
   takeRecord(): ConsumerRecord | undefined {
     this.settle();

@@ -3,6 +3,7 @@
  * instances, and deletion of state that has moved away permanently.
  */
 import type { BarnabasClient, TopicPartition } from '@barnabas/client';
+import { countRecordsFrom, totalRecords } from '@barnabas/client/internals';
 import type { StateStoreFactory } from '@barnabas/store';
 import type { StateStore } from '../state/stores.js';
 import type { Topology } from '../topology/graph.js';
@@ -93,6 +94,7 @@ export class LocalState {
     });
     this.#warmups = new Warmups(options);
     this.#standbys = new Standbys({
+      countRecords: (partition, from, to) => this.#countRecords(partition, from, to),
       sources: this.sources,
       stores: options.stores,
       locationOf: (taskId, store) => storeLocation(this.directory, taskId, store),
@@ -148,9 +150,13 @@ export class LocalState {
       await state.close();
       const facts = await (source === undefined ? this.changelogs : this.sources.topics).describe({ topic, partition });
       if (nextOffset === 0 || topicId !== facts.topicId) return Number.POSITIVE_INFINITY;
-      lag += Math.max(0, facts.endOffset - nextOffset);
+      lag += await this.#countRecords({ topic, partition }, nextOffset, facts.endOffset);
     }
     return lag;
+  }
+
+  #countRecords(partition: TopicPartition, offset: number, to: number): Promise<number> {
+    return totalRecords(this.#parts.client.admin(), [{ ...partition, offset, to }]);
   }
 
   #inputsOfAll(taskIds: ReadonlySet<string>, counts: PartitionCounts): readonly TopicPartition[] {
@@ -263,7 +269,7 @@ export class LocalState {
       .map((topic) => ({ topic: this.#parts.names.onCluster(topic), partition }));
   }
 
-  /** Number of records in each task's changelogs, estimated from their offsets. */
+  /** Number of records in each task's changelogs. */
   async #sizesOf(tasks: readonly StandbyTask[]): Promise<ReadonlyMap<string, number>> {
     const logs = tasks.flatMap(({ taskId, subTopology, partition }) =>
       subTopology.stores.flatMap(({ name, source }) => {
@@ -273,12 +279,13 @@ export class LocalState {
     );
     if (logs.length === 0) return new Map();
     const admin = this.#parts.client.admin();
-    const listOffsets = (spec: 'earliest' | 'latest') =>
-      admin.listOffsets(logs.map(({ topic, partition }) => ({ topic, partition, spec })));
-    const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
+    const starts = await admin.listOffsets(
+      logs.map(({ topic, partition }) => ({ topic, partition, spec: 'earliest' })),
+    );
+    const counts = await countRecordsFrom(admin, starts);
     const sizes = new Map<string, number>();
     for (const [index, { taskId }] of logs.entries()) {
-      const size = Math.max(0, (ends[index]?.offset ?? 0) - (starts[index]?.offset ?? 0));
+      const size = counts[index] ?? 0;
       sizes.set(taskId, (sizes.get(taskId) ?? 0) + size);
     }
     return sizes;

@@ -162,6 +162,8 @@ export interface CopyPosition {
   readonly partition: number;
   readonly offset: number;
   readonly endOffset: number;
+  /** The number of records between the two offsets. */
+  readonly lag: number;
 }
 
 /** The stores and partitions of one application instance. */

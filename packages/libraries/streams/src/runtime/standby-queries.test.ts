@@ -60,7 +60,10 @@ test('a streams instance serves interactive queries from its standby stores if t
     // Each instance has one partition, and standby copies of both stores of the other.
     const isCopied = async (streams: Streams) => {
       const copies = await streams.localCopies();
-      return copies.length === 2 && copies.every(({ offset, endOffset }) => endOffset > 0 && offset === endOffset);
+      return (
+        copies.length === 2 &&
+        copies.every(({ offset, endOffset, lag }) => endOffset > 0 && lag === 0 && offset === endOffset)
+      );
     };
     await until(async () => (await isCopied(instances[0])) && (await isCopied(instances[1])));
     const [one, two] = instances;

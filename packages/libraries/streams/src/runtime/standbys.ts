@@ -54,6 +54,7 @@ export interface StandbysParts {
   readonly changelogs: Changelogs;
   readonly changelogOf: (store: string) => string | undefined;
   readonly sources: SourceStores;
+  readonly countRecords: (partition: TopicPartition, from: number, to: number) => Promise<number>;
   readonly onRestore: (progress: RestoreProgress) => void;
 }
 
@@ -104,7 +105,7 @@ export class Standbys {
   async lagOf({ taskId, subTopology }: StandbyTask): Promise<number | undefined> {
     const positions = await this.positions(taskId);
     if (positions.length === 0 || positions.length < this.#copiedStores(subTopology).length) return undefined;
-    return positions.reduce((sum, { offset, endOffset }) => sum + endOffset - offset, 0);
+    return positions.reduce((sum, { lag }) => sum + lag, 0);
   }
 
   /** A view of a store's replica. Undefined if there is no replica or it has only just started. */
@@ -121,7 +122,8 @@ export class Standbys {
     return Promise.all(
       reached.map(async ([store, { from, topics, offset }]) => {
         const endOffset = Math.max(offset, (await topics.describe(from)).endOffset);
-        return { store, partition: from.partition, offset, endOffset };
+        const lag = await this.parts.countRecords(from, offset, endOffset);
+        return { store, partition: from.partition, offset, endOffset, lag };
       }),
     );
   }

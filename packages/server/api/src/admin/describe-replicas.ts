@@ -23,7 +23,9 @@ export interface LocalReplicas {
    * Returns replica progress for the given partitions, in order. Every entry must list its partitions. A partition that
    * this broker does not lead gets NOT_LEADER_OR_FOLLOWER.
    */
-  describe(topics: readonly v1.TopicPartitions[]): readonly v1.DescribeReplicasResult[];
+  describe(
+    topics: readonly v1.TopicPartitions[],
+  ): readonly v1.DescribeReplicasResult[] | Promise<readonly v1.DescribeReplicasResult[]>;
 }
 
 export interface DescribeReplicasOptions {
@@ -52,12 +54,9 @@ export async function describeReplicas(
   }
   const requested = partitionsOf(image, request.topics);
   const here = isForwarded(context) ? requested.known : requested.known.filter(({ state }) => isOwn(options, state));
-  const results = [...requested.failed, ...describeLocally(options, here)];
-  if (!isForwarded(context)) {
-    const elsewhere = requested.known.filter(({ state }) => !isOwn(options, state));
-    for (const responses of await Promise.all(queryLeaders(options, elsewhere, context))) results.push(...responses);
-  }
-  return { results: results.sort(byPartition) };
+  const elsewhere = isForwarded(context) ? [] : requested.known.filter(({ state }) => !isOwn(options, state));
+  const responses = await Promise.all([describeLocally(options, here), ...queryLeaders(options, elsewhere, context)]);
+  return { results: [...requested.failed, ...responses.flat()].sort(byPartition) };
 }
 
 interface RequestedPartition {
@@ -96,12 +95,12 @@ function isOwn({ replicas }: DescribeReplicasOptions, { leader }: PartitionImage
   return replicas !== undefined && leader === replicas.brokerId;
 }
 
-function describeLocally(
+async function describeLocally(
   { replicas }: DescribeReplicasOptions,
   requested: readonly RequestedPartition[],
-): v1.DescribeReplicasResult[] {
+): Promise<readonly v1.DescribeReplicasResult[]> {
   if (requested.length === 0) return [];
-  if (replicas !== undefined) return [...replicas.describe(byTopic(requested))];
+  if (replicas !== undefined) return replicas.describe(byTopic(requested));
   return requested.map((asked) =>
     resultFromMetadata(
       asked,

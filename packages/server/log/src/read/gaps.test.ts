@@ -1,14 +1,15 @@
 /** Reading and counting across offset gaps. */
+import { deferred, SeededRandom } from '@barnabas/common';
 import { gapBatches, readBatchHeader, retainRecords } from '@barnabas/protocol';
 import type { TransactionOutcome } from '@barnabas/protocol';
+import { MemoryObjects } from '@barnabas/store';
 import type { LogConfig } from '../log-config.js';
-import { batchOf, markerOf, valuesOf, worldWithoutMemory } from '../test-support.js';
+import { batchOf, markerOf, valuesOf, World, worldWithoutMemory } from '../test-support.js';
 import { LogReader } from './log-reader.js';
 
 afterEach(() => jest.restoreAllMocks());
 
-async function openLog(config: Partial<LogConfig> = {}) {
-  const world = worldWithoutMemory();
+async function openLog(config: Partial<LogConfig> = {}, world: World = worldWithoutMemory()) {
   const log = await world.open(config);
   const sequences = new Map<number, number>();
   const at = () => ({ baseOffset: log.logEndOffset, partitionLeaderEpoch: 0 });
@@ -111,6 +112,7 @@ test.each([150, 500, 1e6])('every range is counted exactly, with segments of %d 
   await check([2, 3, 6, 8, 16, 17]);
   end(3, 'abort');
   await check([2, 3, 6, 8, 16]);
+  expect(await log.countRecords(0, 23, { includesAborted: true })).toBe(9);
   await log.truncateTo(13);
   plain('13', '14', '15', '16', '17');
   await check([2, 3, 6, 8, 13, 14, 15, 16, 17]);
@@ -178,4 +180,91 @@ test('the search for the oldest committed record is bounded', async () => {
   const reads = await spyOnReads();
   expect(await log.recordAtOrAfter(0, { maxOffset: 400, committedOnly: true })).toBeDefined();
   expect(reads.mock.calls.length).toBeLessThan(70);
+});
+
+test.each([2, 3])('a gap of %d interleaved transactions costs the same at any length', async (producers) => {
+  const costOf = async (rounds: number): Promise<number> => {
+    const { transactional, end, plain, spyOnReads, committed, lag } = await openLog();
+    repeat(rounds * producers, (index) => transactional(index % producers, 'x'.repeat(1_000)));
+    repeat(producers, (producer) => end(producer, 'abort'));
+    plain('last');
+    const reads = (await spyOnReads()).mockClear();
+    expect([await committed(), await lag(0)]).toEqual([['last'], 1]);
+    return reads.mock.calls.length;
+  };
+  expect(await costOf(2_000)).toBe(await costOf(200));
+});
+
+test('no visible record is skipped among interleaved aborted transactions', async () => {
+  for (let seed = 0; seed < 40; seed++) {
+    const random = new SeededRandom(seed);
+    const below = (limit: number): number => random.below(limit);
+    const { transactional, end, plain, gap, committed, lag } = await openLog({ segmentBytes: 200_000 });
+    const visible: string[] = [];
+    repeat(400, (index) => {
+      const [producer, choice, value] = [below(3), below(400), String(index)];
+      transactional(producer, 'x'.repeat(1_000), ...Array.from({ length: below(3) }, () => ''));
+      if (choice < 2) visible.push(value);
+      if (choice === 0) plain(value);
+      if (choice === 1) {
+        end(producer, 'abort');
+        transactional(producer, value);
+        end(producer, 'commit');
+      }
+      if (choice === 2) gap(2);
+    });
+    repeat(3, (producer) => end(producer, 'abort'));
+    expect([seed, await committed(), await lag(0)]).toEqual([seed, visible, visible.length]);
+  }
+});
+
+test('adjacent stored gaps are one batch in a committed read', async () => {
+  const { log, gap } = await openLog({ segmentBytes: 200 });
+  repeat(50, () => gap(1_000));
+  await log.whenStable();
+  const { batches } = await log.read({ ...COMMITTED, offset: 0, maxOffset: 50_000, maxBytes: 1_000_000 });
+  expect(batches.map((batch) => readBatchHeader(batch))).toMatchObject([{ baseOffset: 0, lastOffset: 49_999 }]);
+});
+
+describe('in tiered storage', () => {
+  /** 10 visible and 20 aborted records. */
+  async function openTiered() {
+    const objects = new MemoryObjects();
+    const world = new World({ objects, limits: { tailCacheBytes: 0 } });
+    const config = { segmentBytes: 500, remoteStorageEnable: true, localRetentionBytes: 0 };
+    const { log, transactional, end, plain, lag } = await openLog(config, world);
+    repeat(10, (index) => {
+      transactional(1, 'aborted', 'aborted');
+      end(1, 'abort');
+      plain(index === 9 ? LARGE : 'visible');
+    });
+    await log.whenStable();
+    await log.tier?.copy({ maxOffset: 40, pace: () => Promise.resolve() });
+    await log.tier?.applyLocalRetention({ now: world.time.now(), highWatermark: 40 });
+    expect(log.tier?.localStartOffset).toBe(39);
+    return { objects, world, lag };
+  }
+
+  test('aborted records are not lag, and are read once', async () => {
+    const { lag } = await openTiered();
+    for (let from = 0; from < 40; from++) expect([from, await lag(from)]).toEqual([from, 10 - Math.floor(from / 4)]);
+    const reads = jest.spyOn(LogReader.prototype, 'read');
+    expect([await lag(0), reads.mock.calls.length]).toEqual([10, 0]);
+  });
+
+  test('lag is estimated if the objects cannot be read', async () => {
+    const { objects, lag } = await openTiered();
+    objects.objects.clear();
+    expect(await lag(0)).toBe(30);
+  });
+
+  test('lag is estimated while the bucket hangs, without further requests', async () => {
+    const { objects, world, lag } = await openTiered();
+    const requested = deferred<void>();
+    const reads = jest.spyOn(objects, 'read').mockImplementation(() => new Promise(() => requested.resolve()));
+    const first = lag(0);
+    await requested.promise;
+    await world.time.advance(1_000);
+    expect([await first, await lag(0), reads.mock.calls.length]).toEqual([30, 30, 1]);
+  });
 });

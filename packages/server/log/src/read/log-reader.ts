@@ -5,7 +5,8 @@
  * Reads are not serialized with retention and truncation, which may remove the data being read. That is
  * OFFSET_OUT_OF_RANGE rather than corruption, and `changing` distinguishes the two.
  */
-import { BarnabasError, mergeGaps, readBatchHeader } from '@barnabas/protocol';
+import type { Timers } from '@barnabas/common';
+import { BarnabasError, hasAdjacentGaps, mergeGaps, readBatchHeader } from '@barnabas/protocol';
 import type { LogHealth } from '../log-health.js';
 import type { LogMetrics } from '../log-metrics.js';
 import type { LogState } from '../log-state.js';
@@ -38,6 +39,7 @@ export interface LogReaderOptions {
   readonly metrics: LogMetrics;
   readonly storage: LogStorage;
   readonly tail: LogTail;
+  readonly timers: Timers;
   readonly state: () => LogState;
   readonly tier: () => Pick<StoredLogTier, 'localStartOffset' | 'read'>;
   /** Everything below can be read from disk. */
@@ -66,7 +68,7 @@ export class LogReader {
   #rewriting: Promise<unknown> = Promise.resolve();
   /** The most recently loaded list, cached because a reader needs many reads per segment. */
   #listed: { readonly endOffset: number; readonly aborted: readonly AbortedTransaction[] } | undefined;
-  #counter: RecordCounter | undefined;
+  #counters: Partial<Record<'stored' | 'committed', RecordCounter>> | undefined;
 
   constructor(private readonly options: LogReaderOptions) {}
 
@@ -79,7 +81,7 @@ export class LogReader {
       return await change();
     } finally {
       this.#changes++;
-      this.#counter = undefined;
+      this.#counters = undefined;
     }
   }
 
@@ -91,7 +93,7 @@ export class LogReader {
     this.#rewrites++;
     const changing = change().finally(() => {
       this.#rewrites++;
-      this.#counter = undefined;
+      this.#counters = undefined;
     });
     this.#rewriting = changing.catch(() => undefined);
     return changing;
@@ -161,7 +163,7 @@ export class LogReader {
   async #committed({ offset, maxOffset, committedOnly }: ReadRequest, result: ReadResult): Promise<ReadResult> {
     if (committedOnly !== true || result.batches.length === 0) return result;
     const aborted = await this.abortedIn(offset, result.nextOffset);
-    if (aborted.length === 0) return result;
+    if (aborted.length === 0 && !hasAdjacentGaps(result.batches)) return result;
     const runEnd = await skipAbortedRun((request) => this.read(request), result.batches, aborted, maxOffset);
     return {
       batches: mergeGaps(runEnd === undefined ? result.batches : [...result.batches, runEnd], abortedBatches(aborted)),
@@ -169,8 +171,13 @@ export class LogReader {
     };
   }
 
-  async countRecords(from: number, to: number, losses: readonly AcceptedLoss[]): Promise<number> {
-    const { health, state, tier } = this.options;
+  async countRecords(
+    from: number,
+    to: number,
+    losses: readonly AcceptedLoss[],
+    includesAborted: boolean,
+  ): Promise<number> {
+    const { health, state, tier, timers } = this.options;
     health.checkUsable();
     if (from >= to) return 0;
     const { logStartOffset } = state();
@@ -179,14 +186,17 @@ export class LogReader {
       localStartOffset: tier().localStartOffset,
       losses,
       read: this.read.bind(this),
-      abortedIn: (first: number, end: number) => this.abortedIn(Math.max(first, logStartOffset), end),
+      abortedIn: async (first: number, end: number) =>
+        includesAborted ? [] : this.abortedIn(Math.max(first, logStartOffset), end),
     };
+    this.#counters ??= {};
+    const counter = (this.#counters[includesAborted ? 'stored' : 'committed'] ??= new RecordCounter(timers));
     try {
-      return await (this.#counter ??= new RecordCounter()).count(log, from, to);
+      return await counter.count(log, from, to);
     } catch (error) {
       // Records were deleted in the meantime, so count from the new log start.
       if (!(error instanceof BarnabasError) || state().logStartOffset <= logStartOffset) throw error;
-      return this.countRecords(from, to, losses);
+      return this.countRecords(from, to, losses, includesAborted);
     }
   }
 

@@ -5,6 +5,8 @@
  * where aborted transactions are. Beyond a budget the count is estimated, and the next call continues the reading. An
  * estimate is never 0, and never exceeds the segment's records. Protocol: docs/protocols/fetch.md, section 8.
  */
+import type { Timer, Timers } from '@barnabas/common';
+import { BarnabasError } from '@barnabas/protocol';
 import type { AbortedTransaction } from '../append/log-transactions.js';
 import type { LogState } from '../log-state.js';
 import type { SegmentSummary } from '../segments/segments.js';
@@ -15,7 +17,7 @@ import type { Scan, ScanContext } from './record-scans.js';
 
 export interface CountedLog {
   readonly state: LogState;
-  /** Earlier batches are in tiered storage, and are never read. */
+  /** Earlier batches are in tiered storage. */
   readonly localStartOffset: number;
   readonly losses: readonly AcceptedLoss[];
   readonly read: ReadStored;
@@ -37,6 +39,9 @@ interface Part {
 const MiB = 1024 * 1024;
 /** Aborted records get more, because nothing allows their number to be estimated. */
 const BUDGET = { all: 2 * MiB, aborted: 16 * MiB } as const;
+/** Charged for each read and each uncached segment in tiered storage, so that the budget also limits their number. */
+const REMOTE_STEP_BYTES = 32 * 1024;
+const MAX_REMOTE_WAIT_MS = 1_000;
 /** In records per offset. */
 const MIN_AVERAGE_DENSITY = 0.01;
 
@@ -44,11 +49,55 @@ const MIN_AVERAGE_DENSITY = 0.01;
 export class RecordCounter {
   readonly #scans = new RecordScans();
   readonly #wholeSegments = new WeakMap<SegmentSummary, number>();
+  /** The counts that continue to read tiered storage after their callers have taken an estimate. */
+  readonly #overdue = new Set<Promise<unknown>>();
 
-  async count(log: CountedLog, fromOffset: number, toOffset: number): Promise<number> {
+  constructor(private readonly timers: Timers) {}
+
+  async count(log: CountedLog, from: number, to: number): Promise<number> {
+    const { localStartOffset, state } = log;
+    const local = await this.#countWithin({ ...BUDGET }, log, Math.max(from, localStartOffset), to);
+    if (Math.max(from, state.logStartOffset) >= localStartOffset) return local;
+    const remoteEnd = Math.min(to, localStartOffset);
+    const remote = await this.#countRemote(log, from, remoteEnd);
+    return local + (remote ?? (await this.#countWithin({ all: 0, aborted: 0 }, log, from, remoteEnd)));
+  }
+
+  /** Returns undefined if tiered storage is slow or fails, because lag has to be available during its outages. */
+  async #countRemote(log: CountedLog, from: number, to: number): Promise<number | undefined> {
+    if (this.#overdue.size > 0) return undefined;
+    const budget: ScanContext['budget'] = { ...BUDGET };
+    const charged = <T>(step: T): T => {
+      budget.aborted -= REMOTE_STEP_BYTES;
+      return step;
+    };
+    const remote: CountedLog = {
+      ...log,
+      read: (request) => charged(log.read(request)),
+      abortedIn: (first, end) => charged(log.abortedIn(first, end)),
+    };
+    let timer: Timer | undefined;
+    const counting: Promise<number> = this.#countWithin(budget, remote, from, to).finally(() => {
+      timer?.cancel();
+      this.#overdue.delete(counting);
+    });
+    return new Promise<number | undefined>((resolve, reject) => {
+      timer = this.timers.after(MAX_REMOTE_WAIT_MS, () => {
+        this.#overdue.add(counting);
+        resolve(undefined);
+      });
+      counting.then(resolve, (error: unknown) => (error instanceof BarnabasError ? resolve(undefined) : reject(error)));
+    });
+  }
+
+  async #countWithin(
+    allowed: ScanContext['budget'],
+    log: CountedLog,
+    fromOffset: number,
+    toOffset: number,
+  ): Promise<number> {
     const { segments, transactions, logStartOffset, logEndOffset } = log.state;
     const stableOffset = transactions.lastStableOffset(logEndOffset);
-    const localBudget = { ...BUDGET };
     let total = 0;
     for (const segment of segments.all()) {
       const { baseOffset, endOffset } = segment;
@@ -61,13 +110,13 @@ export class RecordCounter {
         total += known;
         continue;
       }
-      const mayRead = from >= log.localStartOffset && localBudget.aborted > 0;
+      const mayRead = allowed.aborted > 0;
       // A tiered log can have tens of thousands of these segments.
       if (isWhole && !mayRead && segment.recordCount !== undefined) {
         total += segment.recordCount;
         continue;
       }
-      const budget = mayRead ? localBudget : { all: 0, aborted: 0 };
+      const budget = mayRead ? allowed : { all: 0, aborted: 0 };
       const aborted = mayRead ? await log.abortedIn(baseOffset, endOffset) : [];
       const context = { read: log.read, endOffset, aborted, stableOffset, budget };
       const { records, isExact } = await this.#countPart(log, { segment, from, to }, context);

@@ -1,7 +1,8 @@
 /** `barnabas groups explain`: samples groups twice and describes their status in plain language. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { explainLag } from '@barnabas/client';
-import type { GroupLag, GroupPace, PartitionLag } from '@barnabas/client';
+import type { Admin, GroupLag, GroupPace, PartitionLag } from '@barnabas/client';
+import { totalRecords } from '@barnabas/client/internals';
 import type { Action } from '../command-context.js';
 import { totalsOf } from '../groups/lag-table.js';
 import { namedGroups } from './groups.js';
@@ -31,25 +32,32 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
       (laggingGroups.length === 0 ? [] : await admin.groupLag(laggingGroups)).map((group) => [group.groupId, group]),
     );
     const seconds = Math.max(1, performance.now() - startedAt) / 1_000;
-    before.forEach((first, index) => {
+    for (const [index, first] of before.entries()) {
       const group = now.get(first.groupId) ?? first;
-      const rates = paceOf(first, group, seconds);
+      const rates = await paceOf(admin, first, group, seconds);
       const sentences = explainLag(group, rates).map(({ text }) => text);
       if (context.json) context.output.json({ groupId: group.groupId, lag: rates.lag, sentences });
       else context.output.line(`${index === 0 ? '' : '\n'}${group.groupId}: ${sentences.join('\n')}`);
-    });
+    }
   });
   return undefined;
 };
 
 /** The group's consume rate and its topics' produce rate between two samples. */
-function paceOf(before: GroupLag, after: GroupLag, seconds: number): GroupPace {
+async function paceOf(admin: Admin, before: GroupLag, after: GroupLag, seconds: number): Promise<GroupPace> {
   const nameOf = ({ topic, partition }: PartitionLag) => `${topic}-${partition}`;
   const was = new Map(before.partitions.map((partition) => [nameOf(partition), partition]));
-  const grown = (key: 'committedOffset' | 'logEndOffset'): number =>
-    after.partitions.reduce((sum, one) => {
-      const [from, to] = [was.get(nameOf(one))?.[key], one[key]];
-      return from === undefined || to === undefined ? sum : sum + Math.max(0, to - from);
-    }, 0) / seconds;
-  return { lag: totalsOf(after.partitions).lag, read: grown('committedOffset'), written: grown('logEndOffset') };
+  const grown = async (key: 'committedOffset' | 'logEndOffset'): Promise<number> => {
+    const ranges = after.partitions.flatMap((one) => {
+      const { topic, partition, logEndOffset } = one;
+      const [offset, to] = [was.get(nameOf(one))?.[key], one[key]];
+      // Without an end offset, the partition has no leader that could count.
+      return offset === undefined || to === undefined || logEndOffset === undefined
+        ? []
+        : [{ topic, partition, offset, to }];
+    });
+    return (await totalRecords(admin, ranges)) / seconds;
+  };
+  const [read, written] = await Promise.all([grown('committedOffset'), grown('logEndOffset')]);
+  return { lag: totalsOf(after.partitions).lag, read, written };
 }

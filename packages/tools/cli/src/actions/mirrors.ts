@@ -168,11 +168,11 @@ export const reverse: Action<ConfirmFlags> = async (context, [link = '', ...name
   }
   const rows = topics.flatMap(({ topic, partitions }) =>
     partitions.map(({ cut }, partition) => {
-      const records = cut === undefined ? 0 : cut.toOffset - cut.fromOffset;
-      return [topic, String(partition), String(records), records === 0 ? '' : `from offset ${cut?.fromOffset ?? 0}`];
+      const offsets = cut === undefined ? 0 : cut.toOffset - cut.fromOffset;
+      return [topic, String(partition), String(offsets), offsets === 0 ? '' : `from offset ${cut?.fromOffset ?? 0}`];
     }),
   );
-  context.output.table(['topic', 'partition', 'records truncated', ''], rows);
+  context.output.table(['topic', 'partition', 'offsets truncated', ''], rows);
   return undefined;
 };
 

@@ -3,6 +3,7 @@
  * there with --dry-run.
  */
 import type { Admin, BarnabasClient, TopicPartition } from '@barnabas/client';
+import { totalRecords } from '@barnabas/client/internals';
 import type { Action, CommandContext } from '../command-context.js';
 import { partitionsOf } from '../consume/start-position.js';
 import { CliError, UsageError } from '../errors.js';
@@ -37,9 +38,12 @@ export const deleteRecords: Action<DeleteRecordsFlags> = async (context, args, f
     const isDone = flags.dryRun !== true;
     const deleted = cuts.filter(({ from, to }) => to > from);
     if (isDone && deleted.length > 0) {
-      const offsets = deleted.reduce((sum, { from, to }) => sum + to - from, 0);
+      const ranges = deleted.map((one) => ({ ...one, offset: one.from, includesAborted: true }));
       const partitionNames = deleted.map(({ topic, partition }) => `${topic}-${partition}`).join(' ');
-      await requireConfirmation(context, flags, `delete ${count(offsets, 'record')} of ${partitionNames}`);
+      await requireConfirmation(context, flags, async () => {
+        const records = await totalRecords(client.admin(), ranges);
+        return `delete ${count(records, 'record')} of ${partitionNames}`;
+      });
       const results = await client
         .admin()
         .deleteRecords(deleted.map(({ topic, partition, to }) => ({ topic, partition, beforeOffset: to })));

@@ -1,5 +1,6 @@
 /** `barnabas topics verify-replicas`: checks that followers match their leaders. The comparison is in verification/. */
 import type { Admin, TopicDescription } from '@barnabas/client';
+import { totalRecords } from '@barnabas/client/internals';
 import type { Action, CommandContext } from '../command-context.js';
 import { EXIT_FAILED, EXIT_OK, hasCode } from '../errors.js';
 import { count } from '../text/quantities.js';
@@ -95,7 +96,19 @@ async function verify(
         (brokerId, offset) =>
           admin.readReplica({ ...topicPartition, topicId, brokerId, offset }, { idleMs: timeoutMs }),
       );
-      return { ...topicPartition, leader, ...range, replicas };
+      const counted = replicas.map(async (replica): Promise<ReplicaCheckResult> => {
+        if (replica.lag === 0) return replica;
+        const missing = {
+          ...topicPartition,
+          topicId,
+          offset: replica.comparedTo,
+          to: endOffset,
+          includesAborted: true,
+        };
+        // A replica that lacks only a gap or a marker is still behind.
+        return { ...replica, lag: Math.max(1, await totalRecords(admin, [missing], { timeoutMs })) };
+      });
+      return { ...topicPartition, leader, ...range, replicas: await Promise.all(counted) };
     } catch (error) {
       if (hasCode(error, 'OFFSET_OUT_OF_RANGE') && attempt < ATTEMPTS) continue;
       return { ...topicPartition, leader, ...range, replicas: [], error: error as Error };

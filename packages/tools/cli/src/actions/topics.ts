@@ -1,5 +1,6 @@
 /** `barnabas topics …`, except for describe, which is in topics-describe.ts. */
 import type { Admin } from '@barnabas/client';
+import { totalRecords } from '@barnabas/client/internals';
 import type { Action } from '../command-context.js';
 import { CliError, UsageError, hasCode } from '../errors.js';
 import { requireConfirmation } from '../terminal/confirm.js';
@@ -156,19 +157,16 @@ export const deleteTopics: Action<DeleteFlags> = async (context, names, { ifExis
 /** `clicks (3 partitions, 1,200 records), orders (…)`. A topic that cannot be inspected is listed by name only. */
 function withRecords(admin: Admin, names: readonly string[]): Promise<string> {
   const described = names.map(async (name) => {
-    const listOffsets = (spec: 'earliest' | 'latest', partitions: readonly { readonly partition: number }[]) =>
-      admin.listOffsets(
-        partitions.map(({ partition }) => ({ topic: name, partition, spec })),
-        { timeoutMs: LOOKUP_TIMEOUT_MS },
-      );
+    const options = { timeoutMs: LOOKUP_TIMEOUT_MS };
     try {
       const [topic] = await admin.describeTopics([name]);
       const partitions = topic?.partitions ?? [];
-      const [starts, ends] = await Promise.all([
-        listOffsets('earliest', partitions),
-        listOffsets('latest', partitions),
-      ]);
-      const records = ends.reduce((sum, { offset }, index) => sum + offset - (starts[index]?.offset ?? 0), 0);
+      const starts = await admin.listOffsets(
+        partitions.map(({ partition }) => ({ topic: name, partition, spec: 'earliest' })),
+        options,
+      );
+      const ranges = starts.map((start) => ({ ...start, includesAborted: true }));
+      const records = await totalRecords(admin, ranges, options);
       return `${name} (${count(partitions.length, 'partition')}, ${count(records, 'record')})`;
     } catch {
       return name;

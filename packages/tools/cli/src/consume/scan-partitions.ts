@@ -1,5 +1,6 @@
 /** Reads partitions from a start position to their current end offsets, with a progress bar. */
 import type { BarnabasClient, Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
+import { totalRecords } from '@barnabas/client/internals';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 import { startProgressBar } from '../terminal/progress-bar.js';
@@ -35,16 +36,18 @@ export async function readWhole(
   try {
     const position = since === undefined ? ('earliest' as const) : { timestamp: since };
     await consumer.assign(partitions.map(({ topic, partition }) => ({ topic, partition, position })));
-    const total = await distance(consumer, partitions);
-    let done = 0;
+    const includesAborted = isolationLevel === 'read_uncommitted';
+    const ranges = partitions.map(({ topic, partition }) => ({
+      topic,
+      partition,
+      offset: positionOf(consumer, { topic, partition }),
+      includesAborted,
+    }));
+    const total = await totalRecords(client.admin(), ranges, { isolationLevel });
     for await (const batch of batchesToEnds(consumer, partitions)) {
       for (const _ of batch) records += 1;
-      done = Math.min(
-        total,
-        done + batch.nextOffset - (batch[Symbol.iterator]().next().value?.offset ?? batch.nextOffset),
-      );
       if (await take(batch)) break;
-      bar.update(done, total, progress());
+      bar.update(Math.min(records, total), total, progress());
       if (context.terminal.interrupted.aborted || context.output.closed.aborted) break;
     }
     return records;
@@ -53,14 +56,6 @@ export async function readWhole(
     ending.cancel();
     await consumer.close(context.terminal.interrupted.aborted ? 500 : undefined);
   }
-}
-
-async function distance(consumer: Consumer, partitions: readonly TopicPartition[]): Promise<number> {
-  const ends = await consumer.endOffsets(partitions);
-  return ends.reduce((sum, { topic, partition, offset }) => {
-    const from = positionOf(consumer, { topic, partition });
-    return sum + Math.max(0, offset - from);
-  }, 0);
 }
 
 /** Returns 0 while the position is still being looked up, which only makes the progress bar slightly inaccurate. */

@@ -13,7 +13,7 @@ export function offsetFlag(text: string): OffsetFlag {
   if (text === 'end' || text === 'latest') return 'latest';
   const value = /^-?\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (!Number.isSafeInteger(value)) {
-    throw new InvalidArgumentError('Must be an offset, -N for N records before the end, "beginning" or "end".');
+    throw new InvalidArgumentError('Must be an offset, -N for N offsets before the end, "beginning" or "end".');
   }
   return text.startsWith('-') ? { beforeEnd: -value } : { offset: value };
 }

@@ -1,6 +1,7 @@
 /** The load that each partition puts on its brokers: its log size, and its write rate in bytes per second. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Admin, BrokerLogDirs, OffsetQuery } from '@barnabas/client';
+import { countRecordsFrom } from '@barnabas/client/internals';
 import { machineOf } from '@barnabas/common';
 import { CliError } from '../errors.js';
 import { nameOf, placesOf } from '../reassign/moves.js';
@@ -111,21 +112,22 @@ async function writtenRecords(
   const ledPartitions = (await admin.listTopics({ internal: true })).flatMap(({ name, partitions }) =>
     partitions.filter(({ leader }) => leader >= 0).map(({ partition }) => ({ topic: name, partition })),
   );
-  const listOffsets = async (spec: OffsetQuery['spec']): Promise<ReadonlyMap<string, number>> => {
+  const listOffsets = async (spec: OffsetQuery['spec']) => {
     const offsets =
       ledPartitions.length === 0 ? [] : await admin.listOffsets(ledPartitions.map((place) => ({ ...place, spec })));
-    return new Map(offsets.map((item) => [nameOf(item), item.offset]));
+    return offsets.map((found) => ({ ...found, includesAborted: true }));
   };
   const [starts, before, startedMs] = [await listOffsets('earliest'), await listOffsets('latest'), performance.now()];
   await sleep(measureMs, undefined, { signal }).catch(() => {
     throw new CliError('Interrupted before anything was moved');
   });
-  const after = await listOffsets('latest');
+  const written = await countRecordsFrom(admin, before);
   const seconds = (performance.now() - startedMs) / 1000;
+  const held = await countRecordsFrom(admin, starts);
   return new Map(
-    [...after].map(([name, end]) => {
-      const records = end - (starts.get(name) ?? 0);
-      return [name, records > 0 ? (end - (before.get(name) ?? end)) / records / seconds : 0];
+    ledPartitions.map((place, index) => {
+      const records = held[index] ?? 0;
+      return [nameOf(place), records > 0 ? (written[index] ?? 0) / records / seconds : 0];
     }),
   );
 }

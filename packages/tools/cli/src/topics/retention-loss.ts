@@ -3,6 +3,7 @@
  * change can apply to one topic, or to a broker default that affects all topics that do not override the key.
  */
 import type { Admin, AlterConfigOp, ConfigEntry, ConfigResource } from '@barnabas/client';
+import { totalRecords } from '@barnabas/client/internals';
 import type { CommandContext } from '../command-context.js';
 import { hasCode } from '../errors.js';
 import { needsConfirmation, requireConfirmation } from '../terminal/confirm.js';
@@ -149,13 +150,18 @@ async function topicLosses(
     return found.map(({ offset }) => offset);
   };
   const [starts, ends] = await Promise.all([offsets('earliest'), offsets('latest')]);
-  // An offset of -1 means that no record is that new.
-  const recordsBefore = (cuts: readonly number[]): number =>
-    cuts.reduce((sum, cut, at) => sum + (cut < 0 ? (ends[at] ?? 0) : cut) - (starts[at] ?? 0), 0);
-  if (recordsBefore(ends) === 0) return [];
+  const recordsBefore = (cuts: readonly number[]): Promise<number> => {
+    const ranges = partitions.map(({ partition }, at) => {
+      // An offset of -1 means that no record is that new.
+      const to = (cuts[at] ?? -1) < 0 ? ends[at] : cuts[at];
+      return { topic, partition, offset: starts[at] ?? 0, to, includesAborted: true };
+    });
+    return totalRecords(admin, ranges, LOOKUP_OPTIONS);
+  };
+  if ((await recordsBefore(ends)) === 0) return [];
   const losses: string[] = [];
   if (after.ms < before.ms) {
-    const expiring = recordsBefore(await offsets({ timestamp: Math.max(0, nowMs + HORIZON_MS - after.ms) }));
+    const expiring = await recordsBefore(await offsets({ timestamp: Math.max(0, nowMs + HORIZON_MS - after.ms) }));
     const age = describeDuration(after.ms);
     if (expiring > 0) losses.push(`${count(expiring, 'record')} of ${topic} within an hour (retention: ${age})`);
   }

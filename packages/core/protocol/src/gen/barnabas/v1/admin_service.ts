@@ -668,7 +668,7 @@ export interface ReplicaState {
   brokerId: number;
   /** The first offset that the replica does not have on disk; -1 if it has not contacted this leader. */
   logEndOffset: number;
-  /** Number of records by which the replica lags behind the leader; -1 if unknown. */
+  /** Number of records by which the replica lags behind the leader; 0 only if it has every offset, and -1 if unknown. */
   lag: number;
   /** Milliseconds since the replica was last caught up with the leader; 0 for the leader, -1 if it never was. */
   caughtUpMs: number;

@@ -17,7 +17,10 @@ export enum HistorySubject {
   BROKER = 1,
   /** TOPIC - Each topic with partitions that the broker leads. The metrics are the same as for BROKER. */
   TOPIC = 2,
-  /** GROUP - Each consumer group that the broker coordinates: lag, in records, and committed, the sum of its committed offsets. */
+  /**
+   * GROUP - Each consumer group that the broker coordinates: lag, in records; committed, the sum of its committed offsets; and
+   * consumed, a running total of the records that its commits have passed, which older brokers omit.
+   */
   GROUP = 3,
   /** DISK - The disk of each log directory: used_bytes and total_bytes. */
   DISK = 4,

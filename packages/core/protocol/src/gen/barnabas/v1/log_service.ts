@@ -584,7 +584,15 @@ export interface ListOffsetsEntry {
    * With `latest`: a consumer's next offset, for which the result reports `lag`. With `at_offset`: if present, aborted
    * records are skipped, because they are not lag. Ignored with other specs.
    */
-  lagFrom?: number | undefined;
+  lagFrom?:
+    | number
+    | undefined;
+  /** With `latest` and `lag_from`: `lag` counts only the records before this offset. Older brokers ignore it. */
+  lagTo?:
+    | number
+    | undefined;
+  /** With `latest` and `lag_from`: `lag` counts aborted records too. Older brokers ignore it. */
+  lagIncludesAborted?: boolean | undefined;
 }
 
 /** The result of each lookup. */
@@ -2897,6 +2905,8 @@ function createBaseListOffsetsEntry(): ListOffsetsEntry {
     currentLeaderEpoch: undefined,
     topicId: undefined,
     lagFrom: undefined,
+    lagTo: undefined,
+    lagIncludesAborted: undefined,
   };
 }
 
@@ -2945,6 +2955,12 @@ export const ListOffsetsEntry = {
     }
     if (message.lagFrom !== undefined) {
       writer.uint32(112).int64(message.lagFrom);
+    }
+    if (message.lagTo !== undefined) {
+      writer.uint32(120).int64(message.lagTo);
+    }
+    if (message.lagIncludesAborted !== undefined) {
+      writer.uint32(128).bool(message.lagIncludesAborted);
     }
     return writer;
   },
@@ -3054,6 +3070,20 @@ export const ListOffsetsEntry = {
 
           message.lagFrom = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.lagTo = longToNumber(reader.int64() as Long);
+          continue;
+        case 16:
+          if (tag !== 128) {
+            break;
+          }
+
+          message.lagIncludesAborted = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3122,6 +3152,8 @@ export const ListOffsetsEntry = {
     message.currentLeaderEpoch = object.currentLeaderEpoch ?? undefined;
     message.topicId = object.topicId ?? undefined;
     message.lagFrom = object.lagFrom ?? undefined;
+    message.lagTo = object.lagTo ?? undefined;
+    message.lagIncludesAborted = object.lagIncludesAborted ?? undefined;
     return message;
   },
 };
