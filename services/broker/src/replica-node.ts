@@ -10,6 +10,8 @@ import {
   JOURNAL_LEDGER_STORAGE_VERSION,
   STATE_CHECKPOINTS_STORAGE_VERSION,
   STORAGE_VERSION,
+  METADATA_VERSION,
+  TRUNCATIONS_METADATA_VERSION,
   VALUE_FILES_STORAGE_VERSION,
 } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, MetadataSource } from '@barnabas/metadata';
@@ -698,6 +700,7 @@ function logManagerOptions(
     mayUseJournalLedger: () => (follower.image.features.get(STORAGE_VERSION) ?? 0) >= JOURNAL_LEDGER_STORAGE_VERSION,
     mayUseStateCheckpoints: () =>
       (follower.image.features.get(STORAGE_VERSION) ?? 0) >= STATE_CHECKPOINTS_STORAGE_VERSION,
+    mayRecordTruncations: () => (follower.image.features.get(METADATA_VERSION) ?? 0) >= TRUNCATIONS_METADATA_VERSION,
     onOffline,
   };
 }

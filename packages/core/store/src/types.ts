@@ -124,6 +124,8 @@ export interface SalvageOptions {
   readonly correctsWrites?: boolean;
   /** Drops every entry in a damaged block of a table, for an owner that can get them elsewhere. */
   readonly emptiesDamagedBlocks?: boolean;
+  /** Awaited before each change that may drop the store's highest keys, whose loss leaves no gap. */
+  readonly beforeLosingEnd?: () => Promise<void>;
 }
 
 /** Opens and removes stores by location (a directory path for stores on disk). */

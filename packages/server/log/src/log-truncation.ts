@@ -1,6 +1,7 @@
 /** Truncates an open log, or empties it and starts it at another offset. */
 import { assert } from '@barnabas/common';
 import { recover } from './recovery/recovery.js';
+import { runsFrom } from './recovery/truncated-batches.js';
 import { nameOf } from './storage-errors.js';
 import { batchStart } from './read/stored-batches.js';
 import { decodeRemotePart } from './tier/tiered-log-state.js';
@@ -88,6 +89,7 @@ function modifyAndRecover(
         await change(storage);
         const recovered = await recover(storage, newStart ?? log.state.logStartOffset, clock.now());
         if (recovered.defect !== undefined) throw recovered.defect.error;
+        await storage.recordTruncation(runsFrom(log.state, recovered.state.logEndOffset));
         assert(log.state.logEndOffset === endBefore, 'nothing may be appended during truncation');
         log.state = recovered.state;
         log.state.segments.estimateAppendTimes(log.environment.clock.now());

@@ -81,9 +81,11 @@ export const CONTROLLER_STATE_METADATA_VERSION = 8;
 export const IDENTITY_METADATA_VERSION = 9;
 /** The level at which brokers store the progress of their scrubbers, and of the repair of a database. */
 export const SCRUB_METADATA_VERSION = 10;
+/** The level at which brokers record which batches they have truncated. */
+export const TRUNCATIONS_METADATA_VERSION = 11;
 
 /** The level that this release uses for a new cluster, and the highest that it supports. */
-export const SUPPORTED_METADATA_VERSION = 10;
+export const SUPPORTED_METADATA_VERSION = 11;
 
 /** The range of a feature's levels that a node supports. */
 export interface FeatureRangeImage {

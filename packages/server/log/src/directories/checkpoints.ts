@@ -23,6 +23,13 @@ export interface AcceptedLoss {
   readonly offset: number;
 }
 
+/** Consecutive batches of one leader epoch. `toOffset` is exclusive. */
+export interface EpochRun {
+  readonly leaderEpoch: number;
+  readonly fromOffset: number;
+  readonly toOffset: number;
+}
+
 /** Identifies a log even if its topic's name is not known. */
 export interface LogId {
   readonly topicId: string;
@@ -82,6 +89,8 @@ export interface LogCheckpoint extends Checkpoint {
   readonly doubt: Doubt | undefined;
   /** A salvage may have brought truncated batches back. See repair/salvage-check.ts. */
   readonly isUnverified?: boolean;
+  /** See recovery/truncated-batches.ts. */
+  readonly truncated?: readonly EpochRun[];
   /** See recovery/state-checkpoint.ts. */
   readonly state: Buffer | undefined;
 }
@@ -112,7 +121,7 @@ const DIRECTORY_SET_KEY = Buffer.from('directory-set');
 const MARK_KEY = Buffer.from('mark');
 const SCRUB_KEY = Buffer.from('scrub');
 /** The key prefixes of a LogCheckpoint. */
-const LOG_GROUPS = ['log', 'tier', 'cleaner', 'losses', 'doubt', 'state', 'unverified'] as const;
+const LOG_GROUPS = ['log', 'tier', 'cleaner', 'losses', 'doubt', 'state', 'unverified', 'truncated'] as const;
 const WHOLE = 'whole';
 const OWNER_VERSION = 1;
 const VALUE_BYTES = 20;
@@ -169,6 +178,9 @@ export class Checkpoints {
       const directoryId = await directoryIdOf(store, options.newDirectoryId);
       // A corrupt mark is treated as missing, so the directory counts as an older copy.
       const mark = decodeChecked(await store.get(MARK_KEY)) as DiskMark | undefined;
+      // An outdated list could name batches that were appended again.
+      if (isRepaired)
+        await store.clear({ gte: Buffer.from('truncated/'), lt: Buffer.from('truncated0') }).then(() => store.sync());
       const shutdown = await takeCleanShutdown(store, isRepaired);
       return new Checkpoints(
         new CheckpointDatabase(store, open, directory),
@@ -202,7 +214,7 @@ export class Checkpoints {
 
   async readLog(log: LogId): Promise<LogCheckpoint> {
     const values = await Promise.all(LOG_GROUPS.map((group) => this.database.get(keyOf(group, log))));
-    const [encodedOffsets, tier, cleaner, losses, doubt, state, unverified] = values;
+    const [encodedOffsets, tier, cleaner, losses, doubt, state, unverified, truncated] = values;
     const offsets = encodedOffsets && decode(encodedOffsets);
     if (offsets !== undefined) this.#written.set(partitionDataId(log), offsets);
     return {
@@ -213,6 +225,7 @@ export class Checkpoints {
       losses: (decodeChecked(losses) as AcceptedLoss[] | undefined) ?? [],
       doubt: DOUBTS.find((each) => each === doubt?.toString()),
       ...(unverified !== undefined && { isUnverified: true }),
+      ...(truncated !== undefined && { truncated: (decodeChecked(truncated) as EpochRun[] | undefined) ?? [] }),
       // A repaired database may have lost the removal of a state, so it has none that can be trusted.
       state: this.isRepaired ? undefined : state,
     };
@@ -220,12 +233,13 @@ export class Checkpoints {
 
   /** The change is ordered before every later write, even if the caller does not wait for it. */
   update(log: LogId, change: CheckpointChange, options = { sync: true }): Promise<void> {
-    const { localStartOffset, cleaner } = change;
+    const { localStartOffset, cleaner, truncated } = change;
     const losses = change.losses?.map(({ leaderEpoch, offset }) => ({ leaderEpoch, offset }));
     const operations: StoreOperation[] = [];
     if (localStartOffset !== undefined) operations.push(changeOf(keyOf('tier', log), `${localStartOffset}`));
     if (cleaner !== undefined) operations.push(changeOf(keyOf('cleaner', log), encodeCleanerCheckpoint(cleaner)));
     if (losses !== undefined) operations.push(changeOf(keyOf('losses', log), encodeChecked(losses)));
+    if (truncated !== undefined) operations.push(changeOf(keyOf('truncated', log), encodeChecked(truncated)));
     if ('doubt' in change) operations.push(changeOf(keyOf('doubt', log), change.doubt));
     if ('isUnverified' in change)
       operations.push(changeOf(keyOf('unverified', log), change.isUnverified ? '1' : undefined));

@@ -48,6 +48,7 @@ export function repairOf(checkpoint: Expected, options: OpenLogOptions, isStored
     logStartOffset,
     localStartOffset,
     skippedOffsets,
+    truncated: checkpoint.truncated,
     maxLeaderEpoch: options.leaderEpoch ?? Infinity,
   };
 }

@@ -7,7 +7,7 @@ import type { LogConfig } from '../log-config.js';
 import { LogState } from '../log-state.js';
 import { CorruptEntry } from '../read/stored-batches.js';
 import { verifyFirstBatch } from '../repair/stored-ranges.js';
-import { failedStorage, nameOf } from '../storage-errors.js';
+import { failedStorage, lostEnd, nameOf } from '../storage-errors.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
 import { StoredPartitionLog } from '../stored-partition-log.js';
@@ -22,10 +22,12 @@ import { summaryOf } from './log-summary.js';
 import { recover, verifyLastSegment } from './recovery.js';
 import type { Recovered } from './recovery.js';
 import { repairLog } from './repair-log.js';
-import { scanLog } from './scan-log.js';
+import type { RepairOptions } from './repair-log.js';
+import { hasDamageFrom, scanLog } from './scan-log.js';
 import type { LogScan, ScanOptions } from './scan-log.js';
 import { decodeStateCheckpoint, encodeStateCheckpoint, resumeState, sealedOffsetOf } from './state-checkpoint.js';
 import { offlineError, storageError, warnOfRepairs } from './report-recovery.js';
+import { findTruncatedInState, findTruncatedInStorage } from './truncated-batches.js';
 
 export interface Opening {
   readonly partition: TopicPartition;
@@ -45,6 +47,8 @@ export class LogOpener {
   readonly #resumes = new ConcurrencyLimit(MAX_CONCURRENT_RESUMES);
   /** The logs whose latest outcome is 'journal-lost'. */
   readonly #incomplete = new Set<string>();
+  /** The logs that this process has opened, so that the last crash no longer affects them. */
+  readonly #opened = new Set<string>();
 
   constructor(private readonly directory: DirectoryStorage) {}
 
@@ -56,10 +60,7 @@ export class LogOpener {
       if (options.acceptLoss === true) await this.#recoveries.run(() => this.#repair(opening));
       const [expected, resumed] = await this.#resumes.run(async () => {
         const known = await this.#expected(partition);
-        return [
-          known,
-          options.acceptLoss === true ? undefined : await this.#resume(partition, storage, known),
-        ] as const;
+        return [known, options.acceptLoss === true ? undefined : await this.#resume(storage, known)] as const;
       });
       const limit = resumed === undefined ? this.#recoveries : this.#resumes;
       return await limit.run(() => this.#load(opening, expected, resumed));
@@ -88,7 +89,7 @@ export class LogOpener {
   async flushUnopened(log: TopicPartition): Promise<CheckpointedLog | undefined> {
     const expected = { ...(await this.#expected(log)), logStartOffset: 0 };
     const storage = new PartitionStorage(this.directory, log);
-    const { state } = (await this.#resume(log, storage, expected).finally(() => storage.close())) ?? {};
+    const { state } = (await this.#resume(storage, expected).finally(() => storage.close())) ?? {};
     if (state === undefined) return undefined;
     const isReclaimed = expected.state?.isReclaimed ?? true;
     return { ...log, mayCheckpoint: true, encodeState: (seal) => encodeStateCheckpoint(seal, state, isReclaimed) };
@@ -109,21 +110,12 @@ export class LogOpener {
   }
 
   /** Undefined if the database must be read. That also reports any disk failure that occurs here. */
-  async #resume(
-    log: TopicPartition,
-    { database }: PartitionStorage,
-    expected: Expected,
-  ): Promise<Recovered | undefined> {
-    const [{ journal, options }, { doubt, state, logStartOffset }] = [this.directory, expected];
-    if (doubt !== undefined || !journal.maySeal) return undefined;
-    try {
-      if (!(await journal.resume(this.directory.locationOf(log), state?.seal))) return undefined;
-      return await database.use((store) => resumeState(store, state, { logStartOffset, now: options.clock.now() }));
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      await database.whileClosed();
-      return undefined;
-    }
+  async #resume(storage: PartitionStorage, expected: Expected): Promise<Recovered | undefined> {
+    const { doubt, state, logStartOffset, localStartOffset, truncated = [] } = expected;
+    if (doubt !== undefined) return undefined;
+    const now = this.directory.options.clock.now();
+    const found = await storage.resume(state?.seal, () => resumeState(storage, state, { logStartOffset, now }));
+    return found && findTruncatedInState(truncated, found.state, localStartOffset) === undefined ? found : undefined;
   }
 
   async #load(opening: Opening, expected: Expected, resumed: Recovered | undefined): Promise<StoredPartitionLog> {
@@ -164,6 +156,7 @@ export class LogOpener {
     };
     if (facts.isLossAccepted) await storage.checkpoint({ offsets });
     const isReclaimed = outcome === 'resumed' && (expected.state?.isReclaimed ?? true);
+    storage.truncated = expected.truncated ?? [];
     const log = new StoredPartitionLog(partition, config, environment, { ...checkpoint, state, isReclaimed });
     try {
       await log.openKeyIndex();
@@ -173,6 +166,7 @@ export class LogOpener {
       await log.abandon();
       throw error;
     }
+    this.#opened.add(partitionDataId(partition));
     syncedLogs.delete(partitionDataId(partition));
     const isFromCheckpoint = outcome === 'resumed' && expected.state !== undefined;
     environment.logger.debug(
@@ -191,19 +185,31 @@ export class LogOpener {
 
   /** Fills the gaps in a log, so that the remaining records can be opened. */
   async #repair({ partition, config, options, storage, environment }: Opening): Promise<void> {
-    const expected = await this.#expected(partition);
+    const { checkpoints } = this.directory;
+    let expected = await this.#expected(partition);
+    // Recovery has reported only the first damage, and there may be more at the end.
+    const beforeLosingEnd = async (): Promise<void> => {
+      const isAfterCrash = checkpoints.cleanShutdownEpoch === -1 && !this.#opened.has(partitionDataId(partition));
+      if (!isAfterCrash || (expected.doubt !== undefined && expected.doubt !== 'gap')) return;
+      await checkpoints.update(partition, { doubt: 'end' });
+      expected = { ...expected, doubt: 'end' };
+    };
     const stored = await this.directory.find(partition);
-    if (stored !== undefined) await this.directory.stores.salvage(stored.directory);
+    if (stored !== undefined) await storage.salvage({ beforeLosingEnd });
     // The index may point to lost records.
     await storage.keyIndex.destroy();
-    const repair = repairOf(expected, options, stored !== undefined);
+    const repair = (): RepairOptions => repairOf(expected, options, stored !== undefined);
     const localStartOffset =
       config.remoteStorageEnable === true
-        ? await recoverFromTier(partition, { ...environment, storage }, repair, stored !== undefined)
-        : repair.localStartOffset;
+        ? await recoverFromTier(partition, { ...environment, storage }, repair(), stored !== undefined)
+        : expected.localStartOffset;
     const accept = (offset: number): Promise<void> =>
       storage.checkpoint({ losses: [...expected.losses, { leaderEpoch: options.leaderEpoch ?? 0, offset }] });
-    const lost = await storage.database.use((store) => repairLog(store, { ...repair, localStartOffset }, accept));
+    const scan = await scanLog(storage, { ...repair(), localStartOffset });
+    if (hasDamageFrom(scan, Math.max(scan.endOffset, repair().committedTo))) await beforeLosingEnd();
+    const lost = await repairLog(storage, scan, { ...repair(), localStartOffset }, accept);
+    // The batches that fill a gap may have the epoch of a truncated run.
+    if (expected.truncated !== undefined) await storage.checkpoint({ truncated: [] });
     environment.logger.warn('Brought a partition log back online without its lost records', {
       partition: nameOf(partition),
       lost: lost.map(({ fromOffset, toOffset }) => `${fromOffset} to ${toOffset - 1}`).join(', ') || 'unknown',
@@ -213,13 +219,13 @@ export class LogOpener {
 
   /** A database that does not open is read from a private copy, because salvaging it would hide its loss. */
   async #scan(log: TopicPartition, options: ScanOptions): Promise<LogScan> {
-    try {
-      return await this.directory.withDatabase(log, (store) => scanLog(store, options));
-    } catch (error) {
+    const { directory } = this;
+    const scan = (storage: PartitionStorage): Promise<LogScan> =>
+      scanLog(storage, options).finally(() => storage.close());
+    return scan(new PartitionStorage(directory, log)).catch((error: unknown) => {
       if (!(error instanceof StoreError)) throw error;
-    }
-    const copy = await this.directory.stores.openReadOnly(this.directory.locationOf(log));
-    return scanLog(copy, options).finally(() => copy.close());
+      return scan(new PartitionStorage(directory, log, () => directory.stores.openReadOnly(directory.locationOf(log))));
+    });
   }
 }
 
@@ -228,7 +234,7 @@ async function readDatabase(
   { partition, options, storage, environment }: Opening,
   expected: Expected,
 ): Promise<Recovered> {
-  const { highWatermark, logStartOffset, localStartOffset } = expected;
+  const { highWatermark, logStartOffset, localStartOffset, truncated = [] } = expected;
   try {
     if (options.acceptLoss !== true && expected.isUnverified === true)
       throw new CorruptEntry(logStartOffset, 'an unfinished repair may have brought truncated records back');
@@ -237,7 +243,13 @@ async function readDatabase(
       await verifyLastSegment(storage, Math.max(logStartOffset, localStartOffset));
     if (options.acceptLoss !== true && highWatermark > 0 && expected.doubt !== undefined)
       await verifyFirstBatch(storage, Math.max(logStartOffset, localStartOffset));
-    return await recover(storage, logStartOffset, environment.clock.now());
+    const found = await recover(storage, logStartOffset, environment.clock.now());
+    const startOffset = Math.max(found.state.logStartOffset, localStartOffset);
+    const returned =
+      findTruncatedInState(truncated, found.state, startOffset) ??
+      (await findTruncatedInStorage(truncated, storage, found.state, startOffset));
+    if (returned === undefined) return found;
+    throw lostEnd(partition, returned, undefined, 'damage has undone a truncation');
   } catch (cause) {
     const error = storageError(partition, cause);
     if (error.facts?.['corrupt'] !== true) throw error;

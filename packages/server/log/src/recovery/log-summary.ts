@@ -2,6 +2,7 @@
 import { decodeKey } from '../segments/keys.js';
 import type { LogSummary, OffsetRange } from '../types.js';
 import type { Expected } from './log-losses.js';
+import { hasDamageFrom } from './scan-log.js';
 import type { LogScan } from './scan-log.js';
 import { sealedOffsetOf } from './state-checkpoint.js';
 
@@ -21,7 +22,7 @@ export function summaryOf(checkpoint: Expected, scan: LogScan, journalKeys: read
     { fromOffset: storedEnd, toOffset: first?.offset ?? 0 },
     { fromOffset: intactEnd, toOffset: logEndOffset },
   ];
-  const isEndDamaged = scan.unusableKeys.some((key) => (decodeKey(key)?.offset ?? 0) >= intactEnd);
+  const isEndDamaged = hasDamageFrom(scan, intactEnd);
   return {
     logStartOffset,
     logEndOffset,

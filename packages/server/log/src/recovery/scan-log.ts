@@ -4,16 +4,18 @@
  */
 import { buildTransactionMarker } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
-import { StoreError } from '@barnabas/store';
-import type { Entry, KeyValueStore } from '@barnabas/store';
 import { outcomeOf } from '../append/log-transactions.js';
+import type { EpochRun } from '../directories/checkpoints.js';
 import { batchOf, CorruptEntry } from '../read/stored-batches.js';
 import type { StoredBatch } from '../read/stored-batches.js';
-import { decodeKey, keyAfterSegmentEnd } from '../segments/keys.js';
+import { isCorruption } from '../repair/stored-ranges.js';
+import type { LogKey } from '../segments/keys.js';
 import { decodeSegmentEnd } from '../segments/segment-end.js';
+import type { ForeignKey, LogEntry, LogStorage } from '../storage/log-storage.js';
 import type { EpochStart, OffsetRange } from '../types.js';
 import { LostMarkers } from './lost-markers.js';
 import type { ReplacedMarker } from './lost-markers.js';
+import { isTruncated } from './truncated-batches.js';
 
 export interface ScanOptions {
   /** Undefined if the log has no checkpoint, so that it is not known which batches were deleted on purpose. */
@@ -21,6 +23,8 @@ export interface ScanOptions {
   /** Batches below this offset are in remote storage. */
   readonly localStartOffset: number;
   readonly maxLeaderEpoch: number;
+  /** Entries of these runs count as unusable. */
+  readonly truncated?: readonly EpochRun[] | undefined;
 }
 
 export interface LogScan {
@@ -33,27 +37,18 @@ export interface LogScan {
   readonly storedEpochs: readonly EpochRun[];
   /** The offsets of the intact segment ends. */
   readonly segmentEnds: readonly number[];
-  readonly unusableKeys: readonly Buffer[];
+  readonly unusableKeys: readonly (LogKey | ForeignKey)[];
   /** Batches that are kept with another leader epoch, or with corrected bytes. */
   readonly corrections: readonly Correction[];
   readonly markers: readonly ReplacedMarker[];
   readonly undecidedFromOffset: number;
 }
 
-export interface EpochRun extends OffsetRange {
-  readonly leaderEpoch: number;
-}
-
-interface Correction {
-  readonly key: Buffer;
-  readonly offset: number;
+interface Correction extends LogKey {
   readonly leaderEpoch: number;
   readonly bytes: Buffer | undefined;
 }
 
-const CHUNK_BYTES = 4 * 1024 * 1024;
-const KEYS_PER_DAMAGED_CHUNK = 256;
-const NO_BYTES = Buffer.alloc(0);
 const MARKER_BYTES = buildTransactionMarker({
   outcome: 'abort',
   coordinatorEpoch: 0,
@@ -62,17 +57,22 @@ const MARKER_BYTES = buildTransactionMarker({
   timestamp: 0,
 }).length;
 
-/** `store` is undefined if the log has no files. */
-export async function scanLog(store: KeyValueStore | undefined, options: ScanOptions): Promise<LogScan> {
+/** `storage` is undefined if the log has no files. */
+export async function scanLog(storage: LogStorage | undefined, options: ScanOptions): Promise<LogScan> {
   const scanner = new Scanner(options);
-  if (store !== undefined) for await (const entry of entriesOf(store)) await scanner.take(store, entry);
+  if (storage !== undefined) for await (const entry of storage.scanDamaged()) await scanner.take(storage, entry);
   return scanner.result();
+}
+
+/** Whether the log has an unusable entry at or after the offset. */
+export function hasDamageFrom({ unusableKeys }: LogScan, offset: number): boolean {
+  return unusableKeys.some((key) => key.kind !== 'foreign' && key.offset >= offset);
 }
 
 class Scanner {
   readonly #gaps: OffsetRange[] = [];
   readonly #segmentEnds: number[] = [];
-  readonly #unusableKeys: Buffer[] = [];
+  readonly #unusableKeys: (LogKey | ForeignKey)[] = [];
   readonly #corrections: Correction[] = [];
   readonly #storedEpochs: EpochRun[] = [];
   readonly #markers = new LostMarkers();
@@ -83,10 +83,11 @@ class Scanner {
 
   constructor(private readonly options: ScanOptions) {}
 
-  async take(store: KeyValueStore, entry: Entry): Promise<void> {
-    const key = decodeKey(entry.key);
-    if (key === undefined || key.offset < this.#endOffset) return void this.#unusableKeys.push(entry.key);
-    const { offset } = key;
+  async take(storage: LogStorage, entry: LogEntry | ForeignKey): Promise<void> {
+    if (entry.kind === 'foreign') return void this.#unusableKeys.push(entry);
+    const { offset, kind } = entry;
+    const key = { offset, kind };
+    if (offset < this.#endOffset) return void this.#unusableKeys.push(key);
     if (this.#startOffset === undefined) {
       // Lost first records are a gap too. If the log started after them, followers and mirrors would delete their copies.
       const wasEmptied = key.kind === 'segmentEnd' && decodeSegmentEnd(entry.value)?.segments.length === 0;
@@ -95,16 +96,17 @@ class Scanner {
     }
     if (key.kind === 'segmentEnd') return this.#segmentEnd(offset, entry.value);
     const batch = intact(entry, offset) ?? correctedMarker(entry, offset);
-    if (batch === undefined) return void this.#unusableKeys.push(entry.key);
+    if (batch === undefined || this.#isTruncated(offset, batch.header.partitionLeaderEpoch))
+      return void this.#unusableKeys.push(key);
     const { header } = batch;
     this.#advance(offset, header.lastOffset + 1);
     this.#markers.batch(header, outcomeOf(header, batch.bytes));
     this.#extendRun(header);
-    const leaderEpoch = await this.#epochOf(store, header);
+    const leaderEpoch = await this.#epochOf(storage, header);
     if (leaderEpoch !== this.#epochs.at(-1)?.leaderEpoch) this.#epochs.push({ leaderEpoch, startOffset: offset });
     const bytes = batch.bytes === entry.value ? undefined : batch.bytes;
     if (bytes !== undefined || leaderEpoch !== header.partitionLeaderEpoch) {
-      this.#corrections.push({ key: entry.key, offset, leaderEpoch, bytes });
+      this.#corrections.push({ ...key, leaderEpoch, bytes });
     }
   }
 
@@ -123,15 +125,22 @@ class Scanner {
     };
   }
 
+  #isTruncated(offset: number, leaderEpoch: number | undefined): boolean {
+    const { truncated = [], localStartOffset } = this.options;
+    return offset >= localStartOffset && isTruncated(truncated, offset, leaderEpoch);
+  }
+
   #extendRun({ baseOffset, lastOffset, partitionLeaderEpoch: leaderEpoch }: BatchHeader): void {
     const run = this.#storedEpochs.at(-1)?.leaderEpoch === leaderEpoch ? this.#storedEpochs.pop() : undefined;
     this.#storedEpochs.push({ leaderEpoch, fromOffset: run?.fromOffset ?? baseOffset, toOffset: lastOffset + 1 });
   }
 
   #segmentEnd(offset: number, value: Buffer): void {
+    const end = decodeSegmentEnd(value);
+    if (this.#isTruncated(offset - 1, end?.epochs.at(-1)?.leaderEpoch))
+      return void this.#unusableKeys.push({ offset, kind: 'segmentEnd' });
     this.#advance(offset, offset);
     this.#hasSegmentEnd = true;
-    const end = decodeSegmentEnd(value);
     if (end === undefined) return;
     this.#segmentEnds.push(offset);
     this.#markers.segmentEnd(offset, end);
@@ -153,41 +162,21 @@ class Scanner {
   }
 
   /** No checksum covers the epoch. If one does not fit, the records are kept with the epoch of the batch before. */
-  async #epochOf(store: KeyValueStore, { partitionLeaderEpoch: epoch, lastOffset }: BatchHeader): Promise<number> {
+  async #epochOf(storage: LogStorage, { partitionLeaderEpoch: epoch, lastOffset }: BatchHeader): Promise<number> {
     const latest = this.#epochs.at(-1)?.leaderEpoch ?? 0;
     if (epoch <= latest || epoch > this.options.maxLeaderEpoch) return latest;
-    const range = { gte: keyAfterSegmentEnd(lastOffset + 1), limit: 1, chunkBytes: 1 };
-    const entry = (await unlessCorrupt(store.readChunk(range)))?.entries[0];
+    const [entry] = await storage
+      .read({ from: lastOffset + 1, limit: 1, chunkBytes: 1 })
+      .catch((error: unknown): readonly LogEntry[] | Promise<never> =>
+        isCorruption(error) ? [] : Promise.reject(error),
+      );
     const next = entry && intact(entry, lastOffset + 1)?.header.partitionLeaderEpoch;
     return next !== undefined && next >= latest && epoch > next ? latest : epoch;
   }
 }
 
-/** Yields every entry in order. An entry whose value is lost has an empty one. */
-async function* entriesOf(store: KeyValueStore): AsyncGenerator<Entry> {
-  for (let from = {}; ; ) {
-    const range = { ...from, chunkBytes: CHUNK_BYTES };
-    const chunk = await unlessCorrupt(store.readChunk(range));
-    const { entries } = chunk ?? (await store.readChunk({ ...range, keysOnly: true, limit: KEYS_PER_DAMAGED_CHUNK }));
-    const last = entries.at(-1);
-    if (last === undefined) return;
-    if (chunk !== undefined) yield* entries;
-    else for (const { key } of entries) yield { key, value: (await unlessCorrupt(store.get(key))) ?? NO_BYTES };
-    from = { gte: Buffer.concat([last.key, Buffer.alloc(1)]) };
-  }
-}
-
-async function unlessCorrupt<T>(read: Promise<T>): Promise<T | undefined> {
-  try {
-    return await read;
-  } catch (error) {
-    if (error instanceof StoreError && error.kind === 'corrupt') return undefined;
-    throw error;
-  }
-}
-
 /** Returns undefined for a batch that recovery or a reader would reject. */
-function intact(entry: Entry, offset: number): StoredBatch | undefined {
+function intact(entry: Pick<LogEntry, 'value'>, offset: number): StoredBatch | undefined {
   try {
     return batchOf(entry, offset);
   } catch (error) {
@@ -197,12 +186,12 @@ function intact(entry: Entry, offset: number): StoredBatch | undefined {
 }
 
 /** A lost marker can cost a whole transaction. A marker is small enough to find a flipped bit by trying each one. */
-function correctedMarker({ key, value: damaged }: Entry, offset: number): StoredBatch | undefined {
+function correctedMarker({ value: damaged }: LogEntry, offset: number): StoredBatch | undefined {
   if (damaged.length !== MARKER_BYTES) return undefined;
   for (let bit = 0; bit < 8 * MARKER_BYTES; bit++) {
     const value = Buffer.from(damaged);
     value.writeUInt8(value.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
-    const batch = intact({ key, value }, offset);
+    const batch = intact({ value }, offset);
     if (batch !== undefined) return batch.header.isControl ? batch : undefined;
   }
   return undefined;

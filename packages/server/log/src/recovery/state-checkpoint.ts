@@ -10,11 +10,12 @@
  *   SC3  a log that ends below its sealed offset has lost files, because a truncation removes the checkpoint first.
  */
 import { crc32c } from '@barnabas/protocol';
-import type { KeyValueStore, NewSeal, Seal } from '@barnabas/store';
+import type { NewSeal, Seal } from '@barnabas/store';
 import { LogState } from '../log-state.js';
 import type { LogStateSnapshot } from '../log-state.js';
-import { batchOf, CorruptEntry, keyOf } from '../read/stored-batches.js';
-import { decodeKey, keyAfterSegmentEnd, keyAt } from '../segments/keys.js';
+import { batchOf, CorruptEntry } from '../read/stored-batches.js';
+import { decodeKey, encodeKey, keyAfterSegmentEnd, keyAt } from '../segments/keys.js';
+import type { LogStorage } from '../storage/log-storage.js';
 import type { Recovered } from './recovery.js';
 import { replayBatch } from './recovery.js';
 
@@ -64,7 +65,7 @@ export function sealedOffsetOf(checkpoint: StateCheckpoint | undefined): number 
  * if anything is missing or damaged; a full recovery then determines what.
  */
 export async function resumeState(
-  store: Pick<KeyValueStore, 'readChunk'>,
+  storage: LogStorage,
   checkpoint: StateCheckpoint | undefined,
   { logStartOffset, now }: { readonly logStartOffset: number; readonly now: number },
 ): Promise<Recovered | undefined> {
@@ -73,13 +74,13 @@ export async function resumeState(
   let [gte, nextOffset] = [checkpoint?.seal.lt ?? keyAt(0), sealedOffsetOf(checkpoint)];
   let recoveredBatches = 0;
   try {
-    for (let isDone = false; !isDone; ) {
-      const { entries, done } = await store.readChunk({ gte, chunkBytes: CHUNK_BYTES });
-      isDone = done || entries.length === 0;
+    for (;;) {
+      const entries = await storage.read({ gte, chunkBytes: CHUNK_BYTES });
+      if (entries.length === 0) break;
       for (const entry of entries) {
-        const { kind, offset } = keyOf(entry);
+        const { kind, offset } = entry;
         if (offset !== nextOffset) return undefined;
-        const isNew = entry.key.compare(appliedBelow) >= 0;
+        const isNew = encodeKey(offset, kind).compare(appliedBelow) >= 0;
         if (kind === 'segmentEnd') {
           if (isNew && !state.segments.active.isEmpty) state.closeSegment();
           gte = keyAfterSegmentEnd(offset);

@@ -12,7 +12,7 @@ import { LeaderEpochs } from '../log-state.js';
 import { CorruptEntry } from '../read/stored-batches.js';
 import { scanLog } from '../recovery/scan-log.js';
 import type { LogScan, ScanOptions } from '../recovery/scan-log.js';
-import type { PartitionStorage } from '../storage/partition-storage.js';
+import type { LogStorage } from '../storage/log-storage.js';
 import type { TopicPartition } from '../types.js';
 import { cleanerAfter, fitCopy } from './fit-copy.js';
 import type { Identity } from './fit-copy.js';
@@ -26,10 +26,9 @@ export interface ClosedRepairParts {
   /** Without it, the log's last entry must be intact. */
   readonly outline: LogOutline | undefined;
   readonly scanOptions: ScanOptions;
-  readonly storage: PartitionStorage;
+  readonly storage: LogStorage;
   readonly checkpoints: Checkpoints;
   readonly fetcher: RangeFetcher;
-  readonly salvage: () => Promise<void>;
   /** From now on, other replicas can read the store. */
   readonly onReadable: () => void;
 }
@@ -41,14 +40,16 @@ export function historyOf({ cleaner: { cleanedTo, tombstonesExpiredTo }, losses 
 /** Fills every gap that it can, and then throws a CorruptEntry for the first that remains. */
 export async function repairClosedLog(parts: ClosedRepairParts): Promise<void> {
   const { outline, storage, scanOptions } = parts;
-  const scanAll = (): Promise<LogScan> => storage.database.use((database) => scanLog(database, scanOptions));
+  const scanAll = (): Promise<LogScan> => scanLog(storage, scanOptions);
   const unlessCorrupt = (error: unknown): Promise<never> | undefined =>
     isCorruption(error) && parts.fetcher.peers.maySalvage() ? undefined : Promise.reject(error);
   const salvagesFirst = outline !== undefined && parts.fetcher.peers.maySalvage();
   let scan = salvagesFirst ? undefined : await scanAll().catch(unlessCorrupt);
   if (scan === undefined) {
     await storage.checkpoint({ doubt: outline === undefined ? 'gap' : 'journal', isUnverified: true });
-    await parts.salvage();
+    // Recovery has reported only the first damage, and there may be more at the end.
+    const beforeLosingEnd = (): Promise<void> => parts.checkpoints.update(parts.log, { doubt: 'journal' });
+    await storage.salvage({ emptiesDamagedBlocks: true, beforeLosingEnd });
     scan = await scanAll();
   }
   parts.onReadable();

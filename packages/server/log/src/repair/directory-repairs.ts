@@ -153,8 +153,8 @@ export class DirectoryRepairs implements RepairableDisk {
     { leaderEpoch = Infinity }: OpenLogOptions,
     outline: LogOutline | undefined,
   ): Promise<void> {
-    const { checkpoints, stores } = this.files;
-    const [id, location] = [partitionDataId(log), this.files.locationOf(log)];
+    const { checkpoints } = this.files;
+    const id = partitionDataId(log);
     const storage = new PartitionStorage(this.files, log);
     try {
       const { logStartOffset, localStartOffset } = await checkpoints.readLog(log);
@@ -165,7 +165,6 @@ export class DirectoryRepairs implements RepairableDisk {
         scanOptions: { logStartOffset, localStartOffset, maxLeaderEpoch: leaderEpoch },
         storage,
         fetcher: this.fetcher,
-        salvage: () => storage.database.whileClosed(() => stores.salvage(location, { emptiesDamagedBlocks: true })),
         onReadable: () => this.#opening.set(id, storage),
       });
     } catch (error) {

@@ -1,26 +1,34 @@
 /** The storage of one log: maps its entries to keys (segments/keys.ts), in whichever directory currently holds the log. */
-import { checksumIn } from '@barnabas/protocol';
-import type { Entry, KeyRange, KeyValueStore, StoreOperation } from '@barnabas/store';
-import type { Checkpoint, CheckpointChange } from '../directories/checkpoints.js';
+import { checksumIn, readBatchHeader } from '@barnabas/protocol';
+import { StoreError } from '@barnabas/store';
+import type { Entry, KeyRange, KeyValueStore, SalvageOptions, Seal, StoreOperation } from '@barnabas/store';
+import type { Checkpoint, CheckpointChange, EpochRun } from '../directories/checkpoints.js';
 import type { KeyIndexStore } from '../key-index/key-index.js';
 import { keyOf } from '../read/stored-batches.js';
-import { encodeKey, keyAfterSegmentEnd, keyAt } from '../segments/keys.js';
+import { decodeKey, encodeKey, keyAfterSegmentEnd, keyAt } from '../segments/keys.js';
 import type { LogKey } from '../segments/keys.js';
 import { decodeSegmentEnd, segmentEndEntry } from '../segments/segment-end.js';
 import type { SegmentEnd } from '../segments/segment-end.js';
 import type { TopicPartition } from '../types.js';
 import type { DirectoryStorage } from './directory-storage.js';
-import type { EntryQuery, EntryRange, LogEntry, LogStorage } from './log-storage.js';
+import type { EntryQuery, EntryRange, ForeignKey, LogEntry, LogStorage } from './log-storage.js';
 import { StoreHandle } from './store-handle.js';
 
 const DELETIONS_PER_WRITE = 10_000;
 const KEYS_CHUNK_BYTES = 16 * 1024;
+const DAMAGED_CHUNK_BYTES = 4 * 1024 * 1024;
+const KEYS_PER_DAMAGED_CHUNK = 256;
+/** Bounds the reads of a recovery. */
+const MAX_TRUNCATED_RUNS = 16;
 
 export class PartitionStorage implements LogStorage {
-  /** For code that runs before the log is open, and must cope with keys that are not a log's. */
-  readonly database: StoreHandle;
+  /** The checkpointed runs (recovery/truncated-batches.ts). Set it before the first append. */
+  truncated: readonly EpochRun[] = [];
   readonly keyIndex: KeyIndexStore;
+  readonly #database: StoreHandle;
   readonly #index: StoreHandle;
+  /** Resolves when the checkpoint no longer lists the epoch of any appended batch. Appends wait for it, in order. */
+  #forgetting: Promise<unknown> | undefined;
 
   constructor(
     /** Only moveTo() changes it. */
@@ -30,7 +38,7 @@ export class PartitionStorage implements LogStorage {
     openCopy?: () => Promise<KeyValueStore>,
   ) {
     const { logger } = directory.options;
-    this.database = new StoreHandle(
+    this.#database = new StoreHandle(
       () => this.directory.locationOf(log),
       () => openCopy?.() ?? this.directory.openLog(log),
       logger,
@@ -51,29 +59,59 @@ export class PartitionStorage implements LogStorage {
     { sync, isLast }: { readonly sync: boolean; readonly isLast: boolean },
   ): Promise<void> {
     const options = { sync, appends: true, beginsStretch: entries[0]?.kind === 'segmentEnd', isLast };
-    return this.database.use((store) => store.write(entries.map(putOf), options));
+    if (this.truncated.length > 0) this.#forgetEpochsOf(entries);
+    const forgetting = this.#forgetting;
+    const write = (store: KeyValueStore): Promise<void> => store.write(entries.map(putOf), options);
+    return this.#database.use(forgetting === undefined ? write : (store) => forgetting.then(() => write(store)));
   }
 
-  rewrite(entries: readonly LogEntry[], removed: readonly LogKey[] = []): Promise<void> {
+  rewrite(entries: readonly LogEntry[], removed: readonly (LogKey | ForeignKey)[] = []): Promise<void> {
     const operations = [...removed.map(deletionOf), ...entries.map(putOf)];
-    return this.database.use((store) => store.write(operations, { sync: false }));
+    return this.#database.use((store) => store.write(operations, { sync: false }));
   }
 
   sync(): Promise<void> {
-    return this.database.use((store) => store.sync());
+    return this.#database.use((store) => store.sync());
   }
 
   async read(query: EntryQuery): Promise<readonly LogEntry[]> {
-    return (await this.database.use((store) => store.readChunk({ ...query, ...keysOf(query) }))).entries.map(entryOf);
+    return (await this.#database.use((store) => store.readChunk({ ...query, ...keysOf(query) }))).entries.map(entryOf);
   }
 
   async *scan(query: EntryQuery): AsyncIterable<readonly LogEntry[]> {
     const options = { ...query, ...keysOf(query) };
-    for await (const entries of this.database.iterate((store) => store.read(options))) yield entries.map(entryOf);
+    for await (const entries of this.#database.iterate((store) => store.read(options))) yield entries.map(entryOf);
+  }
+
+  async *scanDamaged(): AsyncIterable<LogEntry | ForeignKey> {
+    for await (const { key, value } of this.#database.iterate(readDamaged)) {
+      const decoded = decodeKey(key);
+      yield decoded === undefined ? { kind: 'foreign', key } : { ...decoded, value };
+    }
+  }
+
+  salvage(options: SalvageOptions): Promise<void> {
+    return this.#database.whileClosed(() =>
+      this.directory.stores.salvage(this.directory.locationOf(this.log), options),
+    );
+  }
+
+  /** Runs `read` without opening the database. Undefined if the files do not match the seal, or the disk fails. */
+  async resume<T>(seal: Seal | undefined, read: () => Promise<T>): Promise<T | undefined> {
+    const { journal } = this.directory;
+    try {
+      return journal.maySeal && (await journal.resume(this.directory.locationOf(this.log), seal))
+        ? await read()
+        : undefined;
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      await this.#database.whileClosed();
+      return undefined;
+    }
   }
 
   async readSegmentEnd(offset: number): Promise<SegmentEnd | undefined> {
-    const bytes = await this.database.use((store) => store.get(keyAt(offset)));
+    const bytes = await this.#database.use((store) => store.get(keyAt(offset)));
     return bytes && decodeSegmentEnd(bytes);
   }
 
@@ -85,19 +123,25 @@ export class PartitionStorage implements LogStorage {
     return this.#deleteBackwards({ from: 0 }, [{ type: 'del', key: keyAt(0) }, putOf(segmentEndEntry(offset))]);
   }
 
+  async recordTruncation(runs: readonly EpochRun[]): Promise<void> {
+    if (runs.length === 0 || this.directory.options.mayRecordTruncations?.() === false) return;
+    this.truncated = [...this.truncated, ...runs].slice(-MAX_TRUNCATED_RUNS);
+    await this.checkpoint({ truncated: this.truncated });
+  }
+
   delete(range: EntryRange): Promise<void> {
-    return this.database.use(async (store) => {
+    return this.#database.use(async (store) => {
       await store.clear(keysOf(range));
       await store.compactRange(keysOf(range));
     });
   }
 
   reclaim(range: EntryRange): Promise<void> {
-    return this.database.use((store) => store.compactRange(keysOf(range, keyAt)));
+    return this.#database.use((store) => store.compactRange(keysOf(range, keyAt)));
   }
 
   async checkpoint(change: CheckpointChange | { readonly offsets: Checkpoint }): Promise<void> {
-    await this.database.available;
+    await this.#database.available;
     const { checkpoints } = this.directory;
     if (!('offsets' in change)) return checkpoints.update(this.log, change);
     const [{ topicId, partition }, { highWatermark, logStartOffset }] = [this.log, change.offsets];
@@ -110,17 +154,29 @@ export class PartitionStorage implements LogStorage {
       await job();
       this.directory = directory;
     };
-    return this.database.whileClosed(() => this.#index.whileClosed(move));
+    return this.#database.whileClosed(() => this.#index.whileClosed(move));
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.database.close(), this.#index.close()]);
+    await Promise.all([this.#database.close(), this.#index.close()]);
+  }
+
+  #forgetEpochsOf(entries: readonly LogEntry[]): void {
+    const epochs = entries.map(({ kind, value }) =>
+      kind === 'segmentEnd' ? undefined : readBatchHeader(value).partitionLeaderEpoch,
+    );
+    const truncated = this.truncated.filter(({ leaderEpoch }) => !epochs.includes(leaderEpoch));
+    if (truncated.length === this.truncated.length) return;
+    this.truncated = truncated;
+    this.#forgetting = Promise.all([this.#forgetting, this.checkpoint({ truncated })]);
+    // The append reports a failure, but only once its store is open.
+    this.#forgetting.catch(() => undefined);
   }
 
   /** Syncs each step. `last` is part of the final one. */
   #deleteBackwards(range: EntryRange, last: readonly StoreOperation[]): Promise<void> {
     const options = { ...keysOf(range), reverse: true, keysOnly: true, limit: DELETIONS_PER_WRITE };
-    return this.database.use(async (store) => {
+    return this.#database.use(async (store) => {
       for (let isLast = false; !isLast; ) {
         const deletions: StoreOperation[] = [];
         for await (const entries of store.read({ ...options, chunkBytes: KEYS_CHUNK_BYTES })) {
@@ -130,6 +186,23 @@ export class PartitionStorage implements LogStorage {
         await store.write(isLast ? [...deletions, ...last] : deletions, { sync: true });
       }
     });
+  }
+}
+
+async function* readDamaged(store: KeyValueStore): AsyncGenerator<Entry> {
+  const unlessCorrupt = (error: unknown): Promise<never> | undefined =>
+    error instanceof StoreError && error.kind === 'corrupt' ? undefined : Promise.reject(error);
+  for (let from = {}; ; ) {
+    const range = { ...from, chunkBytes: DAMAGED_CHUNK_BYTES };
+    const chunk = await store.readChunk(range).catch(unlessCorrupt);
+    const { entries } = chunk ?? (await store.readChunk({ ...range, keysOnly: true, limit: KEYS_PER_DAMAGED_CHUNK }));
+    const last = entries.at(-1);
+    if (last === undefined) return;
+    if (chunk !== undefined) yield* entries;
+    else
+      for (const { key } of entries)
+        yield { key, value: (await store.get(key).catch(unlessCorrupt)) ?? Buffer.alloc(0) };
+    from = { gte: Buffer.concat([last.key, Buffer.alloc(1)]) };
   }
 }
 
@@ -147,6 +220,6 @@ function putOf({ offset, kind, value }: LogEntry): StoreOperation {
   return kind === 'segmentEnd' ? { type: 'put', key, value } : { type: 'put', key, value, known: checksumIn(value) };
 }
 
-function deletionOf({ offset, kind }: LogKey): StoreOperation {
-  return { type: 'del', key: encodeKey(offset, kind) };
+function deletionOf(removed: LogKey | ForeignKey): StoreOperation {
+  return { type: 'del', key: removed.kind === 'foreign' ? removed.key : encodeKey(removed.offset, removed.kind) };
 }

@@ -12,7 +12,6 @@ import { LeaderEpochs, LogState } from '../log-state.js';
 import { scanLog } from '../recovery/scan-log.js';
 import type { ScanOptions } from '../recovery/scan-log.js';
 import { nameOf } from '../storage-errors.js';
-import type { PartitionStorage } from '../storage/partition-storage.js';
 import type { LogEnvironment } from '../log-parts.js';
 import type { RemoteSegments, TopicPartition } from '../types.js';
 import type { RemoteSegment } from './remote-segment.js';
@@ -24,7 +23,7 @@ const READ_BYTES = 4 * 1024 * 1024;
 /** Returns the local log start offset. `isStored` is false if the log has no directory. */
 export async function recoverFromTier(
   log: TopicPartition,
-  environment: LogEnvironment & { readonly storage: PartitionStorage },
+  environment: LogEnvironment,
   options: ScanOptions,
   isStored: boolean,
 ): Promise<number> {
@@ -39,9 +38,7 @@ export async function recoverFromTier(
   const listed = await remote.segments(log).catch(fail);
   const objects = listed.filter((one) => one.endOffset > logStartOffset && one.leaderEpoch <= maxLeaderEpoch);
   if (objects.length === 0) return localStartOffset;
-  const local = await (isStored
-    ? storage.database.use((database) => scanLog(database, options))
-    : scanLog(undefined, options));
+  const local = await scanLog(isStored ? storage : undefined, options);
   if (objects.every(({ endOffset }) => endOffset <= local.endOffset)) return localStartOffset;
 
   logger.info('Reading tiered storage to recover a partition log', { partition, objects: objects.length });

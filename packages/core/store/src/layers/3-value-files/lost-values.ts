@@ -5,7 +5,7 @@
  * accepted.
  */
 import { StoreError } from '../../errors.js';
-import type { Entry, KeyRange, KeyValueStore, ValueFiles } from '../../types.js';
+import type { Entry, KeyRange, KeyValueStore, SalvageOptions, ValueFiles } from '../../types.js';
 import type { ValueFileName } from './names.js';
 import { pointerOf } from './pointers.js';
 import type { Pointer } from './pointers.js';
@@ -64,7 +64,10 @@ export class LostValues {
   }
 
   /** Deletes all entries whose values are lost, durably. */
-  async drop(): Promise<void> {
+  async drop({ beforeLosingEnd }: SalvageOptions = {}): Promise<void> {
+    const [last] = (await this.store.readChunk({ reverse: true, limit: 1, chunkBytes: 1 })).entries;
+    const lastPointer = last && pointerOf(last.value);
+    if (lastPointer !== undefined && (await this.#isLost(lastPointer))) await beforeLosingEnd?.();
     for await (const entries of this.store.read({ chunkBytes: CHUNK_BYTES })) {
       const lost: Entry[] = [];
       for (const entry of entries) {

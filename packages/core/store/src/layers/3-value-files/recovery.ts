@@ -47,6 +47,8 @@ export interface RecoverOptions {
   readonly acceptsLoss?: boolean;
   /** The store is a read-only copy, and the file must not be changed. */
   readonly isReadOnlyCopy?: boolean;
+  /** See SalvageOptions. */
+  readonly beforeLosingEnd?: (() => Promise<void>) | undefined;
   /** See OpenOptions. */
   readonly onSetAside?: ((path: string) => void) | undefined;
 }
@@ -56,7 +58,7 @@ export async function recoverLast(
   store: KeyValueStore,
   files: ValueFiles,
   name: ValueFileName,
-  { location, minValueBytes, acceptsLoss = false, isReadOnlyCopy = false, onSetAside }: RecoverOptions,
+  { location, minValueBytes, acceptsLoss = false, isReadOnlyCopy = false, beforeLosingEnd, onSetAside }: RecoverOptions,
 ): Promise<void> {
   const file = await files.open(name.name);
   try {
@@ -67,6 +69,8 @@ export async function recoverLast(
     if (!isReadOnlyCopy) {
       const end = endFrame?.end ?? found.end;
       const tail = await file.read(end, (await file.size()) - end);
+      // In a file that is known to be damaged, an unreadable end cannot be taken for a torn write.
+      if (found.damagedAt !== undefined && endFrame === undefined && !isZero(tail)) await beforeLosingEnd?.();
       const copy = isZero(tail) ? undefined : await files.setAside?.(name.name, tail);
       if (copy !== undefined) onSetAside?.(copy);
       await rewrite(file, endFrame?.position ?? Math.min(found.synced, end), end);

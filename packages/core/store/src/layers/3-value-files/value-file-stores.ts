@@ -43,7 +43,7 @@ export class ValueFileStores extends StoreLayer<Disk> {
   }
 
   override async open(location: string, options: OpenOptions = {}): Promise<KeyValueStore> {
-    return this.#opens.run(() => this.#open(location, this.below.valueFiles(location), options, false));
+    return this.#opens.run(() => this.#open(location, this.below.valueFiles(location), options));
   }
 
   /**
@@ -101,10 +101,10 @@ export class ValueFileStores extends StoreLayer<Disk> {
     await this.#endClosedAppends(location);
     await this.below.salvage(location, options);
     const files = this.below.valueFiles(location);
-    await (await this.#open(location, files, {}, true)).close();
+    await (await this.#open(location, files, {}, options ?? {})).close();
     const store = await this.below.open(location);
     try {
-      await new LostValues(store, files, parseNames(await files.list()), location).drop();
+      await new LostValues(store, files, parseNames(await files.list()), location).drop(options);
     } finally {
       await store.close();
     }
@@ -116,7 +116,13 @@ export class ValueFileStores extends StoreLayer<Disk> {
     return this.below.rename(from, to);
   }
 
-  async #open(location: string, files: ValueFiles, options: OpenOptions, acceptsLoss: boolean): Promise<KeyValueStore> {
+  async #open(
+    location: string,
+    files: ValueFiles,
+    options: OpenOptions,
+    salvage?: SalvageOptions,
+  ): Promise<KeyValueStore> {
+    const acceptsLoss = salvage !== undefined;
     await this.#endClosedAppends(location);
     const names = parseNames(await files.list());
     const last = names.at(-1);
@@ -128,6 +134,7 @@ export class ValueFileStores extends StoreLayer<Disk> {
           location,
           minValueBytes: this.#minValueBytes,
           acceptsLoss,
+          beforeLosingEnd: salvage?.beforeLosingEnd,
           onSetAside: options.onSetAside,
         });
       else if (last !== undefined) await rewriteEnd(files, last);

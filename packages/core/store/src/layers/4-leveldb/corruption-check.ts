@@ -64,7 +64,7 @@ export async function verifyIntegrity(
     const file = await readIfExists(join(location, name));
     if (file === undefined) continue;
     const found = readLog(file, { isBehind });
-    if (isDamaged(found)) throw damaged(location, name, { ...found, records: recoverableRecords(file, found) });
+    if (isDamaged(found)) throw damaged(location, name, found, neighboursOf(file, found));
     const skipped = file.subarray(found.faults[0]?.from ?? file.length);
     if (isBehind || isZero(skipped)) continue;
     const copy = await setAside(join(location, name), skipped);
@@ -157,10 +157,10 @@ export function isDamaged({ faults }: LogContent): boolean {
   return faults.some(({ kind }) => kind === 'damaged');
 }
 
-function damaged(location: string, name: string, content: LogContent): StoreError {
+function damaged(location: string, name: string, content: LogContent, neighbours?: Neighbours): StoreError {
   const { from, to } = content.faults.find(({ kind }) => kind === 'damaged') ?? { from: 0, to: 0 };
   const reason = `bytes ${from} to ${to} of ${name} are corrupt`;
-  return corrupt(location, reason, isWriteAheadFile(name) ? neighboursOf(content, from) : undefined);
+  return corrupt(location, reason, neighbours);
 }
 
 function corrupt(location: string, reason: string, neighbours?: Neighbours): StoreError {
@@ -168,13 +168,17 @@ function corrupt(location: string, reason: string, neighbours?: Neighbours): Sto
   return new StoreError('corrupt', text, location, neighbours === undefined ? {} : { neighbours });
 }
 
-/** The entries that were written immediately before and after the corruption. */
-function neighboursOf({ records }: LogContent, from: number): Neighbours {
+/** The entries that were written before the first damage of a write-ahead file, and after its last unreadable bytes. */
+export function neighboursOf(file: Buffer, content: LogContent): Neighbours {
+  const records = recoverableRecords(file, content);
+  const from = content.faults.find(({ kind }) => kind === 'damaged')?.from ?? 0;
+  // In a file that is known to be damaged, an unreadable end cannot be taken for a torn write.
+  const lastFrom = content.faults.at(-1)?.from ?? 0;
   // The empty key holds the data key of an encrypted database (encryption/encrypted-store.ts).
   const puts = (subset: LogContent['records']) =>
     subset.flatMap(({ bytes }) => putsOf(bytes) ?? []).filter(({ key }) => key.length > 0);
   const before = puts(records.filter(({ at }) => at < from)).at(-1);
-  const after = puts(records.filter(({ at }) => at > from)).at(0);
+  const after = puts(records.filter(({ at }) => at > lastFrom)).at(0);
   return { ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) };
 }
 

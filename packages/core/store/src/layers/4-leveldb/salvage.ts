@@ -1,7 +1,14 @@
 /** Repairs a closed database that has failed its integrity check (corruption-check.ts). Every changed file is kept as it was. */
 import { join } from 'node:path';
 import { onDisk, readdir, readFile, rename } from '@barnabas/common/disk-io';
-import { awaitsDatabase, isDamaged, isTable, isWriteAheadFile, verifyIntegrity } from './corruption-check.js';
+import {
+  awaitsDatabase,
+  isDamaged,
+  isTable,
+  isWriteAheadFile,
+  neighboursOf,
+  verifyIntegrity,
+} from './corruption-check.js';
 import { recoverableRecords } from './damaged-writes.js';
 import { withoutFlips } from '../../files/crc-bit-repair.js';
 import { Level } from './leveldb-class.js';
@@ -15,15 +22,19 @@ import { syncFile } from '../../files/write-ahead-files.js';
 /** Afterwards the database opens with all its intact data. The owner must determine what is missing. */
 export async function salvage(
   location: string,
-  { correctsWrites = false, emptiesDamagedBlocks = false }: SalvageOptions = {},
+  { correctsWrites = false, emptiesDamagedBlocks = false, beforeLosingEnd }: SalvageOptions = {},
 ): Promise<void> {
   if (await awaitsDatabase(location)) return;
   for (const name of await readdir(location)) {
-    if (isTable(name)) await repair(join(location, name), emptiesDamagedBlocks ? withoutDamagedBlocks : correctedTable);
+    if (isTable(name) && emptiesDamagedBlocks)
+      await repair(join(location, name), withoutDamagedBlocks, beforeLosingEnd);
+    else if (isTable(name)) await repair(join(location, name), correctedTable);
     else if (/^MANIFEST-\d+$/.test(name)) await repair(join(location, name), correctedLog);
     else if (isWriteAheadFile(name)) {
       if (correctsWrites) await repair(join(location, name), correctedLog);
-      await repair(join(location, name), withoutDamagedWrites);
+      await repair(join(location, name), withoutDamagedWrites, async (file) => {
+        if (neighboursOf(file, readLog(file)).after === undefined) await beforeLosingEnd?.();
+      });
     }
   }
   await syncFile(location, 'all');
@@ -34,6 +45,7 @@ export async function salvage(
     await database.close();
   } catch (error) {
     if (toStoreError(error, location).kind !== 'corrupt') throw error;
+    await beforeLosingEnd?.();
     // Rebuilds the database from its tables and write-ahead files, and moves what it cannot use to `lost`.
     await onDisk(location, 'long', () => Level.repair(location));
     await syncFile(location, 'all');
@@ -41,10 +53,15 @@ export async function salvage(
 }
 
 /** `repaired` returns undefined for a file that needs no change. */
-async function repair(path: string, repaired: (file: Buffer) => Buffer | undefined): Promise<void> {
+async function repair(
+  path: string,
+  repaired: (file: Buffer) => Buffer | undefined,
+  beforeChange?: (file: Buffer) => Promise<void>,
+): Promise<void> {
   const file = await readFile(path);
   const successor = repaired(file);
   if (successor === undefined) return;
+  await beforeChange?.(file);
   await setAside(path, file);
   await writeSynced(`${path}.new`, successor);
   await rename(`${path}.new`, path);
