@@ -19,6 +19,8 @@ const STALLED_TICKS = 5;
 const LONG_STALL_TICKS = HUNG_TICKS - PROBE_TICKS - 2;
 /** The limit for one operation while others complete. */
 const STUCK_TICKS = 4 * HUNG_TICKS;
+/** The same for a database call, which can wait for the compactions of all databases on a healthy disk. */
+const STUCK_DATABASE_TICKS = 120 * HUNG_TICKS;
 
 /** `stalled`: the disk is late, or has just ended a long stall. It keeps its work, but takes over none. */
 export type DiskState = 'responsive' | 'stalled' | 'hung';
@@ -40,6 +42,7 @@ export class DiskMonitor {
   readonly role: DiskMonitorOptions['role'];
   /** The number of running operations by the tick in which they began, oldest first. */
   readonly #running = new Map<number, number>();
+  readonly #runningInDatabases = new Map<number, number>();
   readonly #listeners = new Set<(hasChanged: boolean) => void>();
   #tick = 0;
   #syncedTick = 0;
@@ -80,7 +83,8 @@ export class DiskMonitor {
   start(): void {
     this.#timer = this.options.timers.after(this.options.timeoutMs / HUNG_TICKS, () => {
       this.start();
-      if (this.#running.get(this.#tick) === 0) this.#running.delete(this.#tick);
+      for (const running of [this.#running, this.#runningInDatabases])
+        if (running.get(this.#tick) === 0) running.delete(this.#tick);
       this.#tick++;
       if (this.#tick - this.#syncedTick >= PROBE_TICKS) this.#probe();
       this.#update();
@@ -99,16 +103,18 @@ export class DiskMonitor {
   }
 
   /** An operation has been handed to the operating system. Returns the argument for `end`. */
-  begin(): number {
-    this.#running.set(this.#tick, (this.#running.get(this.#tick) ?? 0) + 1);
+  begin(isDatabaseCall = false): number {
+    const running = isDatabaseCall ? this.#runningInDatabases : this.#running;
+    running.set(this.#tick, (running.get(this.#tick) ?? 0) + 1);
     return this.#tick;
   }
 
   /** An error is a response too. Only a synced write shows that the disk works: the page cache can serve the rest. */
-  end(beganTick: number, isSyncedWrite: boolean): void {
-    const left = (this.#running.get(beganTick) ?? 1) - 1;
-    if (left === 0 && beganTick !== this.#tick) this.#running.delete(beganTick);
-    else this.#running.set(beganTick, left);
+  end(beganTick: number, isSyncedWrite: boolean, isDatabaseCall = false): void {
+    const running = isDatabaseCall ? this.#runningInDatabases : this.#running;
+    const left = (running.get(beganTick) ?? 1) - 1;
+    if (left === 0 && beganTick !== this.#tick) running.delete(beganTick);
+    else running.set(beganTick, left);
     if (isSyncedWrite) this.#syncedTick = this.#tick;
     if (this.isHung && this.#stalledTicks() < HUNG_TICKS) this.#update();
   }
@@ -137,9 +143,16 @@ export class DiskMonitor {
   }
 
   #stalledTicks(): number {
-    const [oldestTick = this.#tick] = this.#running.keys();
+    return Math.max(
+      this.#ticksOf(this.#running, STUCK_TICKS),
+      this.#ticksOf(this.#runningInDatabases, STUCK_DATABASE_TICKS),
+    );
+  }
+
+  #ticksOf(running: ReadonlyMap<number, number>, stuckTicks: number): number {
+    const [oldestTick = this.#tick] = running.keys();
     const age = this.#tick - oldestTick;
-    return age >= STUCK_TICKS ? age : Math.min(age, this.#tick - this.#syncedTick);
+    return age >= stuckTicks ? age : Math.min(age, this.#tick - this.#syncedTick);
   }
 
   #update(): void {

@@ -11,9 +11,9 @@ import type { DiskMonitor } from '../disk-monitor.js';
 
 /**
  * `sync` writes data and syncs it. So does `journal`, which is never queued, because a disk has one at a time. `long`
- * may take any time on a healthy disk.
+ * may take any time on a healthy disk. `database` and `database-sync` are LevelDB calls, which can wait for compactions.
  */
-export type DiskOperation = 'plain' | 'sync' | 'journal' | 'long';
+export type DiskOperation = 'plain' | 'sync' | 'journal' | 'long' | 'database' | 'database-sync';
 
 export interface DiskOptions {
   /** A blocked event loop would stop other disks too. */
@@ -95,13 +95,14 @@ class Disk {
     } catch (error) {
       return Promise.reject(error);
     }
-    const beganTick = kind === 'long' ? undefined : this.monitor.begin();
+    const isDatabaseCall = kind === 'database' || kind === 'database-sync';
+    const beganTick = kind === 'long' ? undefined : this.monitor.begin(isDatabaseCall);
     this.#threads++;
     busyThreads++;
     const ended = (): void => {
       this.#threads--;
       busyThreads--;
-      if (beganTick !== undefined) this.monitor.end(beganTick, kind !== 'plain');
+      if (beganTick !== undefined) this.monitor.end(beganTick, kind !== 'plain' && kind !== 'database', isDatabaseCall);
       for (const disk of disks) disk.#startWaiting();
     };
     result.then(ended, ended);

@@ -228,7 +228,7 @@ async function newLevel(location: string, options: OpenOptions): Promise<Level> 
 }
 
 async function openLevel(location: string, options: OpenOptions): Promise<Level> {
-  const database = await onDisk(location, 'plain', () => newLevel(location, options));
+  const database = await onDisk(location, 'database', () => newLevel(location, options));
   try {
     // LevelDB renames a new CURRENT into place at each open, and does not sync the directory afterwards.
     await syncFile(location, 'all');

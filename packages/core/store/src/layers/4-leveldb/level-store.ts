@@ -70,7 +70,7 @@ export class LevelStore implements StateStore {
       const value =
         this.isCached && mayBlockOn(this.location)
           ? this.database.getSync(key)
-          : await onDisk(this.location, 'plain', () => this.database.get(key));
+          : await onDisk(this.location, 'database', () => this.database.get(key));
       return value === undefined ? undefined : asBuffer(value);
     });
   }
@@ -86,7 +86,7 @@ export class LevelStore implements StateStore {
   }
 
   readChunk(options: ReadOptions): Promise<{ entries: readonly Entry[]; done: boolean }> {
-    return this.#guard(() => onDisk(this.location, 'plain', () => readChunk(this.database, options)));
+    return this.#guard(() => onDisk(this.location, 'database', () => readChunk(this.database, options)));
   }
 
   async *read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined> {
@@ -94,7 +94,7 @@ export class LevelStore implements StateStore {
     try {
       for (let left = options; ; ) {
         const { entries, done } = await this.#guard(() =>
-          onDisk(this.location, 'plain', () => readChunk(this.database, left, snapshot)),
+          onDisk(this.location, 'database', () => readChunk(this.database, left, snapshot)),
         );
         if (!done) left = remainder(left, entries);
         if (entries.length > 0) yield entries;
@@ -149,7 +149,7 @@ export class LevelStore implements StateStore {
 
   approximateSize(range: KeyRange): Promise<number> {
     return this.#guard(() =>
-      onDisk(this.location, 'plain', () => this.database.approximateSize(range.gte ?? LOWEST, range.lt ?? HIGHEST)),
+      onDisk(this.location, 'database', () => this.database.approximateSize(range.gte ?? LOWEST, range.lt ?? HIGHEST)),
     );
   }
 
@@ -169,7 +169,7 @@ export class LevelStore implements StateStore {
   }
 
   #batch(operations: readonly StoreOperation[], sync: boolean): Promise<void> {
-    const kind = sync ? 'sync' : 'plain';
+    const kind = sync ? 'database-sync' : 'database';
     // A chained batch copies the keys and values now, even if its write has to wait.
     if (operations.length < LARGE_BATCH_OPERATIONS && !isDiskBusy(this.location))
       return onDisk(this.location, kind, () => this.database.batch(operations as LevelOperation[], { sync }));
@@ -202,7 +202,7 @@ export class LevelStore implements StateStore {
       await onDisk(this.location, 'long', () => this.database.compactRange(HIGHEST, HIGHEST));
       if ((await newestLogFile(this.location)) !== before) return;
       // This write fails if the database is no longer writable, which a compaction would not report.
-      await this.#change(false, () => onDisk(this.location, 'plain', () => this.database.del(HIGHEST)));
+      await this.#change(false, () => onDisk(this.location, 'database', () => this.database.del(HIGHEST)));
     }
   }
 
