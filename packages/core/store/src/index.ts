@@ -15,6 +15,7 @@ export type { NewSeal, Seal } from './layers/2-journal/journaled-store.js';
 
 export * from './memory/memory-store.js';
 export * from './memory/memory-store-factory.js';
+export { writeInSteps } from './memory/memory-value-files.js';
 export * from './types.js';
 export { logStoreFactory, ValueFileStores } from './layers/3-value-files/value-file-stores.js';
 export type { ValueFileOptions } from './layers/3-value-files/value-file-stores.js';

@@ -205,10 +205,10 @@ export interface JournalFiles {
   create(name: string): Promise<JournalFile>;
   /** Removes a file durably. */
   remove(name: string): Promise<void>;
-  /** Keeps a copy of a file that recovery cannot use, and returns where. Absent if the files have no disk. */
-  setAside?(name: string, bytes: Buffer): Promise<string>;
+  /** Keeps a copy of a file that recovery cannot use, and returns where, or undefined if the files have no disk. */
+  setAside(name: string, bytes: Buffer): Promise<string | undefined>;
   /** Resolves after the I/O events that are ready now have been handled, so that their appends share one write. */
-  nextTurn?(): Promise<void>;
+  nextTurn(): Promise<void>;
 }
 
 export interface JournalFile {
@@ -229,9 +229,9 @@ export interface ValueFiles {
   /** Opens a file to read it or to write its end frame. */
   open(name: string): Promise<ValueFile>;
   /** Opens or creates a file, writes and syncs the bytes, and closes it, in fewer steps than the other calls need. */
-  writeOnce?(name: string, bytes: readonly Uint8Array[], position: number, isNew: boolean): Promise<void>;
-  /** Keeps bytes of a file that recovery cannot use, and returns where. Absent if the files have no disk. */
-  setAside?(name: string, bytes: Buffer): Promise<string>;
+  writeOnce(name: string, bytes: readonly Uint8Array[], position: number, isNew: boolean): Promise<void>;
+  /** Keeps bytes of a file that recovery cannot use, and returns where, or undefined if the files have no disk. */
+  setAside(name: string, bytes: Buffer): Promise<string | undefined>;
   remove(name: string): Promise<void>;
 }
 
@@ -244,11 +244,8 @@ export interface ValueFile {
   truncate(size: number): Promise<void>;
   /** Returns fewer bytes if the file ends first. */
   read(position: number, length: number): Promise<Buffer>;
-  /**
-   * Reads parts at ascending positions into one contiguous buffer, which is shorter if the file ends first. Absent if
-   * the implementation cannot skip the gaps without copying.
-   */
-  readParts?(parts: readonly { readonly position: number; readonly length: number }[]): Promise<Buffer>;
+  /** Reads parts at ascending positions into one contiguous buffer, which is shorter if the file ends first. */
+  readParts(parts: readonly { readonly position: number; readonly length: number }[]): Promise<Buffer>;
   /** Waits for calls in flight, then closes the file. */
   close(): Promise<void>;
 }

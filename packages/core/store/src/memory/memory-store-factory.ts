@@ -203,6 +203,10 @@ class MemoryJournalFiles implements JournalFiles {
     this.files.delete(name);
   }
 
+  async setAside(): Promise<undefined> {}
+
+  async nextTurn(): Promise<void> {}
+
   #checkAlive(): void {
     if (!this.isAlive()) throw new StoreError('closed', 'the simulated machine has crashed', '');
   }

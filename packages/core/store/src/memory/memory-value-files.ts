@@ -76,6 +76,15 @@ function resized(bytes: Buffer, size: number): Buffer {
 /** Applies a disk change through its store, where it may fail or stall. */
 export type ChangeDisk = (change: () => void) => Promise<void>;
 
+/** `writeOnce` for files that have no faster way. */
+export async function writeInSteps(
+  files: ValueFiles,
+  ...[name, bytes, position, isNew]: Parameters<ValueFiles['writeOnce']>
+): Promise<void> {
+  const file = await (isNew ? files.create(name) : files.open(name));
+  await file.write(bytes, position, { sync: true }).finally(() => file.close());
+}
+
 export class MemoryValueFiles implements ValueFiles {
   constructor(
     private readonly location: string,
@@ -107,9 +116,17 @@ export class MemoryValueFiles implements ValueFiles {
       sync: () => change(() => file.sync()),
       truncate: (size) => change(() => file.truncate(size)),
       read: async (position, length) => Buffer.from(file.content.subarray(position, position + length)),
+      readParts: async (parts) =>
+        Buffer.concat(parts.map(({ position, length }) => file.content.subarray(position, position + length))),
       close: async () => undefined,
     };
   }
+
+  writeOnce(...write: Parameters<ValueFiles['writeOnce']>): Promise<void> {
+    return writeInSteps(this, ...write);
+  }
+
+  async setAside(): Promise<undefined> {}
 
   remove(name: string): Promise<void> {
     return this.change(() => this.files()?.delete(name));

@@ -1,6 +1,7 @@
 /** Misbehaving stores, used for injected bugs. */
 import type { KeyValueStore, Disk, ValueFile } from '@barnabas/store';
 import type { Rng } from '../kernel/rng.js';
+import { withFileOverrides } from './mounted-value-files.js';
 import { withOverrides } from '../kernel/overrides.js';
 
 /** Reports successful syncs, but stops syncing once `hasBegun` is true. */
@@ -34,7 +35,7 @@ export function unsyncedFiles(files: Disk): Disk {
     valueFiles: (location) => {
       const found = files.valueFiles(location);
 
-      return withOverrides(found, { create: async (name) => loose(await found.create(name)) });
+      return withFileOverrides(found, { create: async (name) => loose(await found.create(name)) });
     },
   });
 }

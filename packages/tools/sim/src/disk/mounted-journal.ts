@@ -45,6 +45,10 @@ export class MountedJournal implements JournalFiles {
     this.disk.cachedJournalTails.delete(name);
   }
 
+  async setAside(): Promise<undefined> {}
+
+  async nextTurn(): Promise<void> {}
+
   async #append(name: string, file: JournalFile, bytes: Buffer, position: number): Promise<void> {
     const rejection = this.disk.nextFailure();
     await this.scope.delay(this.disk.writeMs(), 'journal write');

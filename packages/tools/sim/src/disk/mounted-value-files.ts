@@ -3,7 +3,9 @@
  * leave a partial write. A failed sync drops the file's dirty data and also fails the other calls in flight, as on
  * Linux when each has its own descriptor.
  */
+import { writeInSteps } from '@barnabas/store';
 import type { ValueFile, ValueFiles } from '@barnabas/store';
+import { withOverrides } from '../kernel/overrides.js';
 import type { Scope } from '../kernel/scheduler.js';
 import { diskError } from './disk-errors.js';
 import type { SimulatedDisk } from './simulated-disk.js';
@@ -35,6 +37,12 @@ export class MountedValueFiles implements ValueFiles {
     return this.#mountFile(name, await this.files.open(name));
   }
 
+  writeOnce(...write: Parameters<ValueFiles['writeOnce']>): Promise<void> {
+    return writeInSteps(this, ...write);
+  }
+
+  async setAside(): Promise<undefined> {}
+
   async remove(name: string): Promise<void> {
     await this.scope.delay(this.disk.writeMs(), 'value file remove');
     await this.files.remove(name);
@@ -50,6 +58,11 @@ export class MountedValueFiles implements ValueFiles {
       }
       if (failedSyncs > failedBefore) throw diskError('sync', location);
       await file.sync();
+    };
+    const read = async (bytes: () => Promise<Buffer>): Promise<Buffer> => {
+      await scope.delay(disk.readMs(), 'value file read');
+      disk.read(location);
+      return bytes();
     };
     return {
       size: () => file.size(),
@@ -68,11 +81,8 @@ export class MountedValueFiles implements ValueFiles {
         await scope.delay(disk.writeMs(), 'value file truncate');
         await file.truncate(size);
       },
-      read: async (position, length) => {
-        await scope.delay(disk.readMs(), 'value file read');
-        disk.read(location);
-        return file.read(position, length);
-      },
+      read: (position, length) => read(() => file.read(position, length)),
+      readParts: (parts) => read(() => file.readParts(parts)),
       close: () => file.close(),
     };
   }
@@ -89,6 +99,12 @@ export class MountedValueFiles implements ValueFiles {
     await file.write([bytes.subarray(written)], position + written, { sync: false });
     if (rejection !== undefined) throw diskError('write', this.location);
   }
+}
+
+/** Like `withOverrides`, but the overrides also apply to the steps of `writeOnce`. */
+export function withFileOverrides(files: ValueFiles, overrides: Partial<ValueFiles>): ValueFiles {
+  const changed = withOverrides(files, overrides);
+  return withOverrides(changed, { writeOnce: (...write) => writeInSteps(changed, ...write) });
 }
 
 /**

@@ -114,7 +114,7 @@ async function inspect(files: JournalFiles, content: JournalContent, ledger: Led
   for (const { name, hasUnusableBytes, correctedBits, stores } of content.files) {
     const isIgnored = isOutdated && [...stores].some((store) => content.puts.has(store));
     if (!isIgnored && !hasUnusableBytes && correctedBits === 0 && !losses.damage.has(name)) continue;
-    const copy = await files.setAside?.(name, await files.read(name));
+    const copy = await files.setAside(name, await files.read(name));
     if (copy !== undefined) setAside.push(copy);
   }
   const correctedBits = content.files.reduce((sum, file) => sum + file.correctedBits, 0);

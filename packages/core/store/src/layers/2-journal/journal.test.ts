@@ -230,6 +230,8 @@ describe('a journal in memory, with simulated crashes', () => {
     let appends = 0;
     memory.journalFiles = () => ({
       list: () => files.list(),
+      nextTurn: () => files.nextTurn(),
+      setAside: (name, bytes) => files.setAside(name, bytes),
       read: (name) => files.read(name),
       remove: (name) => files.remove(name),
       create: async (name) => {

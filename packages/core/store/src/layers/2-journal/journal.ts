@@ -186,7 +186,7 @@ export class Journal {
 
   async #run(): Promise<void> {
     while (this.#groups.length > 0) {
-      await this.#files.nextTurn?.();
+      await this.#files.nextTurn();
       const group = this.#groups.shift();
       if (group !== undefined) await this.#commit(group);
     }

@@ -61,10 +61,7 @@ export class ClosedAppends {
     const position = isNew ? 0 : target.end;
     const values = puts.map(({ value }) => value).filter(({ length }) => length > 0);
     const chunks = [encodeWrite(puts, position, position), ...values];
-    if (files.writeOnce === undefined) {
-      const file = await (isNew ? files.create(name) : files.open(name));
-      await file.write(chunks, position, { sync: true }).finally(() => file.close());
-    } else await files.writeOnce(name, chunks, position, isNew);
+    await files.writeOnce(name, chunks, position, isNew);
     this.target = { name, end: chunks.reduce((end, { length }) => end + length, position) };
   }
 }

@@ -71,7 +71,7 @@ export async function recoverLast(
       const tail = await file.read(end, (await file.size()) - end);
       // In a file that is known to be damaged, an unreadable end cannot be taken for a torn write.
       if (found.damagedAt !== undefined && endFrame === undefined && !isZero(tail)) await beforeLosingEnd?.();
-      const copy = isZero(tail) ? undefined : await files.setAside?.(name.name, tail);
+      const copy = isZero(tail) ? undefined : await files.setAside(name.name, tail);
       if (copy !== undefined) onSetAside?.(copy);
       await rewrite(file, endFrame?.position ?? Math.min(found.synced, end), end);
     }

@@ -420,7 +420,7 @@ test('any number of byte ranges of a value file can be read into one buffer, whe
   try {
     await file.write([Buffer.from('abcd'.repeat(2_000))], 0, { sync: false });
     const read = async (...parts: (readonly [number, number])[]) =>
-      String(await file.readParts?.(parts.map(([position, length]) => ({ position, length }))));
+      String(await file.readParts(parts.map(([position, length]) => ({ position, length }))));
     expect(await read([1, 1], [2, 1], [4, 2], [11, 1])).toBe('bcabd');
     expect(await read(...Array.from({ length: 2_000 }, (_, at) => [4 * at, 1] as const))).toBe('a'.repeat(2_000));
     expect(await read([0, 2], [7_998, 9], [9_000, 1])).toBe('abcd');

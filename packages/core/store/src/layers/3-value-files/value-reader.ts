@@ -98,7 +98,7 @@ export class ValueReader {
     await Promise.all(
       spansOf(entries).map(({ file, from, to, isAscending, values }) =>
         this.#use(file, async (open) => {
-          const packed = isAscending ? await open.readParts?.(values.map(({ pointer }) => pointer)) : undefined;
+          const packed = isAscending ? await open.readParts(values.map(({ pointer }) => pointer)) : undefined;
           const bytes = packed ?? (await open.read(from, to - from));
           let next = 0;
           for (const { index, pointer } of values) {

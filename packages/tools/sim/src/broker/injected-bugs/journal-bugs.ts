@@ -2,6 +2,7 @@
 import type { JournalFiles, KeyValueStore, Disk, ValueFile } from '@barnabas/store';
 import { unsynced } from '../../disk/faulty-stores.js';
 import { MAX_SEQUENCE, withSettledBelow } from '../../disk/journal-edits.js';
+import { withFileOverrides } from '../../disk/mounted-value-files.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import { LOSS_CHECKS } from './injected-bug.js';
 import type { BrokerBug } from './injected-bug.js';
@@ -98,7 +99,7 @@ export const settleBeforeSyncOfClosed: BrokerBug = {
               file.write(bytes, position, { sync: sync && bytes[0]?.[FRAME_KIND_AT] !== WRITE_FRAME }),
           });
         };
-        return withOverrides(real, { open });
+        return withFileOverrides(real, { open });
       },
     }),
 };

@@ -5,6 +5,7 @@ import type { KeyValueStore, Disk } from '@barnabas/store';
 import { isDiskError } from '../../disk/disk-errors.js';
 import { withSettledBelow } from '../../disk/journal-edits.js';
 import { withStateWrites } from '../../disk/state-edits.js';
+import { withFileOverrides } from '../../disk/mounted-value-files.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { ClusterBug } from './injected-bug.js';
 
@@ -38,7 +39,7 @@ export const outOfFilesIsFinal: ClusterBug = {
       open: (location, options) => files.open(location, options).catch(asDiskFailure(location)),
       valueFiles: (location) => {
         const values = files.valueFiles(location);
-        return withOverrides(values, {
+        return withFileOverrides(values, {
           list: () => values.list().catch(asDiskFailure(location)),
           create: (name) => values.create(name).catch(asDiskFailure(location)),
           open: (name) => values.open(name).catch(asDiskFailure(location)),
