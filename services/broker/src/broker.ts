@@ -48,7 +48,7 @@ import { replicationService } from './replication-service.js';
 import { brokerStreams } from './replication/broker-streams.js';
 import type { OpenKafkaLink } from './mirror/source-cluster.js';
 import { ReplicaNode } from './replica-node.js';
-import type { ChangeCoordinator, OpenLogs } from './replica-node.js';
+import type { ChangeCoordinator, OpenLogs } from './assembly/options.js';
 import { DiskReports } from './runtime/disk-reports.js';
 import { endpointsOf } from './runtime/endpoints.js';
 import { whenInSync } from './runtime/startup-readiness.js';

@@ -19,7 +19,7 @@ export type {
 } from '../coordinator/coordinator-log.js';
 export { decodeBatches } from '../group/group-records.js';
 export { ReplicaNode } from '../replica-node.js';
-export type { ChangeCoordinator, ReplicaNodeOptions, ReplicationOptions } from '../replica-node.js';
+export type { ChangeCoordinator, ReplicaNodeOptions, ReplicationOptions } from '../assembly/options.js';
 export { ReplicaPublisher } from '../runtime/metadata-publisher.js';
 export { BrokerMetrics } from '../runtime/metrics.js';
 export type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';

@@ -1,0 +1,85 @@
+/** Configures the read and write paths that the RPC handlers use. */
+import { ProduceHandler, WriteBudget } from '@barnabas/api/log';
+import { ProducerIds } from '../handlers/init-producer-id.js';
+import type { RequireCurrentLeader } from '../fetch/current-leader.js';
+import { rackAwareSelector } from '../fetch/read-replica.js';
+import { ReadAdmission } from '../fetch/read-admission.js';
+import { ReplicaLog } from '../fetch/replica-log.js';
+import type { Serving } from '../log-service.js';
+import { ReplicaWriter } from '../produce/replica-writer.js';
+import { SchemaGate } from '../produce/schema-validation.js';
+import type { HungDisks } from '../runtime/hung-disks.js';
+import type { LeaderLookup } from '../runtime/leader-lookup.js';
+import type { ReplicaDriver } from '../runtime/replica-driver.js';
+import type { TransactionGate } from '../transaction/transaction-verifier.js';
+import type { ReplicaNodeOptions } from './options.js';
+
+export interface ServingParts {
+  readonly driver: ReplicaDriver;
+  readonly hungDisks: HungDisks;
+  readonly lookup: LeaderLookup;
+  readonly gate: TransactionGate | undefined;
+  readonly requireCurrentLeader: RequireCurrentLeader;
+}
+
+export function createReplicaLog(options: ReplicaNodeOptions, parts: ServingParts): ReplicaLog {
+  const { config, environment, follower, metrics, confirmLeadership, onFault } = options;
+  const { driver } = parts;
+  const { clock, timers } = environment;
+  const rackOf = (id: number): string | undefined =>
+    driver.broker(id)?.serves === true ? follower.image.brokers.get(id)?.rack : undefined;
+  const selector =
+    config['replica.selector.class'] === null ? undefined : rackAwareSelector({ nodeId: config['node.id'], rackOf });
+  return new ReplicaLog({
+    lookup: parts.lookup,
+    driver,
+    selector,
+    hungDisks: parts.hungDisks,
+    admission: environment.memory && new ReadAdmission(environment.memory),
+    requireCurrentLeader: parts.requireCurrentLeader,
+    confirmLeadership,
+    clock,
+    timers,
+    metrics,
+    onFault,
+    maxMessageBytes: config['fetch.max.bytes'],
+  });
+}
+
+export function createServing(options: ReplicaNodeOptions, parts: ServingParts, replicaLog: ReplicaLog): Serving {
+  const { config, environment, configs, metrics, tenants, schemas: registry, onFault } = options;
+  const { driver, lookup } = parts;
+  const { clock, timers } = environment;
+  const schemas = registry && new SchemaGate({ registry, onFault });
+  return {
+    produce: new ProduceHandler({
+      logger: environment.logger,
+      clock,
+      timers,
+      metrics,
+      tracer: environment.tracer,
+      port: new ReplicaWriter({
+        driver,
+        lookup,
+        configs,
+        clock,
+        metrics,
+        tenants,
+        schemas,
+        transactions: parts.gate,
+        memory: environment.memory,
+        mayWait: timers.slicer !== undefined,
+      }),
+      limits: { maxRequestBytes: config['socket.request.max.bytes'] },
+      budget: new WriteBudget({
+        totalBytes: config['queued.max.request.bytes'],
+        streamBytes: config['barnabas.queued.max.stream.bytes'],
+      }),
+    }),
+    reads: replicaLog,
+    keys: { lookup, driver, requireCurrentLeader: parts.requireCurrentLeader },
+    deletion: { lookup, driver, timers, clock },
+    metrics,
+    producerIds: new ProducerIds(options.allocateProducerIds),
+  };
+}
