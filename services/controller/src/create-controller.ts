@@ -55,6 +55,8 @@ export interface ControllerOptions {
   readonly store: StoreFactory;
   /** Lets the scrubber verify the log's files as well as its entries. */
   readonly checkFiles?: MetadataScrubberOptions['checkFiles'];
+  /** Lets the scrubber keep its position and schedule across restarts. */
+  readonly scrubProgress?: (directory: string) => MetadataScrubberOptions['progress'];
   /** The initial users of a new cluster, created if this controller is its first leader. */
   readonly firstUsers?: readonly FirstUser[] | undefined;
   /** Ask voters that are out of contact whether a recovery has replaced this quorum. */
@@ -128,6 +130,7 @@ class ControllerRole implements Role {
       intervalMs: config['barnabas.scrub.interval.ms'],
       bytesPerSecond: config['barnabas.scrub.bytes.per.second'],
       checkFiles: options.checkFiles,
+      progress: options.scrubProgress?.(config['metadata.log.dir']),
       environment,
     });
     const { connector, brokers = { connector } } = options;
@@ -161,6 +164,7 @@ class ControllerRole implements Role {
     const { config, environment, store } = this.options;
     await this.#policies.load(config);
     this.#store = await openMetadataLog(store, config['metadata.log.dir']);
+    await this.#scrubber.load();
     if (this.#stopping !== undefined) return this.#closeStore();
     const identity = await readIdentity(this.#store);
     await this.#fence.admit(this.#store, store, config['metadata.log.dir']);
@@ -241,14 +245,14 @@ class ControllerRole implements Role {
 
   async #stop(): Promise<void> {
     this.#fence.stop();
-    this.#scrubber.stop();
+    const scrubSaved = this.#scrubber.stop();
     this.#stopped.reject(new BarnabasError('NOT_CONTROLLER', 'The controller was stopped during startup'));
     this.#abort.abort();
     this.#emptyLogWarning?.cancel();
     this.#announcement?.cancel();
     this.#unwatchDisk?.();
     this.#runtime.stop();
-    await this.#closeStore();
+    await Promise.all([this.#closeStore(), scrubSaved]);
   }
 
   /** Closes everything opened so far. Also called by a startup that was interrupted by stop(). */

@@ -17,3 +17,4 @@ export { planRecovery, readLogs } from './recovery-plan.js';
 export type { RecoveryPlan, RecoveryPlanOptions } from './recovery-plan.js';
 export { acceptControllerLoss } from './accept-loss.js';
 export type { ControllerLossOptions } from './accept-loss.js';
+export { scrubProgressFile } from './scrub/scrub-progress.js';

@@ -22,7 +22,7 @@ import {
   tcpProbe,
 } from '@barnabas/common/node';
 import type { HttpServer, HttpServerOptions, HttpTls, MetricsPage } from '@barnabas/common/node';
-import { createController } from '@barnabas/controller';
+import { createController, scrubProgressFile } from '@barnabas/controller';
 import type { EdgeDefinition, MakeEdge } from '@barnabas/edge';
 import { createGateway } from '@barnabas/gateway';
 import type { Gateway, GatewayOptions } from '@barnabas/gateway';
@@ -505,6 +505,7 @@ function controllerSetup(parts: NodeParts): RoleSetup {
         brokers: { connector: parts.connector, listener: parts.config.node['inter.broker.listener.name'] ?? undefined },
         store: encryption.stores,
         checkFiles: checkDatabaseFiles,
+        scrubProgress: scrubProgressFile,
         firstUsers: readFirstUsers(parts.dataDir),
         watchesRecoveries: true,
       }),

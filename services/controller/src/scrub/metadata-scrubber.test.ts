@@ -7,6 +7,7 @@ import { formatStore, readIdentity } from '@barnabas/raft';
 import { checkDatabaseFiles, levelStoreFactory } from '@barnabas/store';
 import type { KeyValueStore } from '@barnabas/store';
 import { MetadataScrubber } from './metadata-scrubber.js';
+import { scrubProgressFile } from './scrub-progress.js';
 
 let directory: string;
 let store: KeyValueStore;
@@ -21,22 +22,36 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-async function scrub(): Promise<v1.DiskScrub | undefined> {
-  const time = new VirtualTime();
+async function begin(time: VirtualTime, intervalMs = 0): Promise<MetadataScrubber> {
   const environment = { clock: time, timers: time, logger: silentLogger, metrics: noMetrics };
   const scrubber = new MetadataScrubber({
     directory,
-    intervalMs: 0,
+    intervalMs,
+    progress: scrubProgressFile(directory),
     bytesPerSecond: 1e6,
     checkFiles: checkDatabaseFiles,
     environment,
   });
+  await scrubber.load();
   scrubber.begin(store);
-  for (let start = true; ; start = false) {
-    const [status] = scrubber.handle({ start }).disks;
-    if (status?.isRunning !== true) return status;
+  return scrubber;
+}
+
+async function stopWhen(
+  scrubber: MetadataScrubber,
+  isDone = (status: v1.DiskScrub): boolean => !status.isRunning,
+): Promise<v1.DiskScrub> {
+  for (;;) {
+    const [status] = scrubber.handle({ start: false }).disks;
+    if (status !== undefined && isDone(status)) return scrubber.stop().then(() => status);
     await new Promise(setImmediate);
   }
+}
+
+async function scrub(time = new VirtualTime()): Promise<v1.DiskScrub | undefined> {
+  const scrubber = await begin(time);
+  scrubber.handle({ start: true });
+  return stopWhen(scrubber);
 }
 
 function damage(part: string): void {
@@ -70,4 +85,32 @@ it('a damaged entry in an intact file is reported', async () => {
     sync: true,
   });
   expect((await scrub())?.problems).toEqual([expect.stringContaining('entry 1: the entry fails its checksum')]);
+});
+
+it('a scrub resumes after a restart, and does not read a verified table again', async () => {
+  const [time, bytes] = [new VirtualTime(), 300_000];
+  await store.write([{ type: 'put', key: Buffer.from('z'), value: Buffer.alloc(bytes) }], { sync: true });
+  await reopen();
+  const first = await begin(time);
+  first.handle({ start: true });
+  expect(await stopWhen(first, ({ verifiedBytes }) => verifiedBytes > bytes)).toMatchObject({ isRunning: true });
+  const status = await stopWhen(
+    await begin(time),
+    ({ isRunning, verifiedBytes }) => !isRunning || verifiedBytes > 2 * bytes,
+  );
+  expect(status).toMatchObject({ isRunning: false, lastVerifiedMs: time.now(), problems: [] });
+  expect(Math.round(status.verifiedBytes / bytes)).toBe(1);
+});
+
+it('a controller that restarts daily scrubs weekly, and sooner if its progress is damaged', async () => {
+  const [time, dayMs] = [new VirtualTime(), 86_400_000];
+  await scrub(time);
+  const days: number[] = [];
+  for (let day = 1; day <= 10; day++) {
+    if (day === 9) damage('scrub-progress');
+    const scrubber = await begin(time, 7 * dayMs);
+    time.advance(dayMs);
+    if ((await stopWhen(scrubber)).lastVerifiedMs === time.now()) days.push(day);
+  }
+  expect(days).toEqual([7, 9]);
 });

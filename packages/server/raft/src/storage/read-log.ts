@@ -23,7 +23,8 @@ export type StoredPart =
 const READ_BYTES = 1 << 20;
 const AFTER_ENTRIES = Buffer.from('f');
 
-export async function* readStoredLog(store: KeyValueStore): AsyncGenerator<StoredPart, void, undefined> {
+/** Skips the entries below `fromIndex`, and the content of a snapshot that ends below it. */
+export async function* readStoredLog(store: KeyValueStore, fromIndex = 0): AsyncGenerator<StoredPart, void, undefined> {
   const value = await store.get(layout.SNAPSHOT_KEY);
   const pointer = value === undefined ? 'missing' : layout.decodeSnapshotPointer(value);
   if (typeof pointer === 'string') {
@@ -32,8 +33,8 @@ export async function* readStoredLog(store: KeyValueStore): AsyncGenerator<Store
     return;
   }
   yield { kind: 'snapshot', mark: pointer.mark, configuration: pointer.configuration };
-  yield* readContent(store, pointer);
-  yield* readEntries(store, pointer.mark);
+  if (fromIndex <= pointer.mark.index) yield* readContent(store, pointer);
+  yield* readEntries(store, Math.max(fromIndex, pointer.mark.index + 1));
 }
 
 async function* readContent(store: KeyValueStore, pointer: SnapshotPointer): AsyncGenerator<StoredPart> {
@@ -52,8 +53,8 @@ async function* readContent(store: KeyValueStore, pointer: SnapshotPointer): Asy
   }
 }
 
-async function* readEntries(store: KeyValueStore, snapshot: SnapshotMark | undefined): AsyncGenerator<StoredPart> {
-  let next = snapshot === undefined ? undefined : snapshot.index + 1;
+async function* readEntries(store: KeyValueStore, firstIndex: number | undefined): AsyncGenerator<StoredPart> {
+  let next = firstIndex;
   let unfinished: number | undefined;
   const range = { gte: layout.entryKey(next ?? 0), lt: AFTER_ENTRIES, chunkBytes: READ_BYTES };
   for await (const chunk of store.read(range)) {

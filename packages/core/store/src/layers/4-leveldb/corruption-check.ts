@@ -106,7 +106,10 @@ export interface CheckedFile {
 }
 
 /** Reads each file of an open database. A write in flight can look like damage, so confirm it with a second call. */
-export async function* checkDatabaseFiles(location: string): AsyncGenerator<CheckedFile> {
+export async function* checkDatabaseFiles(
+  location: string,
+  skippedTables: readonly string[] = [],
+): AsyncGenerator<CheckedFile> {
   const read = (name: string): Promise<Buffer | undefined> => readIfExists(join(location, name));
   const manifest = manifestNamedBy((await read('CURRENT')) ?? Buffer.alloc(0));
   const changes = manifest === undefined ? undefined : await read(manifest);
@@ -117,6 +120,7 @@ export async function* checkDatabaseFiles(location: string): AsyncGenerator<Chec
   const { logNumber = 0, tables = new Map<number, number>() } = filesOf(records.map(({ bytes }) => bytes)) ?? {};
   for (const number of tables.keys()) {
     const name = `${String(number).padStart(6, '0')}.ldb`;
+    if (skippedTables.includes(name)) continue;
     const table = (await read(name)) ?? Buffer.alloc(0);
     yield { name, bytes: table.length, isDamaged: checkTable(table).isDamaged, isInMemory: false };
   }
