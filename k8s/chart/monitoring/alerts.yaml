@@ -107,6 +107,13 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} differs from the cluster's, so time-based deletion is suspended."
           runbook: docs/runbooks.md#barnabasclockwrong
+      - alert: BarnabasDiskHung
+        expr: barnabas_disk_hung > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} does not respond."
+          runbook: docs/runbooks.md#barnabasdiskhung
       - alert: BarnabasDiskSlow
         expr: histogram_quantile(0.99, sum by (namespace, instance, le) (rate(barnabas_log_write_seconds_bucket{synced="true"}[10m]))) > 0.5
         for: 15m

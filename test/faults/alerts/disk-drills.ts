@@ -1,11 +1,22 @@
-/** Alert drills for full or slow disks. */
-import { spawn, spawnSync } from 'node:child_process';
+/** Alert drills for full, slow or hung disks. */
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, renameSync, rmSync, statfsSync } from 'node:fs';
+import {
+  existsSync,
+  readdirSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statfsSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { repository } from '../../support/node-process.js';
+import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';
 import type { DrillCluster } from './drill-cluster.js';
 
@@ -28,6 +39,9 @@ function moveSoleLog(from: string, to: string): void {
   rmSync(path.join(to, name), { recursive: true, force: true });
   renameSync(path.join(from, name), path.join(to, name));
 }
+
+/** The disk of b1 hangs while this link exists. */
+const hungLink = ({ directory }: DrillCluster): string => path.join(directory, 'hung');
 
 let tracer: ChildProcess | undefined;
 
@@ -74,6 +88,27 @@ export const diskDrills: readonly Drill[] = [
       await drillCluster.stop('b2');
       moveSoleLog(drillCluster.directory, path.join(drillCluster.dataDir('b2'), 'broker'));
       await drillCluster.start('b2');
+    },
+  },
+  {
+    alerts: ['BarnabasDiskHung'],
+    fault: "calls to a broker's disk do not return",
+    problem: () =>
+      process.platform === 'linux' && spawnSync('gcc', ['--version']).status === 0
+        ? undefined
+        : 'hanging a disk needs Linux and gcc',
+    inject: async (drillCluster) => {
+      const [library, link] = [path.join(drillCluster.directory, 'hang.so'), hungLink(drillCluster)];
+      execFileSync('gcc', ['-shared', '-fPIC', '-o', library, 'test/faults/hung-disk/hang.c', '-ldl'], {
+        cwd: repository,
+      });
+      await drillCluster.restart('b1', { launcher: ['env', `LD_PRELOAD=${library}`, `HUNG_LINK=${link}`] });
+      symlinkSync(realpathSync(path.join(drillCluster.dataDir('b1'), 'broker')), link);
+      drillCluster.afterwards(() => existsSync(link) && unlinkSync(link));
+    },
+    remedy: async (drillCluster, runbook) => {
+      expectText(await runbook.run('barnabas cluster health', {}, true), 'hung: no response');
+      unlinkSync(hungLink(drillCluster));
     },
   },
   {

@@ -19,6 +19,14 @@ tests:
         exp_samples: [{ labels: '{alertname="BarnabasScrubProblems"}', value: 1 }]
   - interval: 1m
     input_series:
+      - { series: 'barnabas_disk_hung{instance="b0",directory="/disk1"}', values: '1x10' }
+      - { series: 'barnabas_disk_hung{instance="b0",directory="/disk2"}', values: '0x10' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasDiskHung",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="BarnabasDiskHung"}', value: 1 }]
+  - interval: 1m
+    input_series:
       - { series: 'barnabas_clock_suspect{instance="b0"}', values: '1x10' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertname="BarnabasClockWrong",alertstate="firing"})

@@ -5,7 +5,7 @@
  *   hung-disk-report     DescribeNodes lists exactly the hung disks
  *   hung-disk-stability  a harmless disturbance changes no leader and no ISR, and leaves the same controller active
  */
-import type { Admin, Producer } from '@barnabas/client';
+import type { Admin, BarnabasClient, Producer } from '@barnabas/client';
 import { present } from '@barnabas/common';
 import type { PartitionImage } from '@barnabas/metadata';
 import { toBarnabasError } from '@barnabas/protocol';
@@ -18,6 +18,7 @@ import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import type { RoleNode } from '../cluster/nodes/role-node.js';
 import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import { Violation } from '../kernel/violation.js';
+import { beginCoordinatorWork } from './coordinator-work.js';
 import { planEpisode } from './plan.js';
 
 export const EPISODES = [
@@ -42,6 +43,8 @@ export class EpisodeRun implements ScenarioRun {
   readonly sim: Cluster;
   readonly #admin: Admin;
   readonly #producer: Producer;
+  readonly #client: BarnabasClient;
+  #finishCoordinatorWork: (() => Promise<unknown>) | undefined;
 
   constructor(
     seed: number,
@@ -50,6 +53,7 @@ export class EpisodeRun implements ScenarioRun {
   ) {
     this.sim = new Cluster(seed, bug, planEpisode);
     const { client } = new ClientProcess(this.sim, 'observer');
+    this.#client = client;
     this.#admin = client.admin();
     this.#producer = client.producer({ requestTimeoutMs: 30_000 });
   }
@@ -63,6 +67,10 @@ export class EpisodeRun implements ScenarioRun {
     const topics = new ClusterAdmin(sim);
     await this.#untilHealthy(events, () => topics.isDone);
     await this.#complete(events, 'the first writes', this.#writeEverywhere());
+    if (this.episode.startsWith('hung broker')) {
+      const begun = beginCoordinatorWork(this.#client).then((finish) => (this.#finishCoordinatorWork = finish));
+      await this.#complete(events, 'the coordinators have work', begun);
+    }
     await this.#untilHealthy(events);
     const load = sim.rng.chance(0.6) ? new ClusterProducer(sim, 0) : undefined;
     await this.#wait(events, sim.rng.between(100, 2_000));
@@ -110,7 +118,8 @@ export class EpisodeRun implements ScenarioRun {
     const { scheduler, counters } = this.sim;
     const startMs = scheduler.elapsedMs;
     for (const { disk } of hung) disk.stall(HANG_MS);
-    await this.#complete(events, 'writes resume', Promise.all([this.#writeEverywhere(), this.#changeMetadata()]));
+    const writes = [this.#writeEverywhere(), this.#changeMetadata(), this.#finishCoordinatorWork?.()];
+    await this.#complete(events, 'writes resume', Promise.all(writes));
     const elapsedMs = scheduler.elapsedMs - startMs;
     if (elapsedMs > RESUME_MS) throw new Violation('hung-disk-liveness', 'writes resumed too late', { elapsedMs });
     counters.count(`writes resumed within ${Math.ceil(elapsedMs / 1000)} s`);

@@ -24,7 +24,13 @@ export function planEpisode(rng: Rng): ClusterPlan {
     latency: { ...plan.latency, maxSyncMs: 10 },
     network: { ...plan.network, keepaliveMs: [20_000, 30_000] },
     controllerConfig: controllerConfig.parse({ ...shared, 'cluster.id': 'simulated', 'metadata.log.dir': 'metadata' }),
-    brokerConfig: brokerConfig.parse({ ...shared, 'log.dir': 'logs', 'offsets.topic.num.partitions': 3 }),
+    brokerConfig: brokerConfig.parse({
+      ...shared,
+      'log.dir': 'logs',
+      'offsets.topic.num.partitions': 3,
+      'transaction.state.log.num.partitions': 3,
+      'share.coordinator.state.topic.num.partitions': 3,
+    }),
   };
 }
 
