@@ -28,6 +28,18 @@ client.producer().send(TOPIC + "-input", "1").result()
 for _ in client.consume(TOPIC + "-input", stop_at_end=True):
     with multiprocessing.Pool(1) as pool: pool.map(send, [0])
 """,
+    "while-streaming": """
+producer = barnabas.Client().producer()
+for _ in range(20): producer.send(TOPIC + "-parent", "1").result()
+child = multiprocessing.Process(target=send); child.start()
+assert not barnabas._produce_stream._running
+child.join()
+assert producer.send(TOPIC + "-parent", "1").result(30) and child.exitcode == 0
+""",
+    "pipelined": """
+producer = barnabas.Client().producer(batch_bytes=1)
+for _ in range(10): producer.send(TOPIC, "1")
+""",
     "after-use": """
 with barnabas.Client() as client:
     client.admin.list_topics()
@@ -71,6 +83,17 @@ def test_the_client_works_with_gevent(barnabas_node: Node, topic: str) -> None:
     pytest.importorskip("gevent")
     program = "send()\nprint(next(iter(barnabas.Client().consume(TOPIC, group=TOPIC, start='earliest'))).text)"
     assert run(barnabas_node, topic, program, "from gevent import monkey; monkey.patch_all()") == "1\n"
+
+
+def test_the_producer_pipelines_with_gevent(barnabas_node: Node, barnabas_client: Client, topic: str) -> None:
+    pytest.importorskip("gevent")
+    run(
+        barnabas_node,
+        topic,
+        PROGRAMS["pipelined"] + "producer.flush()",
+        "from gevent import monkey; monkey.patch_all()",
+    )
+    assert count(barnabas_client, topic) == 10
 
 
 def test_a_proxy_variable_does_not_capture_loopback(barnabas_node: Node, barnabas_client: Client, topic: str) -> None:

@@ -161,6 +161,9 @@ class Connection:
             raise ClosedError()
         return self._gateways[self._current]
 
+    def is_current(self, gateway: Gateway) -> bool:
+        return self._gateways[self._current] is gateway
+
     def avoid(self, gateway: Gateway) -> None:
         """Moves new calls to the next address, unless another failed call has done so already."""
         current = self._current
@@ -180,6 +183,10 @@ class Connection:
                 self._issued_at = time.monotonic()
                 self._renew_at = self._issued_at + lifetime / 2
             return identity, ("authorization", self._authorization)
+
+    def credentials_due_at(self) -> float:
+        """When the headers that `metadata` last returned should be renewed."""
+        return float("inf") if self._credentials is None else self._renew_at
 
     def translate(self, failure: grpc.RpcError, gateway: Gateway, started: float, *, stream: bool) -> BarnabasError:
         """Returns the exception for a call that began at `started`, and prepares the next attempt."""

@@ -1,33 +1,32 @@
 """Batches records and writes them without duplicates.
 
-Each topic (or explicitly named partition) has a lane with one request in flight, which preserves the order. Records
-that arrive meanwhile form the next batch. A request keeps its id across retries, so the cluster writes it once.
+Each topic (or explicitly named partition) has a lane (_lane.py), which sends its batches in order.
 """
 
 from __future__ import annotations
 
 import inspect
 import time
-import uuid
 import weakref
 from collections import deque
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from . import _tracing
-from ._connection import Backoff, Connection, Method, log, require_positive
+from ._connection import Connection, log, require_positive
+from ._lane import LARGE_BATCH_BYTES, Batch, Lane
 from ._monitor import Monitor, start_thread
-from ._status import from_proto, in_context, is_from_proxy, make_error
+from ._produce_stream import ProduceStreams
+from ._status import in_context, make_error
 from .errors import BarnabasError, ClosedError
 from .records import Data, Headers, RecordMetadata, encode
-from .v1 import log_service_pb2, record_pb2
+from .v1 import record_pb2
 
 if TYPE_CHECKING:
     from opentelemetry.trace import Span
 
 DELIVERY_TIMEOUT = 120
-_PRODUCE = Method("LogService/Produce", log_service_pb2.ProduceResponse)
 _MAX_BATCH_RECORDS = 10_000
 # With the records, this stays below a node's limit of 1,000,000 records and headers in a request.
 _MAX_BATCH_HEADERS = 500_000
@@ -36,28 +35,7 @@ _MAX_RECORD_BYTES = 15 * 1024 * 1024
 _MAX_DELIVERY_TIMEOUT = 540.0
 # Added to each record's size, for its framing in requests and record batches.
 _RECORD_OVERHEAD = 32
-_IDLE_SECONDS = 5.0
 _MAX_FAILED_PRODUCERS = 1000
-# One record can cause these errors for its whole batch.
-_RECORD_ERRORS = {"MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD", "INVALID_TIMESTAMP"}
-
-_Outcome = RecordMetadata | BarnabasError | None
-
-
-class _Batch:
-    def __init__(self, connection: Connection, deadline: float) -> None:
-        self.connection = connection
-        self.deadline = deadline
-        self.records: list[record_pb2.Record] = []
-        self.size = 0
-        self.headers = 0
-        self.outcomes: list[_Outcome] = []
-        self.done = False
-        self.monitor = Monitor()
-        self.callbacks: list[Callable[[], object]] = []
-        self.spans: list[tuple[int, Span]] = []
-        self.observed: set[int] = set()
-        """The indexes of the records whose outcome the program has asked for."""
 
 
 class Delivery:
@@ -65,7 +43,7 @@ class Delivery:
 
     __slots__ = ("_batch", "_index")
 
-    def __init__(self, batch: _Batch, index: int) -> None:
+    def __init__(self, batch: Batch, index: int) -> None:
         self._batch = batch
         self._index = index
 
@@ -76,7 +54,9 @@ class Delivery:
         """Waits until the record is acknowledged. Raises BarnabasError if it failed, or TimeoutError."""
         if not self._batch.done:
             self._batch.connection.check_process()
-            if not self._batch.monitor.wait(self.done, timeout):
+            with self._batch.waiting():
+                self._batch.monitor.wait(self.done, timeout)
+            if not self._batch.done:
                 raise TimeoutError(f"The record was not acknowledged within {timeout} s. The producer is still trying.")
         outcome = self._batch.outcomes[self._index]
         if isinstance(outcome, BarnabasError):
@@ -97,15 +77,9 @@ class Delivery:
 
     def __await__(self) -> Generator[Any, None, RecordMetadata]:
         if not self._batch.done:
-            yield from self._batch.monitor.wait_async(self.done).__await__()
+            with self._batch.waiting():
+                yield from self._batch.monitor.wait_async(self.done).__await__()
         return self.result()
-
-
-class _Lane:
-    def __init__(self, topic: str, partition: int | None) -> None:
-        self.topic = topic
-        self.partition = partition
-        self.batches: deque[_Batch] = deque()
 
 
 def prepare(
@@ -124,6 +98,7 @@ class Producers:
     """A client's producers. One that the program has dropped stays only while it has records or unreported failures."""
 
     def __init__(self) -> None:
+        self.streams = ProduceStreams()
         self._monitor = Monitor()
         self._all: weakref.WeakSet[ProducerCore] = weakref.WeakSet()  # The thread of a lane refers to its producer.
         self._failed: dict[ProducerCore, None] = {}
@@ -155,21 +130,21 @@ class ProducerCore:
         self.closed = False
         self.connection = connection
         self._owner = owner
-        self._is_dropped = False
+        self.is_dropped = False
         self._batch_bytes = batch_bytes
         self._buffer_bytes = buffer_bytes
-        self._delivery_timeout = delivery_timeout
-        self._lanes: dict[tuple[str, int | None], _Lane] = {}
-        self._pending: set[_Batch] = set()
+        self.delivery_timeout = delivery_timeout
+        self._lanes: dict[tuple[str, int | None], Lane] = {}
+        self._pending: set[Batch] = set()
         self._buffered = 0
-        self._aborted = False
-        self._failed: deque[_Batch] = deque()
+        self.aborted = False
+        self._failed: deque[Batch] = deque()
         self._older_failures = 0
         self._first_failure: BarnabasError | None = None
 
     def drop(self) -> None:
         """Ends idle threads, because the program no longer refers to the producer. The garbage collector calls this."""
-        self._is_dropped = True
+        self.is_dropped = True
         if not self.connection.is_inherited() and self.monitor.lock.acquire(blocking=False):
             try:
                 self.monitor.notify()
@@ -178,7 +153,7 @@ class ProducerCore:
 
     def close_timeout(self, default: float) -> float:
         """How long to wait if the program gives no timeout. A delivery timeout that it has chosen is not cut short."""
-        return default if self._delivery_timeout == DELIVERY_TIMEOUT else max(default, self._delivery_timeout + 1)
+        return default if self.delivery_timeout == DELIVERY_TIMEOUT else max(default, self.delivery_timeout + 1)
 
     def has_space(self, size: int) -> bool:
         return self.closed or self._buffered + size <= self._buffer_bytes
@@ -202,8 +177,8 @@ class ProducerCore:
                 return None
             lane = self._lanes.get((topic, partition))
             if lane is None:
-                lane = _Lane(topic, partition)
-                start_thread(f"producer-{topic}", partial(self._run, lane))
+                lane = Lane(self, self._owner.streams, topic, partition)
+                start_thread(f"producer-{topic}", lane.run)
                 self._lanes[topic, partition] = lane
             batch = lane.batches[-1] if lane.batches else None
             headers = len(record.headers)
@@ -213,9 +188,11 @@ class ProducerCore:
                 or len(batch.records) >= _MAX_BATCH_RECORDS
                 or batch.headers + headers > _MAX_BATCH_HEADERS
             ):
-                batch = _Batch(self.connection, time.monotonic() + self._delivery_timeout)
+                batch = Batch(self.connection, time.monotonic() + self.delivery_timeout)
                 lane.batches.append(batch)
                 self._pending.add(batch)
+                self.monitor.notify()
+            elif batch.size < LARGE_BATCH_BYTES <= batch.size + size:
                 self.monitor.notify()
             if span is not None:
                 batch.spans.append((len(batch.records), span))
@@ -229,7 +206,7 @@ class ProducerCore:
         """Returns a condition that holds once all records sent so far have an outcome."""
         self.connection.check_process()
         with self.monitor.lock:
-            return partial(self._pending.isdisjoint, [] if self._aborted else list(self._pending))
+            return partial(self._pending.isdisjoint, [] if self.aborted else list(self._pending))
 
     def close(self, timeout: float | None) -> None:
         if self.connection.is_inherited():  # The parent process delivers the records.
@@ -254,12 +231,13 @@ class ProducerCore:
 
     def is_settled(self) -> bool:
         """Whether it is closed, and a further close would have nothing to do."""
-        return self.closed and (self._aborted or not (self._pending or self._failed))
+        return self.closed and (self.aborted or not (self._pending or self._failed))
 
     def abort(self) -> BarnabasError:
         """Gives up on the records that have no outcome yet."""
         with self.monitor.lock:
-            self._aborted = True
+            self.aborted = True
+            self.monitor.notify()
             count = sum(len(batch.records) for batch in self._pending)
         message = f"The producer was closed before {count} records were acknowledged. They may not have been written"
         return make_error("REQUEST_TIMED_OUT", message, True)
@@ -281,81 +259,12 @@ class ProducerCore:
                     self._older_failures += 1
                     self._first_failure = self._first_failure or outcome
 
-    def _run(self, lane: _Lane) -> None:
-        while True:
-            with self.monitor.lock:
-                self.monitor.wait(lambda: lane.batches or self.closed or self._is_dropped, _IDLE_SECONDS)
-                if not lane.batches:
-                    del self._lanes[lane.topic, lane.partition]
-                    return
-                batch = lane.batches.popleft()
-            batch.outcomes = [None] * len(batch.records)
-            try:
-                self._deliver(lane, batch, range(len(batch.records)))
-            except Exception as error:
-                log.exception("Unexpected error in the producer")
-                unexpected = BarnabasError("UNKNOWN_SERVER_ERROR", f"Unexpected error in the producer: {error!r}")
-                batch.outcomes = [outcome or unexpected for outcome in batch.outcomes]
-            self._complete(batch)
+    def remove(self, lane: Lane) -> None:
+        """The caller holds the lock."""
+        del self._lanes[lane.topic, lane.partition]
 
-    def _deliver(self, lane: _Lane, batch: _Batch, indexes: Sequence[int]) -> None:
-        """Gives each of these records an outcome."""
-        what = f'produce to topic "{lane.topic}"'
-        request_id = uuid.uuid4().hex
-        backoff = Backoff(self.connection, what)
-        last = make_error("REQUEST_TIMED_OUT", "earlier records used up the time, and this one was not sent", True)
-        maybe_written = False
-        while indexes:
-            if self._aborted or time.monotonic() >= batch.deadline:
-                limit = "before the producer was closed" if self._aborted else f"within {self._delivery_timeout:g} s"
-                self._fail(batch, indexes, in_context(f"Cannot {what} {limit}", last))
-                return
-            again: list[int] = []
-            for failed, error in self._attempt(lane, batch, indexes, request_id, what):
-                if error.retriable:
-                    again += failed
-                    last = error
-                    maybe_written = True
-                elif error.code in _RECORD_ERRORS and len(failed) > 1 and not (maybe_written and is_from_proxy(error)):
-                    # Nothing of it was written. Halve it until only the records at fault fail.
-                    self._deliver(lane, batch, failed[: len(failed) // 2])
-                    self._deliver(lane, batch, failed[len(failed) // 2 :])
-                else:
-                    self._fail(batch, failed, in_context(f"Cannot {what}", error))
-            # A partition's records fail together, so the retry makes the same batch for it.
-            indexes = sorted(again)
-            if indexes:
-                self.connection.closed.wait(min(backoff.next_delay(last), batch.deadline - time.monotonic()))
-
-    def _attempt(
-        self, lane: _Lane, batch: _Batch, indexes: Sequence[int], request_id: str, what: str
-    ) -> list[tuple[Sequence[int], BarnabasError]]:
-        """Sends one request, stores the successes, and returns the failures."""
-        timeout = max(0.1, min(self.connection.request_timeout, batch.deadline - time.monotonic()))
-        request = log_service_pb2.ProduceRequest(request_id=request_id, timeout_ms=int(timeout * 800))
-        entry = request.entries.add(topic=lane.topic, partition=lane.partition)
-        entry.records.records.extend([batch.records[index] for index in indexes])
-        try:
-            response = self.connection.attempt(_PRODUCE, request, what, timeout)
-        except BarnabasError as error:
-            return [(indexes, error)]
-        failures = []
-        for result in response.results:
-            covered = [indexes[at] for at in result.record_indexes] or indexes
-            if result.HasField("error"):
-                failures.append((covered, from_proto(result.error)))
-                continue
-            partition = result.partition
-            for offset, index in enumerate(covered, result.base_offset):
-                batch.outcomes[index] = RecordMetadata(lane.topic, partition, offset)
-        return failures
-
-    def _fail(self, batch: _Batch, indexes: Sequence[int], error: BarnabasError) -> None:
-        self.connection.warn("Records failed", error, error.code)
-        for index in indexes:
-            batch.outcomes[index] = error
-
-    def _complete(self, batch: _Batch) -> None:
+    def complete(self, batch: Batch) -> None:
+        """Publishes the outcomes of a batch."""
         for index, span in batch.spans:
             _tracing.end_send(span, batch.outcomes[index])
         with batch.monitor.lock:
