@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
-import type { ProcessCluster } from '../support/process-cluster.js';
+import type { ClusterNode, ProcessCluster } from '../support/process-cluster.js';
 import { Server } from '../support/server.js';
 import { batches, filters, manualCommits, oversizedRecord } from './consumer-scenarios.js';
 import { waitFor } from './driver.js';
@@ -56,14 +56,51 @@ async function gatewayFrozen(stage: Stage): Promise<void> {
   await underLoad(stage, async () => frozen?.signal('SIGCONT'));
 }
 
-async function leaderChange(stage: Stage): Promise<void> {
-  const { cluster, observer, lanes } = stage;
-  const leader = () => observer.router.view.topic(lanes[0]?.name ?? '')?.partitions[0]?.leader ?? -1;
-  const broker = cluster.broker(leader());
+function firstLeader({ cluster, observer, lanes }: Stage): ClusterNode {
+  const broker = cluster.broker(observer.router.view.topic(lanes[0]?.name ?? '')?.partitions[0]?.leader ?? -1);
   assert(broker !== undefined, 'the first partition has no leader');
+  return broker;
+}
+
+async function leaderChange(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const broker = firstLeader(stage);
   await underLoad(stage, () => cluster.kill(broker));
-  assert.notEqual(leader(), broker.id);
+  assert.notEqual(firstLeader(stage).id, broker.id);
   await cluster.startNode(broker);
+}
+
+/**
+ * Stalls replication so that the producers' pipelines fill, and then injects the fault. The
+ * records sent before the stall give each producer time to open its stream.
+ */
+async function withFullPipelines(stage: Stage, stalled: ClusterNode, fault: () => Promise<unknown>): Promise<void> {
+  const before = stage.lanes.map((lane) => lane.written);
+  const isStreaming = () => stage.lanes.every((lane, index) => lane.written > (before[index] ?? 0) + 100);
+  await Promise.all([
+    inEach(stage, (lane) => lane.produce(400, { intervalMs: 10 })),
+    waitFor('the first records', isStreaming).then(async () => {
+      stalled.process?.signal('SIGSTOP');
+      await sleep(1_000);
+      await fault();
+    }),
+  ]);
+  await inEach(stage, (lane) => lane.settle());
+}
+
+/** With later requests in flight, an earlier one times out, loses its gateway, or loses its leader. */
+async function pipelinedFailures(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const broker = firstLeader(stage);
+  const thaw = () => broker.process?.signal('SIGCONT');
+  await withFullPipelines(stage, broker, () => sleep(REQUEST_TIMEOUT_MS - 1_000).then(thaw));
+  for (const gateway of cluster.of('gateway')) {
+    await withFullPipelines(stage, broker, () => cluster.kill(gateway).then(thaw));
+    await cluster.startNode(gateway);
+  }
+  const leader = firstLeader(stage);
+  await withFullPipelines(stage, leader, () => cluster.kill(leader));
+  await cluster.startNode(leader);
 }
 
 /** A second member joins and leaves. Clean handovers repeat no record. */
@@ -183,10 +220,11 @@ async function wrongCredentials(stage: Stage): Promise<void> {
   await server.stop();
 }
 
-/** More bytes than nginx allows for one request. */
+/** More bytes than nginx allows for one request: at once, and then on a producer's stream. */
 async function largeWrites(stage: Stage): Promise<void> {
   await inEach(stage, async (lane) => {
     await lane.produce(25, { padding: 100_000 });
+    await lane.produce(100, { padding: 30_000, intervalMs: 20 });
     await lane.settle();
   });
 }
@@ -257,6 +295,7 @@ export const SCENARIOS = {
     inEach(stage, (lane) => oversizedRecord(lane, stage.cluster.bootstrap[0] ?? '')),
   'many-records': manyRecords,
   idle,
+  'pipelined-failures': pipelinedFailures,
   'client-killed': clientKilled,
   ...SHORT_SCENARIOS,
 };

@@ -1,5 +1,17 @@
 package barnabas
 
+import (
+	"context"
+	"time"
+)
+
+// WithShortLivedTokens authenticates with tokens that have this lifetime.
+func WithShortLivedTokens(lifetime time.Duration) Option {
+	return withAuthenticator(func(context.Context, exchange) (string, time.Duration, error) {
+		return "Bearer " + newID(), lifetime, nil
+	})
+}
+
 // WithRenewalAfter makes streams renew after this many bytes.
 func WithRenewalAfter(bytes int) Option {
 	return func(s *settings) error {

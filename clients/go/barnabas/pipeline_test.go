@@ -4,6 +4,7 @@ package barnabas_test
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"barnabas.example/client/barnabas"
@@ -207,6 +209,25 @@ func TestAnOlderServerGetsNoRecordsOnAStream(t *testing.T) {
 		gateway.answer(&pb.ProduceResult{})
 	}
 	equal(t, <-next, nil)
+}
+
+func TestAStreamIsReplacedWhenItsTokenIsDue(t *testing.T) {
+	tokens := make(chan string, 100)
+	observe := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+		headers, _ := metadata.FromOutgoingContext(ctx)
+		tokens <- headers.Get("authorization")[0]
+		return open(ctx, desc, conn, method, options...)
+	}
+	client, topic := setUp(t, barnabas.WithShortLivedTokens(time.Second), barnabas.WithDialOptions(grpc.WithStreamInterceptor(observe)))
+	producer, sent := must(client.NewProducer(barnabas.ProducerConfig{})), 0
+	until(t, func() bool {
+		must(producer.SendSync(t.Context(), barnabas.Message{Topic: topic, Key: []byte("k"), Value: []byte(strconv.Itoa(sent))}))
+		sent++
+		return len(tokens) >= 4
+	})
+	first, second := <-tokens, <-tokens
+	equal(t, first == second, false)
+	equal(t, texts(read(t, client, topic)), numbers(sent))
 }
 
 // lossyStream breaks instead of returning its tenth response.
