@@ -1,5 +1,6 @@
 import fc from 'fast-check';
-import { compileRe2, linearRegExp } from './regex.js';
+import { compileRe2, linearRegExp, withMatches } from './regex.js';
+import { TaskThread } from './node/task-thread.js';
 
 test("the regex engine finds the same match as JavaScript's engine", () => {
   const leaf = fc.constantFrom(
@@ -50,4 +51,22 @@ test('lookaheads, back-references and named groups work, and invalid patterns th
 
 test('the regex engine rejects a pattern that would take long to compile', () => {
   expect(() => compileRe2(`(${'ab'.repeat(400)}){1000}`)).toThrow('too many counted repetitions');
+});
+
+test('a long match runs in the worker thread, even if the work catches errors, unless the caller has gone', async () => {
+  const inThread = jest.spyOn(TaskThread.prototype, 'run');
+  const work = (): boolean | undefined => {
+    try {
+      return linearRegExp('^a{200}').test('a'.repeat(10_000));
+    } catch {
+      return undefined;
+    }
+  };
+  expect(await withMatches(work)).toBe(true);
+  await expect(inThread.mock.results[0]?.value).resolves.toBe(true);
+  await expect(withMatches(work, AbortSignal.abort(new Error('gone')))).rejects.toThrow('gone');
+  inThread.mockRejectedValueOnce(new Error('too little memory'));
+  expect(await withMatches(work)).toBe(true);
+  inThread.mockRestore();
+  await new TaskThread('').release();
 });

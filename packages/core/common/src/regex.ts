@@ -3,7 +3,11 @@
  * backtracks, so one pattern could block the event loop for hours. The library is loaded on first use.
  */
 import { createContext, Script } from 'node:vm';
+import path from 'node:path';
 import type { RE2JS } from 're2js';
+import { MatchTooLong, runMatch, SHORT_MATCH_MS } from './postponed-matches.js';
+
+export { MatchPostponed, MatchTooLong, runMatch, SHORT_MATCH_MS, withMatches } from './postponed-matches.js';
 
 export type Re2 = RE2JS;
 
@@ -38,6 +42,13 @@ function expandedSize(source: string): number {
   }
   return outer.reduce((sum, one) => sum + one, size);
 }
+
+/** The size of a pattern times the length of a text, for at most about 0.4 ms and 40 ms. */
+export const MATCH_STEPS = { trivial: 10_000, short: 1_000_000 };
+
+/** Whether compiling the pattern may take more than about 25 ms. */
+export const compilesSlowly = (source: string): boolean =>
+  source.length > MAX_EXPANDED_SIZE / 10 || expandedSize(source) > MAX_EXPANDED_SIZE / 10;
 
 /** Compiles RE2 syntax. `flags` may contain i, m and s. Throws an Error if the pattern is not valid or too large. */
 export function compileRe2(source: string, flags = ''): Re2 {
@@ -77,18 +88,23 @@ export interface Matcher {
 const MAX_BACKTRACKING_MS = 2_000;
 let watchdog: { readonly script: Script; readonly context: { match?: (() => unknown) | undefined } } | undefined;
 
-/** Runs a match on JavaScript's engine, which only a script's timeout can interrupt. Throws if it takes too long. */
+/**
+ * Runs a match on JavaScript's engine, which only a script's timeout can interrupt. Throws if it takes too long: with
+ * `isShort`, MatchTooLong.
+ */
 export function withBacktrackingLimit<Result>(
   match: () => Result,
   tooExpensive: (reason: string) => Error = (reason) => new Error(`The regular expression is too expensive ${reason}`),
+  isShort = false,
 ): Result {
   watchdog ??= { script: new Script('match()'), context: createContext() };
   const { script, context } = watchdog;
   context.match = match;
   try {
-    return script.runInContext(context, { timeout: MAX_BACKTRACKING_MS }) as Result;
+    return script.runInContext(context, { timeout: isShort ? SHORT_MATCH_MS : MAX_BACKTRACKING_MS }) as Result;
   } catch (error) {
     if ((error as { readonly code?: unknown }).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
+    if (isShort) throw new MatchTooLong();
     throw tooExpensive(
       `to match within ${MAX_BACKTRACKING_MS} ms. Shorten it, or remove its lookarounds and backreferences.`,
     );
@@ -97,32 +113,62 @@ export function withBacktrackingLimit<Result>(
   }
 }
 
-const cache = new Map<string, Matcher>();
+const cache = new Map<string, Re2 | RegExp>();
 
-/**
- * Like `new RegExp(source, flags)` for the flags i, m, s and u, but linear in time. A pattern that RE2 cannot express, such
- * as one with a lookahead or a back-reference, runs on JavaScript's engine with a time limit.
- */
-export function linearRegExp(source: string, flags = ''): Matcher {
+function engineFor(source: string, flags: string): Re2 | RegExp {
   const id = `/${source}/${flags}`;
   const existing = cache.get(id);
   if (existing !== undefined) return existing;
-  const native = new RegExp(source, flags);
-  let matcher: Matcher = {
-    test: (text) => withBacktrackingLimit(() => native.test(text)),
-    exec: (text) => withBacktrackingLimit(() => native.exec(text)),
-    toString: () => id,
-  };
+  let engine: Re2 | RegExp = new RegExp(source, flags);
   try {
     // RE2 reads `[]` and `[^]` as the start of a class that contains a bracket.
-    if (!/\[\^?\]/.test(source)) {
-      const compiled = compileRe2(fromJavaScriptSyntax(source, flags), flags);
-      matcher = { test: (text) => compiled.test(text), exec: (text) => compiled.exec(text), toString: () => id };
-    }
+    if (!/\[\^?\]/.test(source)) engine = compileRe2(fromJavaScriptSyntax(source, flags), flags);
   } catch {
     // The pattern is valid, but needs backtracking.
   }
   if (cache.size >= MAX_CACHED) cache.clear();
-  cache.set(id, matcher);
-  return matcher;
+  cache.set(id, engine);
+  return engine;
+}
+
+type TestInput = readonly [text: string, source: string, flags: string];
+
+/** The MatchTask of `Matcher.test`. Returns the result, or the message of an error. */
+export function testPattern(
+  [text, source, flags]: TestInput,
+  isShort = false,
+  engine: Re2 | RegExp = engineFor(source, flags),
+): boolean | string {
+  if (!(engine instanceof RegExp)) {
+    if (isShort && engine.programSize() * text.length > MATCH_STEPS.short) throw new MatchTooLong();
+    return engine.test(text);
+  }
+  try {
+    return withBacktrackingLimit(() => engine.test(text), undefined, isShort);
+  } catch (error) {
+    if (error instanceof MatchTooLong) throw error;
+    return (error as Error).message;
+  }
+}
+
+const TEST_PATTERN = { file: path.join(__dirname, '../dist/regex.js'), name: 'testPattern' };
+
+/**
+ * Like `new RegExp(source, flags)` for the flags i, m, s and u, but linear in time. A pattern that RE2 cannot express, such
+ * as one with a lookahead or a back-reference, runs on JavaScript's engine with a time limit. `test` can be postponed
+ * by `withMatches`.
+ */
+export function linearRegExp(source: string, flags = ''): Matcher {
+  const engine = engineFor(source, flags);
+  const task = { ...TEST_PATTERN, run: (input: TestInput, isShort?: boolean) => testPattern(input, isShort, engine) };
+  const trivialLength = engine instanceof RegExp ? -1 : MATCH_STEPS.trivial / engine.programSize();
+  return {
+    test(text) {
+      const outcome = text.length <= trivialLength ? engine.test(text) : runMatch(task, [text, source, flags] as const);
+      if (typeof outcome === 'string') throw new Error(outcome);
+      return outcome;
+    },
+    exec: (text) => (engine instanceof RegExp ? withBacktrackingLimit(() => engine.exec(text)) : engine.exec(text)),
+    toString: () => `/${source}/${flags}`,
+  };
 }

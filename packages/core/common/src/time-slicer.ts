@@ -52,6 +52,11 @@ export class TimeSlicer {
     return this.isOver ? new Promise((resolve) => this.inNextTurn(resolve)) : undefined;
   }
 
+  /** Separates two long steps that cannot be split. One callback is not enough, because it may precede any I/O. */
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.inNextTurn(() => this.inNextTurn(resolve)));
+  }
+
   /** Returns a promise only if the work was suspended. */
   run<Result>(steps: Steps<Result>, owner: object = steps): Result | Promise<Result> {
     const earlier = this.#jobs.size + this.#waiting.size === 0 ? undefined : this.#jobsOf(owner);
@@ -133,7 +138,7 @@ export function runToEnd<Result>(steps: Steps<Result>): Result {
 }
 
 /** Like `await`. Only work that a slicer runs may use it. */
-export function* waitFor<Result>(promise: Promise<Result>): Steps<Result> {
+export function* waitFor<Result>(promise: Promise<Result>): Generator<Promise<void>, Result, void> {
   const outcomes: PromiseSettledResult<Result>[] = [];
   yield Promise.allSettled([promise]).then((settled) => void outcomes.push(...settled));
   const [outcome] = outcomes;

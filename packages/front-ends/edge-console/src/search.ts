@@ -10,6 +10,8 @@
  */
 import type { BarnabasClient } from '@barnabas/client';
 import { endOfRecords } from '@barnabas/client/internals';
+import { systemTimers } from '@barnabas/common/node';
+import { withMatches } from '@barnabas/common/regex';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { CallerView } from './gateway-access.js';
 import { matcherOf, withFields } from './matcher.js';
@@ -186,7 +188,7 @@ async function readWindow(
   let [firstMs, lastMs]: (number | undefined)[] = [];
   /** The first record after the window, if the read has reached it. */
   let nextRecord: number | undefined;
-  const isRead = (record: v1.ConsumedRecord): boolean => {
+  const isRead = (record: v1.ConsumedRecord): boolean | Promise<boolean> => {
     if (record.offset >= window.to) {
       nextRecord = record.offset;
       return true;
@@ -195,7 +197,10 @@ async function readWindow(
     at = record.offset + 1;
     firstMs ??= record.timestampMs;
     lastMs = record.timestampMs;
-    if (!reading.matches(record)) return false;
+    const isMatch = withMatches(() => reading.matches(record), reading.signal);
+    return isMatch instanceof Promise ? isMatch.then((is) => is && show(record)) : isMatch && show(record);
+  };
+  const show = (record: v1.ConsumedRecord): boolean => {
     if (!isNewest && shownRecords.length === reading.wanted) {
       isFull = true;
       return true;
@@ -244,7 +249,7 @@ interface OffsetRange {
 export function readRecords(
   { log }: CallerView,
   { topic, partition, from, to }: OffsetRange,
-  shouldStop: (record: v1.ConsumedRecord) => boolean,
+  shouldStop: (record: v1.ConsumedRecord) => boolean | Promise<boolean>,
   signal: AbortSignal,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -257,29 +262,35 @@ export function readRecords(
     });
     const stream = log.consume(request, { signal, timeoutMs: READ_MS });
     let isDone = false;
+    const fail = (error: unknown): void => (signal.aborted ? resolve() : reject(error));
+    const deliver = async (records: readonly v1.ConsumedRecord[]): Promise<void> => {
+      try {
+        for (const record of records) {
+          if (isDone) break;
+          const result = shouldStop(record);
+          isDone = result instanceof Promise ? await result : result;
+          const pause = systemTimers.slicer?.pause();
+          if (pause !== undefined) await pause;
+        }
+      } catch (error) {
+        // A filter can fail on a record, for example with an invalid regular expression.
+        isDone = true;
+        fail(error);
+      }
+      if (!isDone) return void setImmediate(() => stream.resume());
+      stream.cancel();
+      resolve();
+    };
+    let delivered = Promise.resolve();
     stream.handle({
       onMessage({ records }) {
-        if (isDone) return;
-        try {
-          isDone = records.some(shouldStop);
-        } catch (error) {
-          // A filter can fail on a record, for example with an invalid regular expression.
-          isDone = true;
-          reject(error as Error);
-        }
-        if (isDone) {
-          stream.cancel();
-          resolve();
-          return;
-        }
         // Records from a role in the same process arrive without a pause. Yield, so that other work and this search's
         // updates can run.
         stream.pause();
-        setImmediate(() => stream.resume());
+        delivered = delivered.then(() => deliver(records));
       },
       onClose(error) {
-        if (error === undefined || isDone || signal.aborted) resolve();
-        else reject(error);
+        void delivered.then(() => (error === undefined ? resolve() : fail(error)));
       },
     });
   });

@@ -19,7 +19,8 @@ const load = createRequire(__filename);
 parentPort?.on('message', ({ file, name, input }: TaskCall) => {
   const result: unknown = load(file)[name](input);
   const { heapTotal, external } = process.memoryUsage();
-  const ownsBuffer = result instanceof Uint8Array && result.length === result.buffer.byteLength;
+  // The output of gzip has one spare byte.
+  const ownsBuffer = result instanceof Uint8Array && result.length >= result.buffer.byteLength - 1;
   const reply: TaskReply = { result, heldBytes: heapTotal + external };
   parentPort?.postMessage(reply, ownsBuffer ? [result.buffer as ArrayBuffer] : []);
 });

@@ -33,6 +33,7 @@ const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 512, stackSizeMb: 1.2 };
 const MAIN_FILE = path.join(__dirname, '../../dist/node/task-thread-main.js');
 
 export interface TaskOptions {
+  /** Default: that of `setTaskMemory`. */
   readonly memory?: MemoryBudget | undefined;
   /** An estimate of the memory that the task takes while it runs. */
   readonly bytes?: number;
@@ -45,6 +46,13 @@ interface Task extends TaskOptions {
   readonly memoryError: (message: string) => Error;
   resolve(result: unknown): void;
   reject(error: unknown): void;
+}
+
+let defaultMemory: WeakRef<MemoryBudget> | undefined;
+
+/** Sets the budget of the process, for the tasks that name none. */
+export function setTaskMemory(memory: MemoryBudget): void {
+  defaultMemory = new WeakRef(memory);
 }
 
 class SharedThread {
@@ -83,7 +91,7 @@ class SharedThread {
     this.#idle = setTimeout(() => void this.release(), IDLE_MS).unref();
   }
 
-  async #run({ call, memory, bytes = 0, beforeStart, memoryError }: Task): Promise<unknown> {
+  async #run({ call, memory = defaultMemory?.deref(), bytes = 0, beforeStart, memoryError }: Task): Promise<unknown> {
     beforeStart?.();
     // The estimate is for the worst input. Half of it covers the steps that cannot be interrupted, such as JSON.parse.
     const shortage = this.#shortage(Math.min(bytes, MAX_TASK_BYTES) / 2);

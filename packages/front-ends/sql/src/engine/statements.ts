@@ -1,5 +1,7 @@
 /** Statements that change definitions or data: CREATE, DROP and INSERT … VALUES. */
-import { mapInSteps, runSliced } from '@barnabas/common';
+import { runSliced, waitFor } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
+import { withMatches } from '@barnabas/common/regex';
 import { mapPaced, systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../errors.js';
@@ -205,10 +207,22 @@ export async function insert(
   return `inserted ${records.length} ${records.length === 1 ? 'record' : 'records'} into ${relation.name}`;
 }
 
-const ROWS_PER_STEP = 500;
-
 const mapRows = <Item, Result>(rows: readonly Item[], map: (row: Item, index: number) => Result) =>
-  runSliced(systemTimers, mapInSteps(rows, ROWS_PER_STEP, map));
+  runSliced(systemTimers, mapWithMatches(rows, map));
+
+/** Both the values of a row and the schema that checks it can have regular expressions. */
+function* mapWithMatches<Item, Result>(
+  rows: readonly Item[],
+  map: (row: Item, index: number) => Result,
+): Steps<Result[]> {
+  const results: Result[] = [];
+  for (const [index, row] of rows.entries()) {
+    if (index > 0) yield;
+    const result = withMatches(() => map(row, index));
+    results.push(result instanceof Promise ? yield* waitFor<Result>(result) : result);
+  }
+  return results;
+}
 
 /** Returns the indexes of the columns that the values are for. */
 function columnIndexes(relation: Relation, columns: readonly string[], at: number): readonly number[] {

@@ -1,4 +1,5 @@
 /** Aggregates a stream or table into a table of groups that is backed by state stores, as in a streams application. */
+import { withMatches } from '@barnabas/common/regex';
 import { SessionWindows, Suppressed, Windowed } from '@barnabas/streams';
 import type { KTable } from '@barnabas/streams';
 import { SqlError } from '../errors.js';
@@ -48,14 +49,16 @@ export function tableOfGroups(
   } else {
     const names = grouping.key.columns.map(({ name }) => name).slice(0, keyLength);
     const rows = flow.stream
-      .mapValues((row) => {
-        const given = toInputs(row);
-        if (hasKey(given)) return given;
-        // The query counts the rows that it skips and reports the reason.
-        throw new Error(
-          `the grouping key (${names.join(', ')}) is NULL, but the rows of a persistent table require a key; use COALESCE to supply a default`,
-        );
-      })
+      .mapValues((row) =>
+        withMatches(() => {
+          const given = toInputs(row);
+          if (hasKey(given)) return given;
+          // The query counts the rows that it skips and reports the reason.
+          throw new Error(
+            `the grouping key (${names.join(', ')}) is NULL, but the rows of a persistent table require a key; use COALESCE to supply a default`,
+          );
+        }),
+      )
       // This filter removes nothing, but it must stay because on-disk stores are named by step number.
       .filter((_key, row) => hasKey(row));
     const batches = isBatched ? batchesOf(grouping, select) : undefined;

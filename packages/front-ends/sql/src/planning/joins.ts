@@ -1,4 +1,5 @@
 /** Plans joins: windowed stream-stream joins, stream-table joins, and table-table joins by primary or foreign key. */
+import { withMatches } from '@barnabas/common/regex';
 import { JoinWindows } from '@barnabas/streams';
 import type { Serde } from '@barnabas/streams';
 import { SqlError } from '../errors.js';
@@ -104,10 +105,12 @@ function both(
 
 /** Rekeys a stream. NULL equals nothing, so a NULL key never matches. */
 const rekeyStream = ({ stream }: StreamFlow, { evaluate }: Compiled) =>
-  stream.selectKey((_key, row) => {
-    const value = evaluate(row);
-    return (value === null ? null : [value]) as KeyValues;
-  });
+  stream.selectKey((_key, row) =>
+    withMatches(() => {
+      const value = evaluate(row);
+      return (value === null ? null : [value]) as KeyValues;
+    }),
+  );
 
 function streams(left: StreamFlow, right: StreamFlow, { kind, within, on, at }: EqualityJoin): Flow {
   if (within === undefined) throw new SqlError('a join of two streams requires WITHIN, such as WITHIN 10 MINUTES', at);

@@ -2,6 +2,7 @@
  * Grouping for a query that runs in memory. It uses no state stores or repartitioning, and a result that is needed only
  * once is computed only once.
  */
+import { withMatches } from '@barnabas/common/regex';
 import { stringifyJson } from '@barnabas/protocol';
 import type { Processor, ProcessorContext, StreamRecord, TimeWindows, Window } from '@barnabas/streams';
 import type { Row } from '../expressions/scope.js';
@@ -80,8 +81,13 @@ export class GroupingProcessor implements Processor<KeyValues, Row, KeyValues, M
     this.#context = context;
   }
 
-  process(record: StreamRecord<KeyValues, Row>): void {
-    for (const group of this.groups.add(record.value, record.timestamp))
-      this.#context?.forward(record.withKey(group.key).withValue(group));
+  process(record: StreamRecord<KeyValues, Row>): void | Promise<void> {
+    const groups = withMatches(() => this.groups.add(record.value, record.timestamp));
+    return groups instanceof Promise ? groups.then((all) => this.#forward(record, all)) : this.#forward(record, groups);
+  }
+
+  #forward(record: StreamRecord<KeyValues, Row>, groups: readonly MemoryGroup[]): void {
+    // A later step may be postponed, and must not see the group's later states.
+    for (const group of groups) this.#context?.forward(record.withKey(group.key).withValue({ ...group }));
   }
 }

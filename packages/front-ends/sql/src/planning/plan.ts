@@ -1,4 +1,5 @@
 /** Plans the steps of a SELECT, and detects errors before anything runs. */
+import { withMatches } from '@barnabas/common/regex';
 import type { KStream, Serde, StreamsBuilder, Window } from '@barnabas/streams';
 import { Windowed } from '@barnabas/streams';
 import { SqlError } from '../errors.js';
@@ -91,7 +92,7 @@ function applyFilter(flow: Flow, where: Expression): Flow {
   const { evaluate } = condition(where, flow);
   const matches = (_key: KeyValues, row: Row): boolean => evaluate(row) === true;
   return flow.kind === 'STREAM'
-    ? { ...flow, stream: flow.stream.filter(matches) }
+    ? { ...flow, stream: flow.stream.filter((key, row) => withMatches(() => matches(key, row))) }
     : { ...flow, table: flow.table.filter(matches) };
 }
 
@@ -163,7 +164,9 @@ function planGroupBy(
       return matches(row) ? project(row) : null;
     };
     const changes = flow.stream.process(() => new GroupingProcessor(memory));
-    const output = changes.map((of, changed) => [keyOf(of, changed.window), rowOf(changed)] as const);
+    const output = changes.map((of, changed) =>
+      withMatches(() => [keyOf(of, changed.window), rowOf(changed)] as const),
+    );
     return { ...common, output, usedBytes: () => memory.bytes };
   }
   const table = tableOfGroups(flow, select, grouping, { isPersistent, isBatched });
@@ -228,20 +231,24 @@ function planProjection(flow: Flow, select: Select, { written, order }: Selected
       values.map(({ type }, index) => ({ name: items[key[index] ?? 0]?.name ?? '', type })),
       'text',
     );
-    stream = stream.selectKey((_key, row) => {
-      const found = values.map(({ evaluate }) => evaluate(row));
-      return (found.every((value) => value === null) ? null : found) as KeyValues;
-    });
+    stream = stream.selectKey((_key, row) =>
+      withMatches(() => {
+        const found = values.map(({ evaluate }) => evaluate(row));
+        return (found.every((value) => value === null) ? null : found) as KeyValues;
+      }),
+    );
   }
   const at = exploded === undefined ? -1 : written.indexOf(exploded);
   const output =
     at === -1
-      ? stream.mapValues(project)
-      : stream.flatMapValues((row) => {
-          const values = project(row);
-          const array = values[at];
-          return Array.isArray(array) ? array.map((element: unknown) => values.with(at, element)) : [];
-        });
+      ? stream.mapValues((row) => withMatches(() => project(row)))
+      : stream.flatMapValues((row) =>
+          withMatches(() => {
+            const values = project(row);
+            const array = values[at];
+            return Array.isArray(array) ? array.map((element: unknown) => values.with(at, element)) : [];
+          }),
+        );
   return { kind: 'STREAM', columns, key, keySerde: serde, output: output as KStream<KeyValues, Row | null> };
 }
 

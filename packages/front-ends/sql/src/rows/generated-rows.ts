@@ -5,6 +5,7 @@ import type { Recursion } from '../language/ast.js';
 import { BIGINT } from '../values/types.js';
 import { unionColumns } from '../planning/union.js';
 import { DuplicateFilter, sizeOf } from './resource-limits.js';
+import type { Yielder } from './resource-limits.js';
 import { ListedRows, cached, listOf } from './rows.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
 
@@ -16,17 +17,14 @@ abstract class ComputedRows implements Rows {
     readonly columns: readonly Column[],
     readonly depends: ReadonlySet<object>,
     private readonly needs: readonly Rows[],
+    protected readonly yielder: Yielder,
   ) {}
 
   abstract now(): Iterable<Row>;
+  abstract stream(): AsyncGenerator<Row, void>;
 
   async prepare(): Promise<void> {
     for (const need of this.needs) await need.prepare();
-  }
-
-  async *stream(): AsyncGenerator<Row, void> {
-    await this.prepare();
-    yield* this.now();
   }
 }
 
@@ -36,12 +34,18 @@ export class ValuesRows extends ComputedRows {
     columns: readonly Column[],
     depends: ReadonlySet<object>,
     needs: readonly Rows[],
+    yielder: Yielder,
   ) {
-    super(columns, depends, needs);
+    super(columns, depends, needs, yielder);
   }
 
   *now(): Generator<Row, void> {
     for (const row of this.rows) yield row();
+  }
+
+  async *stream(): AsyncGenerator<Row, void> {
+    await this.prepare();
+    for (const row of this.rows) yield await this.yielder.attempt(row);
   }
 }
 
@@ -53,13 +57,22 @@ export class ElementRows extends ComputedRows {
     private readonly isNumbered: boolean,
     depends: ReadonlySet<object>,
     needs: readonly Rows[],
+    yielder: Yielder,
   ) {
     const number = { name: 'ordinality', type: BIGINT, source: column.source };
-    super(isNumbered ? [column, number] : [column], depends, needs);
+    super(isNumbered ? [column, number] : [column], depends, needs, yielder);
   }
 
-  *now(): Generator<Row, void> {
-    const elements = this.elements.evaluate(NO_ROW);
+  now(): Iterable<Row> {
+    return this.#rowsOf(this.elements.evaluate(NO_ROW));
+  }
+
+  async *stream(): AsyncGenerator<Row, void> {
+    await this.prepare();
+    yield* await this.yielder.attempt(() => this.now());
+  }
+
+  *#rowsOf(elements: unknown): Generator<Row, void> {
     if (!Array.isArray(elements)) return;
     for (const [index, element] of elements.entries()) yield this.isNumbered ? [element, index + 1] : [element];
   }
@@ -123,7 +136,8 @@ export class RecursiveRows implements Rows {
     const base = cached(this.#base, memory);
     await base.prepare();
     await this.#step.prepare();
-    for (let newRows = base.now(), part = 0; ; newRows = this.#step.now(), part = 1) {
+    for (let source = base, part = 0; ; source = this.#step, part = 1) {
+      const newRows = await yielder.attempt(() => listOf(source.now()));
       this.#last.rows = this.#take(newRows, part, isNew);
       if (this.#last.rows.length === 0) return;
       yield* this.#last.rows;

@@ -1,4 +1,5 @@
 /** Joins in a batch query. The left side is streamed row by row, and the right side is held in memory. */
+import { waitFor } from '@barnabas/common';
 import { SqlError } from '../errors.js';
 import { coerceOperands } from '../expressions/compare.js';
 import { compile, condition } from '../expressions/compile.js';
@@ -9,7 +10,7 @@ import { partsOf, columnIndexOf } from '../planning/groups.js';
 import { BOOLEAN } from '../values/types.js';
 import type { Yielder } from './resource-limits.js';
 import { listOf } from './rows.js';
-import type { Rows } from './rows.js';
+import type { Rows, RowSteps } from './rows.js';
 
 /** An equality between the two sides, which serves as the lookup key. */
 interface Key {
@@ -91,18 +92,23 @@ export class JoinRun {
   }
 
   /** Yields the row joined with each of its matches. */
-  *joined(left: Row): Generator<Row, void> {
+  *joined(left: Row): RowSteps {
     const { kind, right, isLateral, on, yielder } = this.step.parts;
-    const index = isLateral ? this.step.index() : (this.#index ??= this.step.index());
+    const index = (isLateral ? undefined : this.#index) ?? (yield* this.#buildIndex());
+    if (!isLateral) this.#index = index;
     const { rows, rowIndexes } = index;
-    const name = rowIndexes === undefined ? undefined : nameOf(this.#leftKeys, left);
+    let name = yielder.attempt(() => (rowIndexes === undefined ? undefined : nameOf(this.#leftKeys, left)));
+    if (name instanceof Promise) name = yield* waitFor(name);
     const found = rowIndexes === undefined ? rows.keys() : name === undefined ? [] : (rowIndexes.get(name) ?? []);
     const marks = kind === 'RIGHT' || kind === 'FULL';
     let hasMet = false;
     for (const rowIndex of found) {
       const combinedRow = [...left, ...(rows[rowIndex] as Row)];
       yielder.count(1, combinedRow.length);
-      if (!on.every(({ evaluate }) => evaluate(combinedRow) === true)) continue;
+      let isMatch =
+        on.length === 0 || yielder.attempt(() => on.every(({ evaluate }) => evaluate(combinedRow) === true));
+      if (isMatch instanceof Promise) isMatch = yield* waitFor(isMatch);
+      if (!isMatch) continue;
       hasMet = true;
       if (marks) this.#met.add(rowIndex);
       yield combinedRow;
@@ -111,12 +117,17 @@ export class JoinRun {
   }
 
   /** Yields the unmatched right rows, after all left rows. */
-  *left(): Generator<Row, void> {
+  *left(): RowSteps {
     const { kind, leftWidth } = this.step.parts;
     if (kind !== 'RIGHT' && kind !== 'FULL') return;
     const nullRow = Array.from({ length: leftWidth }, () => null);
-    const { rows } = (this.#index ??= this.step.index());
+    const { rows } = (this.#index ??= yield* this.#buildIndex());
     for (const [index, row] of rows.entries()) if (!this.#met.has(index)) yield [...nullRow, ...row];
+  }
+
+  *#buildIndex(): Generator<Promise<void>, Index, void> {
+    const index = this.step.parts.yielder.attempt(() => this.step.index());
+    return index instanceof Promise ? yield* waitFor(index) : index;
   }
 }
 

@@ -2,6 +2,7 @@
  * The stages of a SELECT after FROM and WHERE: grouping, window functions, projection and sorting. Rows that do not
  * depend on other rows are emitted immediately.
  */
+import { waitFor } from '@barnabas/common';
 import type { Connection } from '../catalog/connection.js';
 import { formatNumber } from '../catalog/functions.js';
 import { SqlError } from '../errors.js';
@@ -18,15 +19,17 @@ import type { MemoryGroup } from '../planning/memory-groups.js';
 import { BOOLEAN } from '../values/types.js';
 import { readAggregate } from './aggregates.js';
 import { DuplicateFilter } from './resource-limits.js';
-import type { Memory } from './resource-limits.js';
+import type { Memory, Yielder } from './resource-limits.js';
 import { WindowFunctions } from './window-functions.js';
 import { SessionGroups } from './session-groups.js';
 import { Sorted } from './sort.js';
+import type { RowSteps } from './rows.js';
 
 const NOTHING: readonly Row[] = [];
 
 export interface OutputParts {
   readonly memory: Memory;
+  readonly yielder: Yielder;
   readonly naming: Naming;
   readonly connection: Connection | undefined;
   /** The time of a row, for WINDOW. */
@@ -177,12 +180,26 @@ export class OutputRun {
   }
 
   /** Yields the rows that depended on the end of the input. */
-  *end(): Generator<Row, void> {
-    const { functions } = this.output;
-    let rows: Iterable<Row> = this.#groups === undefined ? this.#waiting : this.#groupRows();
-    if (functions.hasAny) rows = functions.extended([...rows]);
+  *end(): RowSteps {
+    const { functions, parts } = this.output;
+    let rows: Iterable<Row | Promise<void>> = this.#groups === undefined ? this.#waiting : this.#groupRows();
+    if (functions.hasAny) {
+      const all: Row[] = [];
+      for (const row of rows) {
+        if (row instanceof Promise) yield row;
+        else all.push(row);
+      }
+      const extended = parts.yielder.attempt(() => functions.extended(all));
+      rows = extended instanceof Promise ? yield* waitFor(extended) : extended;
+    }
     for (const row of rows) {
-      yield* this.#emit(row);
+      if (row instanceof Promise) {
+        yield row;
+        continue;
+      }
+      let emitted = parts.yielder.attempt(() => this.#emit(row));
+      if (emitted instanceof Promise) emitted = yield* waitFor(emitted);
+      yield* emitted;
       if (this.isFinished) return;
     }
     if (this.#sorted === undefined) return;
@@ -194,19 +211,24 @@ export class OutputRun {
     }
   }
 
-  *#groupRows(): Generator<Row, void> {
+  *#groupRows(): RowSteps {
     const { grouping, having } = this.output;
     if (grouping === undefined || this.#groups === undefined) return;
-    const matchesHaving = (row: Row): boolean => having === undefined || having.evaluate(row) === true;
     let isEmpty = true;
     for (const group of this.#groups.all) {
       isEmpty = false;
       if (!this.#isShown(group)) continue;
       const row = grouping.rowOf(group.key, group.window, group.states);
-      if (matchesHaving(row)) yield row;
+      if (having === undefined || (yield* this.#holds(having, row))) yield row;
     }
     const { emptyInputRow } = grouping;
-    if (isEmpty && emptyInputRow !== undefined && matchesHaving(emptyInputRow)) yield emptyInputRow;
+    if (!isEmpty || emptyInputRow === undefined) return;
+    if (having === undefined || (yield* this.#holds(having, emptyInputRow))) yield emptyInputRow;
+  }
+
+  *#holds({ evaluate }: Compiled, row: Row): Generator<Promise<void>, boolean, void> {
+    const result = this.output.parts.yielder.attempt(() => evaluate(row) === true);
+    return result instanceof Promise ? yield* waitFor(result) : result;
   }
 
   /** EMIT FINAL shows only windows that have closed as of the latest row's timestamp. */
@@ -221,10 +243,21 @@ export class OutputRun {
     const { items, keys } = this.output;
     const values = items.map(({ evaluate }) => evaluate(row));
     const given: Row[] = [];
+    let sortKeys: Row | undefined;
     for (const item of expandRow(values, items)) {
       if (this.#doubles !== undefined && !this.#doubles.isNew(item)) continue;
       if (this.#sorted !== undefined) {
-        this.#sorted.add([...item, ...keys.map((key) => (key.isSet === true ? item[key.item] : key.evaluate(row)))]);
+        try {
+          sortKeys = keys.map((key, index) => {
+            if (key.isSet === true) return item[key.item];
+            // Only the first item evaluates, because the row cannot be repeated once an item has been added.
+            return sortKeys === undefined ? key.evaluate(row) : sortKeys[index];
+          });
+        } catch (error) {
+          this.#doubles?.forget(item);
+          throw error;
+        }
+        this.#sorted.add([...item, ...sortKeys]);
         continue;
       }
       const counted = this.#applyOffsetAndLimit(item);

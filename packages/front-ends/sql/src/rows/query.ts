@@ -29,13 +29,14 @@ export class FiniteQuery {
 
   /** Throws if the query is invalid. Reads no data. */
   constructor(query: Query, { maxBytes, shared, naming = 'unique', connection, signal, ...parts }: FiniteQueryParts) {
+    const memory = new Memory(maxBytes, shared);
     const context: QueryContext = {
       ...parts,
       catalog: withUnreadColumns(parts.catalog, query),
       naming,
       connection,
-      memory: new Memory(maxBytes, shared),
-      yielder: new Yielder(signal),
+      memory,
+      yielder: new Yielder(signal, memory),
       steps: new Map(),
       onFailure: ({ message }) => {
         if (this.#skipped === 0) this.#firstFailure = message;

@@ -1,4 +1,5 @@
 /** Limits the memory that a batch query holds, and how long it may block other work in this process. */
+import { MatchPostponed, withMatches } from '@barnabas/common/regex';
 import { BarnabasError } from '@barnabas/protocol';
 import type { Row } from '../expressions/scope.js';
 import { nameOf } from '../planning/memory-groups.js';
@@ -32,6 +33,10 @@ export class Memory {
     this.shared?.take(bytes);
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   releaseAll(): void {
     this.take(-this.#bytes);
   }
@@ -60,6 +65,11 @@ export class DuplicateFilter {
     this.memory.take(2 * name.length + 64);
     return true;
   }
+
+  /** Undoes `isNew` for work that will be repeated. `Yielder.attempt` releases the memory. */
+  forget(row: Row): void {
+    this.#present.delete(nameOf(row, row.length));
+  }
 }
 
 /** Work that runs longer than this yields to the event loop. */
@@ -73,7 +83,25 @@ export class Yielder {
   #rows = 0;
 
   /** `signal` is aborted when the result is no longer needed. */
-  constructor(private readonly signal: AbortSignal | undefined) {}
+  constructor(
+    private readonly signal: AbortSignal | undefined,
+    private readonly memory?: Memory,
+  ) {}
+
+  /** Evaluates expressions with `withMatches`. An abandoned attempt does not count against the limits. */
+  attempt<Result>(work: () => Result): Result | Promise<Result> {
+    return withMatches(() => {
+      const rows = this.#rows;
+      const bytes = this.memory?.bytes ?? 0;
+      try {
+        return work();
+      } catch (error) {
+        this.#rows = rows;
+        if (error instanceof MatchPostponed) this.memory?.take(bytes - this.memory.bytes);
+        throw error;
+      }
+    }, this.signal);
+  }
 
   /** Counts the rows examined before the next pause. */
   count(rows: number, columns = 0): void {

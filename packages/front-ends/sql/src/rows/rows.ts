@@ -11,13 +11,19 @@ import type { Catalog, Relation } from '../planning/relation.js';
 import { sizeOf } from './resource-limits.js';
 import type { Memory, Yielder } from './resource-limits.js';
 
+/** Rows, and between them the promises of postponed matches, which the reader must wait for. */
+export type RowSteps = Generator<Row | Promise<void>, void, void>;
+
+/** For steps that are read inside `Yielder.attempt`, where a match postpones the whole attempt instead. */
+export const withoutWaits = (steps: RowSteps): Iterable<Row> => steps as Iterable<Row>;
+
 export interface Rows {
   readonly columns: readonly Column[];
   /** Dependencies other than topics: rows of outer queries, and iterations of a recursion. */
   readonly depends: ReadonlySet<object>;
   /** Loads the data that `now` needs. */
   prepare(): Promise<void>;
-  /** Returns the rows for the current values of the dependencies. */
+  /** Returns the rows for the current values of the dependencies. Read them inside `Yielder.attempt`. */
   now(): Iterable<Row>;
   /** Streams the rows as they are read. May be called only once. */
   stream(): AsyncGenerator<Row, void>;

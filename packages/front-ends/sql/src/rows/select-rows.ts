@@ -1,4 +1,5 @@
 /** A batch SELECT. Its sources are joined and filtered row by row, and `Output` builds the result. */
+import { waitFor } from '@barnabas/common';
 import { StoredRows } from '../catalog/system-rows.js';
 import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';
@@ -11,8 +12,8 @@ import { compiledConditions, conditionsOf, conjunctsOf, JoinStep, keysIn, within
 import type { JoinRun } from './joins.js';
 import { Output } from './output.js';
 import type { OutputRun } from './output.js';
-import { cached, listOf } from './rows.js';
-import type { Outer, QueryContext, Rows } from './rows.js';
+import { cached, listOf, withoutWaits } from './rows.js';
+import type { Outer, QueryContext, Rows, RowSteps } from './rows.js';
 import { openSource } from './sources.js';
 import { TopicRows } from './topic-rows.js';
 
@@ -78,6 +79,7 @@ export class SelectRows implements Rows {
     const naming = outer === undefined ? context.naming : 'any';
     this.#output = new Output(select, scope, {
       memory: context.memory,
+      yielder: context.yielder,
       naming,
       timeOf,
       connection: context.connection,
@@ -95,7 +97,11 @@ export class SelectRows implements Rows {
     await this.#prepareOthers();
   }
 
-  *now(): Generator<Row, void> {
+  now(): Iterable<Row> {
+    return withoutWaits(this.#all());
+  }
+
+  *#all(): RowSteps {
     const runs = this.#steps.map((step) => step.begin());
     const output = this.#output.begin();
     yield* this.#through(NO_ROW, 0, runs, output);
@@ -110,14 +116,20 @@ export class SelectRows implements Rows {
     if (output.isFinished) return;
     const isSingleStep = this.#steps.length === 1;
     for await (const row of this.#first?.stream() ?? []) {
-      for (const outputRow of isSingleStep ? this.#filterRow(row, output) : this.#through(row, 1, runs, output))
-        yield outputRow;
+      const steps = isSingleStep
+        ? yielder.attempt(() => this.#filterRow(row, output))
+        : this.#through(row, 1, runs, output);
+      for (const step of steps instanceof Promise ? await steps : steps) {
+        if (step instanceof Promise) await step;
+        else yield step;
+      }
       if (output.isFinished) return;
       const pause = yielder.pause();
       if (pause !== undefined) await pause;
     }
-    for (const outputRow of this.#end(runs, output)) {
-      yield outputRow;
+    for (const step of this.#end(runs, output)) {
+      if (step instanceof Promise) await step;
+      else yield step;
       const pause = yielder.pause();
       if (pause !== undefined) await pause;
     }
@@ -129,16 +141,22 @@ export class SelectRows implements Rows {
   }
 
   /** Joins a row of the first sources with all remaining sources. */
-  *#through(row: Row, from: number, runs: readonly JoinRun[], output: OutputRun): Generator<Row, void> {
+  *#through(row: Row, from: number, runs: readonly JoinRun[], output: OutputRun): RowSteps {
     const run = runs[from];
     if (run === undefined) {
-      yield* this.#filterRow(row, output);
+      let rows = this.context.yielder.attempt(() => this.#filterRow(row, output));
+      if (rows instanceof Promise) rows = yield* waitFor(rows);
+      yield* rows;
       return;
     }
     const isLateral = this.#steps[from]?.parts.isLateral === true;
-    const joinedRows = isLateral ? this.#from.during(row, () => listOf(run.joined(row))) : run.joined(row);
+    let joinedRows = isLateral
+      ? this.context.yielder.attempt(() => this.#from.during(row, () => listOf(withoutWaits(run.joined(row)))))
+      : run.joined(row);
+    if (joinedRows instanceof Promise) joinedRows = yield* waitFor(joinedRows);
     for (const combinedRow of joinedRows) {
-      yield* this.#through(combinedRow, from + 1, runs, output);
+      if (combinedRow instanceof Promise) yield combinedRow;
+      else yield* this.#through(combinedRow, from + 1, runs, output);
       if (output.isFinished) return;
     }
   }
@@ -148,10 +166,11 @@ export class SelectRows implements Rows {
     return output.take(row);
   }
 
-  *#end(runs: readonly JoinRun[], output: OutputRun): Generator<Row, void> {
+  *#end(runs: readonly JoinRun[], output: OutputRun): RowSteps {
     for (const [index, run] of runs.entries()) {
       for (const row of run.left()) {
-        yield* this.#through(row, index + 1, runs, output);
+        if (row instanceof Promise) yield row;
+        else yield* this.#through(row, index + 1, runs, output);
         if (output.isFinished) return;
       }
     }

@@ -81,7 +81,7 @@ function valuesOf(rows: readonly (readonly Expression[])[], context: QueryContex
     return converters[part]?.(values) ?? values;
   });
   const ownColumns = columns.map(({ name, type }) => ({ name, type, source: '' }));
-  return new ValuesRows(created, ownColumns, constants.depends, constants.needs);
+  return new ValuesRows(created, ownColumns, constants.depends, constants.needs, context.yielder);
 }
 
 function elementsOf(call: Call, { alias, isNumbered = false }: Source, context: QueryContext, outer: Outer): Rows {
@@ -90,5 +90,5 @@ function elementsOf(call: Call, { alias, isNumbered = false }: Source, context: 
   const column: Column = { name: alias, type, source: '' };
   // A scalar function yields one row.
   const elements: Compiled = { type, evaluate: isSet === true ? evaluate : (row) => [evaluate(row)] };
-  return new ElementRows(elements, column, isNumbered, constants.depends, constants.needs);
+  return new ElementRows(elements, column, isNumbered, constants.depends, constants.needs, context.yielder);
 }

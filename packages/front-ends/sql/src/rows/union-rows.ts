@@ -2,6 +2,7 @@
  * UNION runs its queries sequentially, so that each can use the full memory budget. For INTERSECT and EXCEPT, the
  * second query runs first and its rows are retained.
  */
+import { waitFor } from '@barnabas/common';
 import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';
 import type { Column, Compiled, Row } from '../expressions/scope.js';
@@ -10,9 +11,9 @@ import type { PlannedColumn } from '../planning/select-list.js';
 import { unionColumns } from '../planning/union.js';
 import { nameOf } from '../planning/memory-groups.js';
 import { DuplicateFilter } from './resource-limits.js';
-import type { Memory } from './resource-limits.js';
-import { cached } from './rows.js';
-import type { Outer, QueryContext, Rows } from './rows.js';
+import type { Memory, Yielder } from './resource-limits.js';
+import { cached, withoutWaits } from './rows.js';
+import type { Outer, QueryContext, Rows, RowSteps } from './rows.js';
 import { Sorted } from './sort.js';
 
 export class UnionRows implements Rows {
@@ -59,7 +60,7 @@ export class UnionRows implements Rows {
     const run = new UnionRun(this.union, this.columns.length, this.#keys, this.context);
     for (const partIndex of this.#order) {
       for (const row of this.#cached[partIndex]?.now() ?? []) {
-        yield* run.take(this.#converters[partIndex]?.(row) ?? row, partIndex);
+        yield* withoutWaits(run.take(this.#converters[partIndex]?.(row) ?? row, partIndex));
         if (run.isFinished) return;
       }
     }
@@ -71,7 +72,10 @@ export class UnionRows implements Rows {
     if (run.isFinished) return;
     for (const partIndex of this.#order) {
       for await (const row of this.#parts[partIndex]?.stream() ?? []) {
-        for (const outputRow of run.take(this.#converters[partIndex]?.(row) ?? row, partIndex)) yield outputRow;
+        for (const step of run.take(this.#converters[partIndex]?.(row) ?? row, partIndex)) {
+          if (step instanceof Promise) await step;
+          else yield step;
+        }
         if (run.isFinished) return;
       }
     }
@@ -86,6 +90,7 @@ class UnionRun {
   /** The number of occurrences of each row in the second query. */
   readonly #others = new Map<string, number>();
   readonly #memory: Memory;
+  readonly #yielder: Yielder;
   #offset: number;
   #remaining: number;
 
@@ -93,10 +98,11 @@ class UnionRun {
     private readonly union: Union,
     private readonly width: number,
     private readonly keys: readonly Compiled[],
-    { memory }: QueryContext,
+    { memory, yielder }: QueryContext,
   ) {
     const { offset, limit = Number.POSITIVE_INFINITY, orderBy } = union;
     this.#memory = memory;
+    this.#yielder = yielder;
     this.#doubles = new DuplicateFilter(memory);
     if (orderBy.length > 0) this.#sorted = new Sorted(orderBy, width, offset + limit, memory);
     this.#offset = offset;
@@ -107,11 +113,15 @@ class UnionRun {
     return this.#remaining <= 0;
   }
 
-  *take(row: Row, part: number): Generator<Row, void> {
+  *take(row: Row, part: number): RowSteps {
     if (this.union.comparison !== undefined && !this.#isWanted(row, part)) return;
     if (part < this.union.distinctParts && !this.#doubles.isNew(row)) return;
     if (this.#sorted === undefined) yield* this.#applyOffsetAndLimit(row);
-    else this.#sorted.add([...row, ...this.keys.map(({ evaluate }) => evaluate(row))]);
+    else {
+      let keys = this.#yielder.attempt(() => this.keys.map(({ evaluate }) => evaluate(row)));
+      if (keys instanceof Promise) keys = yield* waitFor(keys);
+      this.#sorted.add([...row, ...keys]);
+    }
   }
 
   /** With ALL, each row of the second query matches one row of the first. Without it, it matches all equal rows. */

@@ -27,7 +27,8 @@ export async function take(
   const { topic, value } = input;
   const waiting = value === null || !query.hasSchemas(topic) ? undefined : schemas.ready(value);
   if (waiting !== undefined) await waiting;
-  return query.take(input);
+  const changes = query.take(input);
+  return query.isPending ? query.settled() : changes;
 }
 
 /** Returns a function to call between records, which yields to the event loop if the time slice is used up. */

@@ -58,9 +58,26 @@ export class MemoryQuery {
     try {
       this.#running.take({ topic, key, value, timestamp: Math.max(0, timestamp), headers: [] });
     } catch (error) {
-      if (error instanceof StreamsError && error.kind === 'ILLEGAL_STATE') throw tooLarge(this.#maxBytes);
-      throw error;
+      this.#fail(error);
     }
+    return this.isPending ? NOTHING : this.#takeChanges();
+  }
+
+  /** Whether the last record waits for a match. If so, get its changes from `settled` before the next `take`. */
+  get isPending(): boolean {
+    return this.#running.isPending;
+  }
+
+  async settled(): Promise<readonly Change[]> {
+    await this.#running.settled().catch((error: unknown) => this.#fail(error));
+    return this.#takeChanges();
+  }
+
+  #fail(error: unknown): never {
+    throw error instanceof StreamsError && error.kind === 'ILLEGAL_STATE' ? tooLarge(this.#maxBytes) : error;
+  }
+
+  #takeChanges(): readonly Change[] {
     const groupBytes = this.planned.usedBytes?.() ?? 0;
     if (groupBytes > this.#maxBytes) throw tooLarge(this.#maxBytes);
     const stateBytes = groupBytes + this.#running.stateBytes;

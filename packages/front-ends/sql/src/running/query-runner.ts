@@ -231,6 +231,8 @@ class RunningQuery {
       processingGuarantee: 'exactly_once_v2',
       commitIntervalMs: COMMIT_MS,
       busyCommitIntervalMs: BUSY_COMMIT_MS,
+      // No record may overtake one that waits for a regular expression.
+      sequential: true,
       autoOffsetReset: query?.from ?? 'earliest',
       onFailure: ({ error, metadata }) => this.#skip(error, metadata),
     });

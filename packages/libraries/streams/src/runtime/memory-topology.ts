@@ -182,9 +182,14 @@ export class MemoryTopology {
     } while (this.#queue.size > 0);
   }
 
+  /** Whether an asynchronous step is in progress. */
+  get isPending(): boolean {
+    return this.#tasks.some(({ pending }) => pending > 0);
+  }
+
   /** Resolves when all asynchronous steps have completed and their results have been processed. */
   async settled(): Promise<void> {
-    while (this.#tasks.some(({ pending }) => pending > 0) || this.#queue.size > 0) {
+    while (this.isPending || this.#queue.size > 0) {
       for (const task of this.#tasks) {
         await task.settled();
         this.#commit(task);

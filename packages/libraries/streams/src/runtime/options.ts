@@ -28,6 +28,10 @@ export interface StreamsOptions {
    */
   readonly busyCommitIntervalMs?: number;
   /**
+   * Whether a task waits for the asynchronous steps of a record before it starts the next, whatever its key. Default false.
+   */
+  readonly sequential?: boolean;
+  /**
    * Whether the cluster may auto-create an output topic that does not exist. Default true (allow.auto.create.topics).
    */
   readonly allowAutoCreateTopics?: boolean;

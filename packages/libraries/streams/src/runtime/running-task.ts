@@ -38,6 +38,7 @@ export interface RunningTaskParts {
   readonly changelogOf: (store: string) => string | undefined;
   readonly sources: SourceStores;
   readonly task: Omit<TaskParts, 'subTopology' | 'partition' | 'state'>;
+  readonly isSequential?: boolean | undefined;
   readonly onRestore: (progress: RestoreProgress) => void;
 }
 
@@ -156,6 +157,7 @@ export class RunningTask {
     if (task === undefined) return 0;
     let count = 0;
     for (; count < limit && !isPaused(); count++) {
+      if (task.pending > 0 && this.#parts.isSequential === true) break;
       const record = this.#waiting.next(isExhausted);
       if (record === undefined) break;
       task.process(record);
@@ -163,6 +165,11 @@ export class RunningTask {
       task.punctuate('stream-time');
     }
     return count;
+  }
+
+  /** Returns a promise if the task cannot start its next record yet. */
+  whenFree(): Promise<void> | undefined {
+    return this.#parts.isSequential === true && this.pending > 0 ? this.#task?.settled() : undefined;
   }
 
   punctuateWallClock(): void {

@@ -528,6 +528,7 @@ export class Streams {
       release: (taskId) => this.#localState.release(taskId),
       changelogOf: (store) => this.#localState.changelogOf(store),
       task,
+      isSequential: this.#options.sequential,
       onRestore: onRestore ?? (() => undefined),
     });
   }

@@ -96,6 +96,8 @@ export class TaskSet {
       const isExhausted = (topic: string) =>
         idleInputs.has({ topic: names.onCluster(topic), partition: task.partition });
       processed += task.process(RECORDS_PER_ITERATION, isExhausted, isPaused);
+      const busy = task.whenFree();
+      if (busy !== undefined) await busy;
       if (isPaused()) break;
       task.punctuateWallClock();
     }

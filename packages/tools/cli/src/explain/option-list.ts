@@ -77,6 +77,7 @@ streams-options|stateDir||./streams-state|state.dir|Directory for state stores. 
 streams-options|processingGuarantee||at_least_once|processing.guarantee|With at_least_once, records since the last commit are reprocessed after a crash. With exactly_once_v2, outputs, state and offsets are committed in one transaction.
 streams-options|commitIntervalMs||30,000, exactly once 100|commit.interval.ms|Interval between commits of offsets and state.
 streams-options|busyCommitIntervalMs||commitIntervalMs||Commit interval while records arrive faster than they are processed. Larger commits cost less per record. With exactly-once processing, keep it well below 10,000.
+streams-options|sequential||false||Whether a task waits for the asynchronous steps of a record before it starts the next, whatever its key.
 streams-options|allowAutoCreateTopics||true|allow.auto.create.topics|Whether the cluster may auto-create an output topic that does not exist.
 streams-options|replicationFactor|||replication.factor|Replication factor of internal topics; the cluster's default if absent.
 streams-options|topicConfigs||||Configuration for new internal topics, such as min.insync.replicas (Kafka's prefix topic.).

@@ -3,9 +3,20 @@
  * with lookaround or back-references need JavaScript's backtracking engine, and are limited to simple ones on short texts.
  * As in PostgreSQL, a dot also matches a newline.
  */
-import { compileRe2, fromJavaScriptSyntax, withBacktrackingLimit } from '@barnabas/common/regex';
+import path from 'node:path';
+import {
+  compileRe2,
+  compilesSlowly,
+  fromJavaScriptSyntax,
+  MATCH_STEPS,
+  MatchTooLong,
+  runMatch,
+  SHORT_MATCH_MS,
+  withBacktrackingLimit,
+} from '@barnabas/common/regex';
 import type { Re2 } from '@barnabas/common/regex';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, errorToProto } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
 
 /** The size of the compiled pattern times the length of the text: about two seconds in the worst case. */
 const MAX_STEPS = 50_000_000;
@@ -36,19 +47,20 @@ function compile(source: string, flags: string): Re2 | RegExp {
 }
 
 /** Throws POLICY_VIOLATION if matching this text could take too long. */
-function patternFor(text: string, source: string, flags: string): Re2 | RegExp {
+function patternFor(text: string, source: string, flags: string, isShort: boolean): Re2 | RegExp {
   const other = /[^cgist]/.exec(flags)?.[0];
   if (other !== undefined)
     throw new BarnabasError('INVALID_REQUEST', `The regular expression flag ${other} is not supported. Use c, g or i.`);
   const own = flags.lastIndexOf('i') > flags.lastIndexOf('c') ? 'is' : 's';
-  const id = `${own}/${source}`;
+  const id = `${flags}/${source}`;
+  if (isShort && !cache.has(id) && compilesSlowly(source)) throw new MatchTooLong();
   const pattern = cache.get(id) ?? compile(source, own);
   if (!cache.has(id) && cache.size >= MAX_CACHED) cache.clear();
   cache.set(id, pattern);
   if (pattern instanceof RegExp) checkBacktracking(text, source);
   else if (pattern.programSize() * text.length > MAX_STEPS) {
     throw tooExpensive(`for a string of ${text.length} characters. Use a simpler pattern or LIKE.`);
-  }
+  } else if (isShort && pattern.programSize() * text.length > MATCH_STEPS.short) throw new MatchTooLong();
   return pattern;
 }
 
@@ -68,20 +80,62 @@ const tooExpensive = (reason: string): BarnabasError =>
   new BarnabasError('POLICY_VIOLATION', `The regular expression is too expensive ${reason}`);
 
 export function matches(text: string, source: string, flags = ''): boolean {
-  const pattern = patternFor(text, source, flags);
-  return pattern instanceof RegExp
-    ? withBacktrackingLimit(() => text.search(pattern) >= 0, tooExpensive)
-    : pattern.test(text);
+  return trivialPattern(text.length, source, flags)?.test(text) ?? (resultOf([text, source, flags]) as boolean);
 }
 
 /** In `by`, \\1 is the first group and \\& the whole match. With the flag g, every match is replaced. */
 export function replacedByPattern(text: string, source: string, by: string, flags = ''): string {
-  const pattern = patternFor(text, source, flags);
-  const deadlineMs = performance.now() + MAX_REPLACE_MS;
+  const pattern = trivialPattern(flags.includes('g') ? text.length ** 2 / 2 : text.length, source, flags);
+  return pattern === undefined
+    ? (resultOf([text, source, flags, by]) as string)
+    : replace(text, pattern, by, flags, false);
+}
+
+/** Returns the pattern if it has been compiled, and scans this many characters in negligible time. */
+function trivialPattern(characters: number, source: string, flags: string): Re2 | undefined {
+  const pattern = cache.get(`${flags}/${source}`);
+  if (pattern === undefined || pattern instanceof RegExp || flags.includes('/')) return undefined;
+  return pattern.programSize() * characters <= MATCH_STEPS.trivial ? pattern : undefined;
+}
+
+type MatchInput = readonly [text: string, source: string, flags: string, ...by: string[]];
+
+/** The MatchTask of both functions. */
+export function matchOrReplace([text, source, flags, by]: MatchInput, isShort = false): boolean | string | v1.Error {
+  try {
+    const pattern = patternFor(text, source, flags, isShort);
+    if (by !== undefined) return replace(text, pattern, by, flags, isShort);
+    return pattern instanceof RegExp
+      ? withBacktrackingLimit(() => text.search(pattern) >= 0, tooExpensive, isShort)
+      : pattern.test(text);
+  } catch (error) {
+    if (error instanceof BarnabasError) return errorToProto(error);
+    throw error;
+  }
+}
+
+const TASK = {
+  file: path.join(__dirname, '../../../dist/expressions/functions/regular-expressions.js'),
+  name: 'matchOrReplace',
+  run: matchOrReplace,
+};
+
+function resultOf(input: MatchInput): boolean | string {
+  const outcome = runMatch(TASK, input);
+  if (typeof outcome === 'object') throw errorFromProto(outcome);
+  return outcome;
+}
+
+function replace(text: string, pattern: Re2 | RegExp, by: string, flags: string, isShort: boolean): string {
+  const deadlineMs = performance.now() + (isShort ? SHORT_MATCH_MS : MAX_REPLACE_MS);
   let [result, end] = ['', 0];
   const found =
     pattern instanceof RegExp
-      ? withBacktrackingLimit(() => take(text.matchAll(pattern), flags.includes('g') ? Infinity : 1), tooExpensive)
+      ? withBacktrackingLimit(
+          () => take(text.matchAll(pattern), flags.includes('g') ? Infinity : 1),
+          tooExpensive,
+          isShort,
+        )
       : pattern.matchAll(text);
   for (const match of found) {
     const start = match.index ?? 0;
@@ -90,7 +144,8 @@ export function replacedByPattern(text: string, source: string, by: string, flag
       text.slice(end, start) + by.replace(/\\([\d&\\])/g, (_, name: string) => (name === '\\' ? name : groupOf(name)));
     end = start + match[0].length;
     if (!flags.includes('g')) break;
-    if (text.length > BACKTRACKING.maxCharacters && performance.now() > deadlineMs) {
+    if ((isShort || text.length > BACKTRACKING.maxCharacters) && performance.now() > deadlineMs) {
+      if (isShort) throw new MatchTooLong();
       throw tooExpensive(
         `for a string of ${text.length} characters: the replacement took more than ${MAX_REPLACE_MS} ms`,
       );

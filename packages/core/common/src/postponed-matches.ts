@@ -1,0 +1,169 @@
+/**
+ * Keeps the matches of regular expressions from holding the event loop. They occur deep inside synchronous code, so work
+ * that needs a long match is abandoned, and repeated once the worker thread has the result. Work with many short matches
+ * is repeated in the next turn.
+ *
+ * Invariant: work keeps the outcomes of its matches, so each runs once and every attempt gets further.
+ */
+import { TaskThread } from './node/task-thread.js';
+
+/** The time for which a match, or the matches of one attempt, may run on the event loop. */
+export const SHORT_MATCH_MS = 20;
+/** Work that has kept this much text finishes on the event loop. */
+const MAX_KEPT_CHARACTERS = 64 * 1024 * 1024;
+const BYTES_PER_CHARACTER = 8;
+
+/** Thrown by a match that was asked to be short, and is not. */
+export class MatchTooLong extends Error {}
+
+/** Thrown through work that will be repeated. */
+export class MatchPostponed extends Error {}
+
+/** The text, followed by the pattern and any options. */
+type MatchInput = readonly [string, ...string[]];
+
+/** A pure function that the module `file` exports as `name`. It returns expected errors as values. */
+export interface MatchTask<Input extends MatchInput, Outcome> {
+  readonly file: string;
+  readonly name: string;
+  readonly run: (input: Input, isShort?: boolean) => Outcome;
+}
+
+interface KeptMatch {
+  readonly name: string;
+  readonly input: MatchInput;
+  readonly outcome: unknown;
+}
+
+/** The time that the matches of all work have taken in this turn of the event loop. */
+let turnMs: number | undefined;
+
+function chargeTurn(ms: number): void {
+  if (turnMs === undefined) setImmediate(() => (turnMs = undefined));
+  turnMs = (turnMs ?? 0) + ms;
+}
+
+class MatchLog {
+  /** What the current attempt has been postponed for. */
+  ready: Promise<unknown> | undefined;
+  readonly #kept: KeptMatch[] = [];
+  #characters = 0;
+  /** Attempts make their matches in the same order, but may skip those whose results they have cached. */
+  #next = 0;
+  #startedMs = performance.now();
+  #matchingMs = 0;
+  #isFirstMatch = true;
+
+  constructor(private readonly signal: AbortSignal | undefined) {}
+
+  rewind(): void {
+    [this.ready, this.#next, this.#startedMs, this.#matchingMs] = [undefined, 0, performance.now(), 0];
+  }
+
+  match<Input extends MatchInput, Outcome>(task: MatchTask<Input, Outcome>, input: Input): Outcome {
+    if (this.ready !== undefined) this.#postpone(this.ready);
+    for (let index = this.#next; index < this.#kept.length; index++) {
+      const kept = this.#kept[index] as KeptMatch;
+      if (kept.name !== task.name || kept.input.length !== input.length) continue;
+      if (input.some((part, at) => part !== kept.input[at])) continue;
+      this.#next = index + 1;
+      return kept.outcome as Outcome;
+    }
+    if (this.#characters > MAX_KEPT_CHARACTERS) return task.run(input);
+    const startedMs = performance.now();
+    const isTurnOver = this.#isFirstMatch && (turnMs ?? 0) > SHORT_MATCH_MS;
+    this.#isFirstMatch = false;
+    // Repeating the work pays only if most of its time went into new matches.
+    if (isTurnOver || this.#matchingMs > Math.max(SHORT_MATCH_MS, (startedMs - this.#startedMs) / 2))
+      this.#postpone(new Promise((resolve) => setImmediate(resolve)));
+    try {
+      return this.#keep(task, input, task.run(input, true));
+    } catch (error) {
+      if (!(error instanceof MatchTooLong)) throw error;
+      return this.#postpone(this.#runInWorker(task, input));
+    } finally {
+      const elapsedMs = performance.now() - startedMs;
+      this.#matchingMs += elapsedMs;
+      chargeTurn(elapsedMs);
+    }
+  }
+
+  async #runInWorker<Input extends MatchInput>(task: MatchTask<Input, unknown>, input: Input): Promise<void> {
+    const thread = threads.get(task.file) ?? new TaskThread<Tasks>(task.file);
+    threads.set(task.file, thread);
+    const beforeStart = (): void => this.signal?.throwIfAborted();
+    const options = { bytes: BYTES_PER_CHARACTER * input[0].length, beforeStart };
+    const outcome = await thread.run(task.name, input, options).catch(() => {
+      beforeStart();
+      // The thread has failed or has no memory. After an error, a streaming query would skip the record.
+      return task.run(input);
+    });
+    this.#keep(task, input, outcome);
+  }
+
+  #keep<Outcome>({ name }: { readonly name: string }, input: MatchInput, outcome: Outcome): Outcome {
+    const before = this.#kept[this.#next - 1]?.input;
+    for (const [at, part] of [...input, outcome].entries())
+      this.#characters += 32 + (typeof part === 'string' && part !== before?.[at] ? part.length : 0);
+    this.#kept.splice(this.#next++, 0, { name, input, outcome });
+    return outcome;
+  }
+
+  #postpone(ready: Promise<unknown>): never {
+    this.ready = ready;
+    throw new MatchPostponed('The work is waiting for a match');
+  }
+}
+
+type Tasks = Record<string, (input: MatchInput) => unknown>;
+/** Shared by all callers, so that their matches together take one turn among the thread's other tasks. */
+const threads = new Map<string, TaskThread<Tasks>>();
+
+/** The running attempt. Its log is created by its first match. */
+const current: { isRunning: boolean; signal: AbortSignal | undefined; log: MatchLog | undefined } = {
+  isRunning: false,
+  signal: undefined,
+  log: undefined,
+};
+
+/** Outside `withMatches`, the match runs at once, however long it takes. */
+export function runMatch<Input extends MatchInput, Outcome>(task: MatchTask<Input, Outcome>, input: Input): Outcome {
+  return current.isRunning ? (current.log ??= new MatchLog(current.signal)).match(task, input) : task.run(input);
+}
+
+/**
+ * Runs synchronous work that has no effect before its last match. Returns a promise only if it was postponed. A nested
+ * call never does, because the outermost work is repeated.
+ */
+export function withMatches<Result>(work: () => Result, signal?: AbortSignal): Result | Promise<Result> {
+  return current.isRunning ? work() : attempt(work, signal, undefined);
+}
+
+function attempt<Result>(
+  work: () => Result,
+  signal: AbortSignal | undefined,
+  earlier: MatchLog | undefined,
+): Result | Promise<Result> {
+  current.isRunning = true;
+  current.signal = signal;
+  current.log = earlier;
+  try {
+    const result = work();
+    // The work may have caught the exception that postponed it.
+    return current.log?.ready === undefined ? result : repeat(work, signal, current.log);
+  } catch (error) {
+    if (current.log?.ready === undefined) throw error;
+    return repeat(work, signal, current.log);
+  } finally {
+    current.isRunning = false;
+    current.signal = undefined;
+    current.log = undefined;
+  }
+}
+
+async function repeat<Result>(work: () => Result, signal: AbortSignal | undefined, log: MatchLog): Promise<Result> {
+  await log.ready;
+  signal?.throwIfAborted();
+  log.rewind();
+  return attempt(work, signal, log);
+}
