@@ -2,6 +2,7 @@
  * The context of a call. Headers and signal are created lazily: most handlers never use them, and an AbortController
  * costs more than the rest of a small call's bookkeeping.
  */
+import { setMaxListeners } from 'node:events';
 import type { BarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL, CLIENT_ID_HEADER, ConnectionCallers } from './caller.js';
 import type { Caller } from './caller.js';
@@ -16,6 +17,8 @@ export class Cancellation {
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
+      // A handler may forward one call for each item of its request, and each of them listens.
+      setMaxListeners(0, this.#controller.signal);
       if (this.#reason !== undefined) this.#controller.abort(this.#reason);
     }
     return this.#controller.signal;

@@ -1,7 +1,7 @@
 /** Converts exports from and to JSON. JSON.parse and JSON.stringify cannot yield, so large ones go to a worker thread. */
 import path from 'node:path';
 import { runSliced } from '@barnabas/common';
-import type { MemoryBudget, Timers } from '@barnabas/common';
+import type { Timers } from '@barnabas/common';
 import { TaskThread } from '@barnabas/common/task-thread';
 import type { TaskOptions } from '@barnabas/common/task-thread';
 import { BarnabasError, errorFromProto, otlp } from '@barnabas/protocol';
@@ -22,10 +22,10 @@ export async function requestFromJson(
   timers: Timers,
   signal: otlp.Signal,
   bytes: Buffer,
-  memory?: MemoryBudget,
+  options?: Omit<TaskOptions, 'bytes'>,
 ): Promise<otlp.ExportRequest> {
   if (bytes.length < LARGE_BYTES.json) return runSliced(timers, otlp.requestFromJsonInSteps(signal, bytes.toString()));
-  const outcome = await thread.run('fromJson', { signal, bytes }, { memory, bytes: EXPANSION * bytes.length });
+  const outcome = await thread.run('fromJson', { signal, bytes }, { ...options, bytes: EXPANSION * bytes.length });
   if ('error' in outcome) throw errorFromProto(outcome.error);
   return outcome;
 }

@@ -67,7 +67,13 @@ async function exportTelemetry(
     const body = await readBody(request, MAX_BODY_BYTES, 'MESSAGE_TOO_LARGE');
     await reserveForBody(request, body, isJson ? 0 : PROTOBUF_EXPANSION * body.length);
     const { timers, memory } = localServer.environment;
-    const sent = isJson ? await requestFromJson(timers, signal, body, memory) : otlp.requestFromBytes(signal, body);
+    const beforeStart = (): void => {
+      if (request.socket.destroyed)
+        throw new BarnabasError('REQUEST_TIMED_OUT', 'The client disconnected before its export was parsed');
+    };
+    const sent = isJson
+      ? await requestFromJson(timers, signal, body, { memory, beforeStart })
+      : otlp.requestFromBytes(signal, body);
     return await channel.client(otlp.SERVICES[signal]).export(sent);
   } finally {
     connector.close();

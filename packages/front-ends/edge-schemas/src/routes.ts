@@ -28,6 +28,8 @@ export interface RouteRequest {
   /** For parameters that may be repeated. */
   readonly query: URLSearchParams;
   readonly body: () => Promise<Fields>;
+  /** Aborted when the client disconnects, for calls that may wait for the worker thread. */
+  readonly signal: () => AbortSignal;
 }
 
 type Route = readonly [
@@ -138,7 +140,7 @@ async function register(routeRequest: RouteRequest): Promise<unknown> {
   if (flag(given, 'force')) throw unsupported('force=true', 'Set the compatibility of the subject to NONE instead.');
   const format = formatOf(given);
   const request = { subject: subjectOf(routeRequest), schema: schemaOf(fields), ...numbersOf(fields) };
-  const registered = await schemas.registerSchema(request, options);
+  const registered = await schemas.registerSchema(request, { ...options, signal: routeRequest.signal() });
   // Serializers run the returned rules, which may be inherited. If there are none, they keep the schema that they sent.
   const { metadata, ruleSet } = registered.schema ?? {};
   if (metadata !== undefined || ruleSet !== undefined)
@@ -153,7 +155,13 @@ async function lookup(routeRequest: RouteRequest): Promise<unknown> {
     schema: schemaOf(await body()),
     includeDeleted: flag(given, 'deleted'),
   };
-  return entity(await formatSchema(routeRequest, await schemas.lookupSchema(request, options), formatOf(given)));
+  return entity(
+    await formatSchema(
+      routeRequest,
+      await schemas.lookupSchema(request, { ...options, signal: routeRequest.signal() }),
+      formatOf(given),
+    ),
+  );
 }
 
 async function formatSchema(
@@ -254,7 +262,10 @@ async function check(routeRequest: RouteRequest): Promise<unknown> {
   const request = { subject: subjectOf(routeRequest), schema: schemaOf(await body()), version };
   const isVerbose = flag(given, 'verbose');
   try {
-    const { compatible, problems } = await schemas.checkCompatibility(request, options);
+    const { compatible, problems } = await schemas.checkCompatibility(request, {
+      ...options,
+      signal: routeRequest.signal(),
+    });
     return { is_compatible: compatible, ...(isVerbose ? { messages: problems } : {}) };
   } catch (error) {
     if (!isVerbose || !(error instanceof BarnabasError) || error.errorName !== 'INVALID_SCHEMA') throw error;

@@ -32,7 +32,7 @@ export function schemaRegistrySites({ localServer, hosts }: SchemaRegistrySitesO
     response.setHeader('x-content-type-options', 'nosniff');
     try {
       guard.checkSite(request);
-      const result = await handleRequest(localServer, request);
+      const result = await handleRequest(localServer, request, () => disconnectionOf(response));
       const text = result instanceof Text ? result.text : stringifyJson(result);
       send(response, 200, CONTENT_TYPE, Buffer.from(text));
     } catch (error) {
@@ -42,7 +42,17 @@ export function schemaRegistrySites({ localServer, hosts }: SchemaRegistrySitesO
   return ROOTS.map((path) => ({ path, handle }));
 }
 
-async function handleRequest(localServer: LocalServer, request: IncomingMessage): Promise<unknown> {
+function disconnectionOf(response: ServerResponse): AbortSignal {
+  const controller = new AbortController();
+  response.once('close', () => response.writableEnded || controller.abort());
+  return controller.signal;
+}
+
+async function handleRequest(
+  localServer: LocalServer,
+  request: IncomingMessage,
+  signal: () => AbortSignal,
+): Promise<unknown> {
   const { method = '', url = '' } = request;
   const [path = '', query = ''] = url.split('?');
   const parts = withoutContext(path.replace(/\/$/, '').split('/'));
@@ -62,6 +72,7 @@ async function handleRequest(localServer: LocalServer, request: IncomingMessage)
     return await response({
       schemas: channel.client(v1.SchemaServiceDefinition),
       names,
+      signal,
       given: new Parameters(parameters),
       query: parameters,
       body: () => fieldsOf(request),

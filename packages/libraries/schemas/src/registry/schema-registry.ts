@@ -10,6 +10,7 @@ import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { registryError } from '../schema.js';
 import { SchemaWork } from './schema-work.js';
+import type { SchemaCall } from './schema-work.js';
 import { RegistryState } from './state.js';
 
 export interface SchemaRegistryParts {
@@ -28,21 +29,21 @@ export class SchemaRegistry extends SharedState<RegistryState> {
     this.#work = work;
   }
 
-  override read<T>(check: (state: RegistryState) => T): Promise<T> {
-    return this.#work.serve(check, (attempt) => super.read(attempt));
+  override read<T>(check: (state: RegistryState) => T, call?: SchemaCall): Promise<T> {
+    return this.#work.serve(check, (attempt) => super.read(attempt), call);
   }
 
-  override ensure<T>(decide: (state: RegistryState) => StateDecision<T>): Promise<T> {
-    return this.#work.serve(decide, (attempt) => super.ensure(attempt));
+  override ensure<T>(decide: (state: RegistryState) => StateDecision<T>, call?: SchemaCall): Promise<T> {
+    return this.#work.serve(decide, (attempt) => super.ensure(attempt), call);
   }
 
   override async close(): Promise<void> {
     await Promise.all([super.close(), this.#work.close()]);
   }
 
-  override async change<T>(decide: (state: RegistryState) => StateDecision<T>): Promise<T> {
+  override async change<T>(decide: (state: RegistryState) => StateDecision<T>, call?: SchemaCall): Promise<T> {
     try {
-      return await this.#work.serve(decide, (attempt) => super.change(attempt));
+      return await this.#work.serve(decide, (attempt) => super.change(attempt), call);
     } catch (error) {
       const isTooLarge = error instanceof BarnabasError && error.errorName === 'MESSAGE_TOO_LARGE';
       throw isTooLarge ? registryError('schemaTooLarge', error.message) : error;

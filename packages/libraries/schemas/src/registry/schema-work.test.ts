@@ -47,3 +47,16 @@ test('a comparison with many versions pauses, and misses none', async () => {
   await expect(add({ type: 'string' })).rejects.toThrow(/(?:version \d+[^;]*(?:; |$)[^;]*?){20}/);
   expect(pause).toHaveBeenCalled();
 });
+
+test('a task is skipped if its caller has gone before its turn', async () => {
+  const text = JSON.stringify({ description: 'y'.repeat(20_000) });
+  const call = new AbortController();
+  const served = work.serve(
+    (current: RegistryState) => register(current, { subject: 's', type: 'JSON', references: [], text }),
+    async (decide) => decide(state),
+    call,
+  );
+  call.abort(new Error('timed out'));
+  await expect(served).rejects.toThrow('timed out');
+  await expect(inThread.mock.results[0]?.value).rejects.toThrow('timed out');
+});

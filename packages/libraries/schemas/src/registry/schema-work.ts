@@ -35,6 +35,11 @@ interface Outcomes {
   children?: Map<unknown, Outcomes>;
 }
 
+/** The call that needs a decision. Its signal is read only if the decision is postponed. */
+export interface SchemaCall {
+  readonly signal: AbortSignal;
+}
+
 export class SchemaWork {
   readonly #thread = new TaskThread<{ perform: typeof perform }>(
     TASKS_FILE,
@@ -42,7 +47,7 @@ export class SchemaWork {
   );
   readonly #parsed: ParsedSchemas;
   /** Set while a decision runs. Without it, all tasks run at once. */
-  #attempt: { readonly outcomes: Outcomes; tasks: number } | undefined;
+  #attempt: { readonly outcomes: Outcomes; readonly call: SchemaCall | undefined; tasks: number } | undefined;
 
   /** Without a slicer, no decision is postponed. */
   constructor(
@@ -56,12 +61,13 @@ export class SchemaWork {
   async serve<State, Decision, Result>(
     decide: (state: State) => Decision,
     submit: (decide: (state: State) => Decision) => Promise<Result>,
+    call?: SchemaCall,
   ): Promise<Result> {
     const outcomes: Outcomes = {};
     let latest: State;
     const attempt = (state: State): Decision => {
       // `ensure` passes its decision on to `change`. The innermost attempt, that of `ensure`, has the outcomes.
-      this.#attempt = { outcomes, tasks: 0 };
+      this.#attempt = { outcomes, call, tasks: 0 };
       latest = state;
       try {
         return decide(state);
@@ -75,8 +81,14 @@ export class SchemaWork {
       } catch (error) {
         if (!(error instanceof Postponed)) throw error;
         // `submit` may call the topic's leader, so the remaining tasks are found without it.
-        for (let wait: Postponed | undefined = error; wait !== undefined; wait = postponementOf(() => attempt(latest)))
+        for (
+          let wait: Postponed | undefined = error;
+          wait !== undefined;
+          wait = postponementOf(() => attempt(latest))
+        ) {
           await wait.ready;
+          call?.signal.throwIfAborted();
+        }
       }
     }
   }
@@ -112,7 +124,11 @@ export class SchemaWork {
       }
     }
     const characters = lengthOf(task.schema) + (task.kind === 'problems' ? lengthOf(task.earlier) : 0);
-    const options = { memory: this.memory, bytes: BYTES_PER_CHARACTER * characters };
+    const options = {
+      memory: this.memory,
+      bytes: BYTES_PER_CHARACTER * characters,
+      beforeStart: () => attempt.call?.signal.throwIfAborted(),
+    };
     throw new Postponed(this.#thread.run('perform', task, options).then((outcome) => (entry.outcome = outcome)));
   }
 }

@@ -24,17 +24,17 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
   return service(
     v1.SchemaServiceDefinition,
     {
-      registerSchema: async ({ subject, schema, id, version }) => {
+      registerSchema: async ({ subject, schema, id, version }, call) => {
         const content = { ...contentOf(schema), subject, id, version };
-        const registered = await registry.ensure((state) => register(state, content));
+        const registered = await registry.ensure((state) => register(state, content), call);
         return { version: versionMessage(registered), schema: schemaMessage(registered) };
       },
-      lookupSchema: async ({ subject, schema, includeDeleted }) => {
+      lookupSchema: async ({ subject, schema, includeDeleted }, call) => {
         const content = contentOf(schema);
-        const result = await registry.read((state) => lookup(state, subject, content, includeDeleted));
+        const result = await registry.read((state) => lookup(state, subject, content, includeDeleted), call);
         return { version: versionMessage(result), schema: schemaMessage(result) };
       },
-      getSchema: ({ id, ...format }) =>
+      getSchema: ({ id, ...format }, call) =>
         registry.read((state) => {
           const versions = withId(state, id);
           const [first] = versions as [StoredSchema];
@@ -43,8 +43,8 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
             versions: versions.map(versionMessage),
             maxId: state.highestId,
           };
-        }),
-      getSchemaVersion: ({ subject, version = -1, includeDeleted, ...format }) =>
+        }, call),
+      getSchemaVersion: ({ subject, version = -1, includeDeleted, ...format }, call) =>
         registry.read((state) => {
           const schemaVersion = versionOf(state, subject, version, includeDeleted);
           const referencedBy = state.referencesTo(schemaVersion).filter(({ deleted }) => includeDeleted || !deleted);
@@ -53,7 +53,7 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
             schema: formatSchema(state, schemaVersion, format),
             referencedBy: referencedBy.map(versionMessage),
           };
-        }),
+        }, call),
       listSubjects: ({ prefix, includeDeleted }) =>
         registry.read((state) => {
           const subjects = state.subjectsWith(prefix);
@@ -61,9 +61,9 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
             versions: subjects.flatMap((subject) => state.versions(subject, includeDeleted).map(versionMessage)),
           };
         }),
-      checkCompatibility: async ({ subject, schema, version }) => {
+      checkCompatibility: async ({ subject, schema, version }, call) => {
         const content = contentOf(schema);
-        const problems = await registry.read((state) => check(state, subject, content, version));
+        const problems = await registry.read((state) => check(state, subject, content, version), call);
         return { compatible: problems.length === 0, problems: [...problems] };
       },
       deleteSchemas: async ({ subject, version, permanent }) => ({
