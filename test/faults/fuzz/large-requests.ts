@@ -1,6 +1,6 @@
 /** The most expensive requests within the request limits: one for each list of each method, and a table of others. */
-import { BatchBuilder, otlp, REQUEST_LIMITS, v1 } from '@barnabas/protocol';
-import type { CompressionType } from '@barnabas/protocol';
+import { BatchBuilder, DELIVER_AT_HEADER, otlp, REQUEST_LIMITS, v1 } from '@barnabas/protocol';
+import type { CompressionType, RecordHeader } from '@barnabas/protocol';
 import { framed } from '../../support/raw-grpc-client.js';
 import { grpcRequest, kafkaBody, kafkaFrame, otlpMethod, validBatch } from './messages.js';
 import type { Values } from './messages.js';
@@ -72,9 +72,15 @@ export function listCases(length: number): Record<string, LargeCase> {
   return cases;
 }
 
-function batchOf(compression: CompressionType, records: number, valueBytes = 0, headerCount = 0): Buffer {
+function batchOf(
+  compression: CompressionType,
+  records: number,
+  valueBytes = 0,
+  headerCount = 0,
+  header: RecordHeader = { key: 'h', value: null },
+): Buffer {
   const builder = new BatchBuilder({ compression, maxBytes: 64 * MiB, maxBatchBytes: 64 * MiB });
-  const headers = times(headerCount, () => ({ key: 'h', value: null }));
+  const headers = times(headerCount, () => header);
   const record = {
     key: null,
     value: valueBytes === 0 ? null : Buffer.alloc(valueBytes),
@@ -177,6 +183,7 @@ const schemas = (subject: string, schemaType: string, count: number, schema: (co
         JSON.stringify({ schemaType, schema: typeof each === 'string' ? each : JSON.stringify(each) }),
       ),
     );
+const DELAY = { key: DELIVER_AT_HEADER, value: Buffer.from(`${Date.now() + 3_600_000}`) };
 const NO_MATCH = v1.RecordFilter.create({ keyPrefix: Buffer.from('x') });
 const { entryBatches, produceEntries } = REQUEST_LIMITS;
 
@@ -204,6 +211,9 @@ export const LARGE_CASES: Readonly<Record<string, LargeCase>> = {
   'produce gzip headers': () => produce('broker', 'p', 1, repeated(5, batchOf('gzip', 1_000, 0, 998))),
   'produce with recompression': () =>
     produce('broker', 'r', 4, batchOf('zstd', 60, MiB), { 'compression.type': 'gzip' }),
+  'produce zstd bytes': () => produce('broker', 'p', 2, batchOf('zstd', 60, MiB)),
+  'produce delayed records': () =>
+    produce('broker', 'd', 1, batchOf('gzip', 400_000, 0, 1, DELAY), { 'message.timestamp.type': 'LogAppendTime' }),
   'produce with schema validation': () =>
     produce('broker', 'v', 4, batchOf('gzip', 999_000), { 'value.schema.validation': 'registered' }),
   'consume records': () => [...produce('broker', 'c1', 1, batchOf('gzip', 999_000)), consume('c1')],
@@ -211,6 +221,10 @@ export const LARGE_CASES: Readonly<Record<string, LargeCase>> = {
   'consume with a filter': () => [
     ...produce('broker', 'c3', 5, batchOf('gzip', 1_000, 0, 998)),
     consume('c3', NO_MATCH),
+  ],
+  'consume bytes with a filter': () => [
+    ...produce('broker', 'c5', 1, batchOf('zstd', 60, MiB)),
+    consume('c5', NO_MATCH),
   ],
   'http consume': () => [
     ...produce('broker', 'c4', 1, batchOf('gzip', 300_000)),
@@ -232,6 +246,9 @@ export const LARGE_CASES: Readonly<Record<string, LargeCase>> = {
   'sql sort': () =>
     sql('SELECT max(a) FROM (SELECT a FROM generate_series(1, 300000) AS a ORDER BY a * 7919 % 100003) t'),
   'sql regular expression': () => sql("SELECT repeat('ab', 70000) ~ '(a|b)*a(a|b){100}[cd]'"),
+  'sql backtracking': () => sql(`SELECT repeat('a', 80) ~ '(?=a)${'(a|.)'.repeat(35)}(?!.)b'`),
+  'sql many matches': () =>
+    sql(`SELECT ${times(50, (index) => `repeat('ab', 3000) ~ '(a|b)*a(a|b){${50 + index}}[cd]' AS c${index}`)}`),
   'sql like': () => sql("SELECT repeat('a', 200000) LIKE '%' || repeat('a_', 1000) || 'b%'"),
   'postgres statements': () => postgres('SELECT 1;'.repeat(10_000)),
   'postgres long text': () => postgres(`SELECT 1 IN (${'1,'.repeat(2_000_000)}1)`),

@@ -171,6 +171,7 @@ class RoutingChannel implements Channel {
       headers,
       timeoutMs: options?.timeoutMs ?? defaultTimeoutMs,
       signal: options?.signal,
+      requestBytes: options?.requestBytes,
       classify: (error) => this.#classify(error, name),
     };
   }

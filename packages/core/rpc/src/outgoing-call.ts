@@ -9,6 +9,7 @@ export interface OutgoingCall {
   readonly headers: Readonly<Record<string, string>>;
   readonly timeoutMs: number | undefined;
   readonly signal: AbortSignal | undefined;
+  readonly requestBytes?: number | undefined;
   /** Classifies exceptions thrown by the caller's listener. */
   readonly classify: Classify;
 }

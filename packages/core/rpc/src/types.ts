@@ -164,6 +164,8 @@ export interface CallOptions {
   readonly headers?: Readonly<Record<string, string>>;
   /** The caller on whose behalf this node calls. The callee sees it as its own caller. */
   readonly onBehalfOf?: Caller | undefined;
+  /** The approximate size of a large request, so that a call within the process need not measure it. */
+  readonly requestBytes?: number | undefined;
 }
 
 type CallerOf<M> = M extends { requestStream: true }

@@ -28,6 +28,7 @@ import {
   v1,
 } from '@barnabas/protocol';
 import type { MessageStream, ServiceClient } from '@barnabas/rpc';
+import { estimateBytes } from '@barnabas/rpc';
 import type { LocalServer } from '@barnabas/edge/local-server';
 import { fail, OriginGuard, Parameters, readBody, reserveForBody, sendJson, textOf } from '@barnabas/edge/http';
 
@@ -289,7 +290,11 @@ async function produce(
     timeoutMs: TIMEOUT_MS,
     requestId: requestId === undefined ? undefined : String(requestId),
   };
-  const { results } = await log.produce({ ...v1.ProduceRequest.create(terms), entries }, { timeoutMs: TIMEOUT_MS });
+  const requestBytes = isLines && body.length > STEP.characters ? await measure(timers, entries) : undefined;
+  const { results } = await log.produce(
+    { ...v1.ProduceRequest.create(terms), entries },
+    { timeoutMs: TIMEOUT_MS, requestBytes },
+  );
   const byEntry = new Map(results.map((result) => [result.entry, result]));
   const positions = entries.map((_, index) => {
     const result = byEntry.get(index);
@@ -302,6 +307,17 @@ async function produce(
     return { error: knownError.errorName, message: knownError.message };
   });
   return isLines ? { records: positions } : { topic, ...positions[0] };
+}
+
+/** Resolves in a new turn, because the call then visits every header in one step. */
+async function measure(timers: Timers, entries: readonly v1.ProduceEntry[]): Promise<number> {
+  const overhead = estimateBytes(undefined);
+  const sizes = await runSliced(
+    timers,
+    mapInSteps(entries, 1, (entry) => estimateBytes(entry) - overhead),
+  );
+  await timers.slicer?.nextTurn();
+  return sizes.reduce((sum, bytes) => sum + bytes, overhead);
 }
 
 function countLines(body: Buffer): number {

@@ -7,9 +7,9 @@
  * leader-lookup.ts, POLICY_VIOLATION (the tenant is over its storage limit) and INVALID_RECORD (schema-validation.ts). For
  * individual records, MESSAGE_TOO_LARGE and INVALID_TIMESTAMP reject the whole entry.
  */
-import { runToEnd, waitFor } from '@barnabas/common';
+import { deferred, runToEnd, waitFor } from '@barnabas/common';
 import type { Clock, MemoryBudget, Steps } from '@barnabas/common';
-import { endOfStep, toBatchRecord } from '@barnabas/api/log';
+import { decompressInWorker, endOfStep, toBatchRecord } from '@barnabas/api/log';
 import type { Receipt, WritePort, Writer, WriteTerms } from '@barnabas/api/log';
 import { recompressAhead } from '@barnabas/log';
 import { SCHEMAS_TOPIC } from '@barnabas/metadata';
@@ -43,6 +43,9 @@ export interface ReplicaWriterParts {
   /** Handles entries that have a transactional id. */
   readonly transactions: Pick<TransactionGate, 'produce'> | undefined;
 }
+
+/** About 4,000 batches of the smallest size. */
+const MAX_UNPACED_BYTES = 256 * 1024;
 
 export class ReplicaWriter implements WritePort, Writer {
   constructor(private readonly parts: ReplicaWriterParts) {}
@@ -87,18 +90,28 @@ export class ReplicaWriter implements WritePort, Writer {
     const ids = schemas !== undefined && wantsSchemas(leader) ? new SchemaIds(leader) : undefined;
     const { budget = new BatchBudget() } = terms;
     const bytesBefore = budget.decompressedBytes;
+    const options = { memory: this.parts.memory, beforeStart: terms.checkNotOverdue };
+    const decompress = this.parts.mayWait === true ? decompressInWorker(options) : undefined;
     // Without schemas, the log reports an error in the records, after those in the batch's size and CRC.
-    const error = ids === undefined ? yield* budget.checkInSteps(batches) : void (yield* ids.collect(batches, budget));
+    const error =
+      ids === undefined
+        ? yield* budget.checkInSteps(batches, undefined, decompress)
+        : void (yield* ids.collect(batches, budget, decompress));
     if (error?.errorName === 'RECORD_LIST_TOO_LARGE') throw error;
     if (error === undefined && this.parts.mayWait === true) {
       const bytes = batches.length + budget.decompressedBytes - bytesBefore;
-      const options = { memory: this.parts.memory, beforeStart: terms.checkNotOverdue };
-      const recompression = recompressAhead(batches, bytes, configs.logConfig(entry.topic), options);
+      const recompression = recompressAhead(batches, bytes, configs.logConfig(entry.topic), options, { budget, clock });
       if (recompression !== undefined) yield* waitFor(recompression);
     }
     terms.checkNotOverdue?.();
     // The leadership may have changed in the meantime.
-    this.#append(this.#leader(entry), batches, terms.isHandedOver || batches !== data, terms, receipt, ids);
+    const current = this.#leader(entry);
+    // The entries that wait for a log to open are all appended in one turn, so the next entry waits for a large one.
+    const isPaced = current.log.kind === 'opening' && batches.length > MAX_UNPACED_BYTES && this.parts.mayWait === true;
+    const appended = isPaced ? deferred<void>() : undefined;
+    const token = appended === undefined ? receipt : notifying(receipt, () => appended.resolve());
+    this.#append(current, batches, terms.isHandedOver || batches !== data, terms, token, ids);
+    if (appended !== undefined) yield appended.promise;
   }
 
   #append(
@@ -106,7 +119,7 @@ export class ReplicaWriter implements WritePort, Writer {
     batches: Buffer,
     ownsBuffer: boolean,
     { acks, deadlineMs, transactionalId, registersPartitions, condition, budget }: WriteTerms,
-    token: Receipt,
+    token: ProduceToken,
     ids?: SchemaIds,
   ): void {
     const { metrics, tenants, schemas } = this.parts;
@@ -150,6 +163,21 @@ export class ReplicaWriter implements WritePort, Writer {
     if (currentLeaderEpoch <= replica.leaderEpoch) return replica;
     throw replicaErrors.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);
   }
+}
+
+/** Calls `notify` when the entry has been appended or has a result. */
+function notifying(token: ProduceToken, notify: () => void): ProduceToken {
+  return {
+    answer(outcome) {
+      token.answer(outcome);
+      notify();
+    },
+    appended() {
+      token.appended();
+      notify();
+    },
+    written: () => token.written(),
+  };
 }
 
 /** The schemas topic is exempt. Otherwise a broker-wide default would prevent registering the first schema. */

@@ -7,6 +7,7 @@
 import { InvariantError, runToEnd } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
 import { BarnabasError, BatchBudget, toBarnabasError } from '@barnabas/protocol';
+import type { Decompress } from '@barnabas/protocol';
 import { headerOf } from '@barnabas/schemas/registry';
 import type { SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ReplicaPartition } from '../runtime/replica-partition.js';
@@ -32,15 +33,19 @@ export class SchemaIds {
   }
 
   /** Throws if a record is not valid or has no id. The budget keeps the result of the check for the log. */
-  *collect(batches: Buffer, budget = new BatchBudget()): Steps<this> {
-    const error = yield* budget.checkInSteps(batches, (span, { header, content }) => {
-      if (header.isControl) return;
-      for (const { part, ids } of this.rules) {
-        const at = part === 'key' ? span.keyAt : span.valueAt;
-        const length = part === 'key' ? span.keyLength : span.valueLength;
-        if (length !== -1) ids.add(idOf(content.subarray(at, at + length), part, this.#topic));
-      }
-    });
+  *collect(batches: Buffer, budget = new BatchBudget(), decompress?: Decompress): Steps<this> {
+    const error = yield* budget.checkInSteps(
+      batches,
+      (span, { header, content }) => {
+        if (header.isControl) return;
+        for (const { part, ids } of this.rules) {
+          const at = part === 'key' ? span.keyAt : span.valueAt;
+          const length = part === 'key' ? span.keyLength : span.valueLength;
+          if (length !== -1) ids.add(idOf(content.subarray(at, at + length), part, this.#topic));
+        }
+      },
+      decompress,
+    );
     if (error !== undefined) throw error;
     return this;
   }

@@ -2,6 +2,7 @@
  * Reads ahead in one partition for a share group. Records are offered to the shard while it has capacity, and cached
  * until they are sent. Long runs of finished records are not read again.
  */
+import { decompressUnlessClosed } from '@barnabas/api/log';
 import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { runSliced } from '@barnabas/common';
 import type { ReadAheadMemory, Steps } from '@barnabas/common';
@@ -37,6 +38,7 @@ export class PartitionReadAhead {
   /** The rest of the first fetched message, if it has been decoded in part. */
   #chunks: Iterator<ConsumedChunk, void> | undefined;
   #isSliced = false;
+  readonly #decompress = decompressUnlessClosed(() => this.#isClosed);
   /** The next chunk, if it had to wait for a later turn of the event loop. */
   #postponed: 'decoding' | PromiseSettledResult<NextChunk> | undefined;
   /** The offset at which the first fetched message begins. */
@@ -87,7 +89,11 @@ export class PartitionReadAhead {
       const { topic } = this;
       const { sharePartition, readOffset } = this.partition;
       if (this.#chunks === undefined) this.#isSliced = mayDecodeSlowly(data.batches);
-      this.#chunks ??= decodeBatches({ topic, partition: sharePartition.partition, from: readOffset }, data.batches);
+      this.#chunks ??= decodeBatches(
+        { topic, partition: sharePartition.partition, from: readOffset },
+        data.batches,
+        this.ports.router.environment.timers.slicer && this.#decompress,
+      );
       const chunk = this.#isSliced ? this.#nextInTurn(this.#chunks) : this.#chunks.next();
       if (chunk === undefined) break;
       if (chunk.done === true) this.#finishMessage(data, nowMs);
@@ -204,5 +210,9 @@ export class PartitionReadAhead {
 
 function* nextOf(chunks: Iterator<ConsumedChunk, void>): Steps<NextChunk> {
   yield;
-  return chunks.next();
+  for (;;) {
+    const next = chunks.next();
+    if (next.done === true || next.value.ready === undefined) return next;
+    yield next.value.ready;
+  }
 }

@@ -1,7 +1,7 @@
 /** Converts log records into the forms that share groups use: records for consumers, and metadata for the shard. */
 import { murmur2, toPositive } from '@barnabas/client';
 import { DELIVER_AT_HEADER, consumedRecords, splitBatches } from '@barnabas/protocol';
-import type { ConsumedChunk, v1 } from '@barnabas/protocol';
+import type { ConsumedChunk, Decompress, v1 } from '@barnabas/protocol';
 import type { ReadRecord } from './core/index.js';
 
 /** The time from which a record must not be delivered: Unix milliseconds as text, as in DELIVER_AT_HEADER. */
@@ -27,9 +27,10 @@ export interface ReadRecordOptions {
 export function decodeBatches(
   { topic, partition, from, until = Infinity }: ReadRecordOptions,
   batches: Buffer,
+  decompress?: Decompress,
 ): Generator<ConsumedChunk, void, undefined> {
   const wanted = { topic, partition, from, until };
-  return consumedRecords(wanted, batches, { checkCrcs: true, maxRecordBytes: MAX_RECORD_BYTES });
+  return consumedRecords(wanted, batches, { checkCrcs: true, maxRecordBytes: MAX_RECORD_BYTES, decompress });
 }
 
 const MAX_SHORT_BYTES = 512 * 1024;

@@ -2,6 +2,7 @@
  * Rereads individual records for redelivery, delayed delivery or dead-lettering. Nearby offsets are fetched in a single
  * read.
  */
+import { decompressUnlessClosed } from '@barnabas/api/log';
 import { FetchSession } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
 import { deferred, KEEP_TURN, runSliced } from '@barnabas/common';
@@ -75,14 +76,20 @@ export class RecordLookup {
     const wanted = new Set(offsets);
     const done = deferred<void>();
     this.#waiting.add(done.reject);
+    const decompress =
+      this.router.environment.timers.slicer && decompressUnlessClosed(() => this.#closedWith !== undefined);
     function* decode({ batches, nextOffset, release }: FetchedData): Steps {
       const { topic, partition } = target;
       try {
         const isSliced = mayDecodeSlowly(batches);
         if (isSliced) yield;
-        for (const { records } of decodeBatches({ topic, partition, from, until: last + 1 }, batches)) {
+        for (const { records, ready } of decodeBatches(
+          { topic, partition, from, until: last + 1 },
+          batches,
+          decompress,
+        )) {
           for (const record of records) if (wanted.delete(record.offset)) onRecord(record);
-          if (isSliced) yield KEEP_TURN;
+          if (isSliced) yield ready ?? KEEP_TURN;
         }
       } finally {
         release();

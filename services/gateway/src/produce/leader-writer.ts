@@ -192,6 +192,8 @@ class LeaderWriter implements Writer {
     }
     const turn = (before ?? Promise.resolve())
       .then(async () => {
+        // Thousands of entries may have waited for the topic.
+        if (before !== undefined) await this.#parts.router.environment.timers.slicer?.pause();
         const timeoutMs = Math.max(1, terms.deadlineMs - clock.monotonic());
         run(await view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: true }));
       })

@@ -11,6 +11,7 @@ import type { CompressionType } from './types.js';
 import { ZSTD_LEVELS, zstdCompress, zstdDecompress } from './zstd.js';
 
 export { DEFAULT_MAX_DECOMPRESSED_BYTES } from './limits.js';
+export * from './postponed.js';
 export * from './types.js';
 
 interface Levels {

@@ -5,9 +5,10 @@
  * A gateway sends the batches of many clients in one request. An entry therefore fails permanently only if it exceeds a
  * limit by itself. If earlier entries have used up the budget, the error is retriable.
  */
-import { KEEP_TURN } from '@barnabas/common';
+import { KEEP_TURN, waitFor } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
-import { DEFAULT_MAX_DECOMPRESSED_BYTES } from '../compression/index.js';
+import { DecompressionPostponed, DEFAULT_MAX_DECOMPRESSED_BYTES } from '../compression/index.js';
+import type { Decompress } from '../compression/index.js';
 import { BarnabasError } from '../errors.js';
 import { REQUEST_LIMITS, tooManyElements } from '../request-limits.js';
 import { CHECKED_HEADERS, checkNextRecords, checkRecords, NO_RECORDS } from './check-records.js';
@@ -63,7 +64,7 @@ export class BatchBudget {
    * Does the work of `check` for an entry in advance, because an append cannot yield. Stops at the first error, and
    * returns it. `visit` may see a record twice.
    */
-  *checkInSteps(batches: Buffer, visit?: RecordVisitor): Steps<BarnabasError | undefined> {
+  *checkInSteps(batches: Buffer, visit?: RecordVisitor, decompress?: Decompress): Steps<BarnabasError | undefined> {
     const outcomes = new Map<number, RecordsSummary | BarnabasError>();
     let failure: BarnabasError | undefined;
     let at = 0;
@@ -73,7 +74,8 @@ export class BatchBudget {
         const header = readBatchHeader(batches, at);
         outcomes.set(
           at,
-          this.#checkIfShort(batches, at, header, visit) ?? (yield* this.#checkLong(batches, at, header, visit)),
+          this.#checkIfShort(batches, at, header, visit) ??
+            (yield* this.#checkLong(batches, at, header, visit, decompress)),
         );
         at += header.sizeInBytes;
       }
@@ -100,13 +102,28 @@ export class BatchBudget {
     }
   }
 
-  *#checkLong(batches: Buffer, at: number, header: BatchHeader, visit?: RecordVisitor): Steps<RecordsSummary> {
+  *#checkLong(
+    batches: Buffer,
+    at: number,
+    header: BatchHeader,
+    visit?: RecordVisitor,
+    decompress?: Decompress,
+  ): Steps<RecordsSummary> {
     // Only the request whose turn it is holds a large decompressed batch (SLI3).
     yield;
     let reader: RecordReader | undefined;
-    const open = (): RecordReader => (reader ??= this.open(batches, at, header));
+    let source = decompress;
+    const [bytes, elements] = [this.#bytes, this.#elements];
+    const open = (): RecordReader => (reader ??= this.open(batches, at, header, undefined, source));
     for (let summary = NO_RECORDS; ; yield KEEP_TURN) {
-      summary = checkNextRecords(open, summary, STEP_BYTES, visit);
+      try {
+        summary = checkNextRecords(open, summary, STEP_BYTES, visit);
+      } catch (error) {
+        if (!(error instanceof DecompressionPostponed)) throw error;
+        [this.#bytes, this.#elements] = [bytes, elements];
+        source = yield* waitFor(error.ready);
+        continue;
+      }
       if (open().remaining === 0) return summary;
     }
   }
@@ -120,6 +137,7 @@ export class BatchBudget {
     at: number,
     { compression, recordCount, sizeInBytes }: BatchHeader,
     maxDecompressedBytes = DEFAULT_MAX_DECOMPRESSED_BYTES,
+    decompress?: Decompress,
   ): RecordReader {
     if (at === 0) {
       this.#bytesBeforeEntry = this.#bytes;
@@ -134,7 +152,7 @@ export class BatchBudget {
       if (isCompressed) this.#elements += count;
     };
     charge(recordCount);
-    const options = { onHeaders: charge, headerNames: CHECKED_HEADERS, maxDecompressedBytes };
+    const options = { onHeaders: charge, headerNames: CHECKED_HEADERS, maxDecompressedBytes, decompress };
     if (!isCompressed) return new RecordReader(batches, at, options);
     // A decompression that fails may have done this much work.
     let bytes = Math.min(maxDecompressedBytes, sizeInBytes * MAX_COMPRESSION_RATIO);

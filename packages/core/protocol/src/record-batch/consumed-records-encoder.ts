@@ -15,6 +15,8 @@ import { openOrPlaceholder, oversizedRecord } from './oversized-records.js';
 import { RecordReader, newSpan } from './records.js';
 import type { RecordSpan } from './records.js';
 import type { BatchHeader, RecordHeader } from './types.js';
+import type { Decompress } from '../compression/index.js';
+import { DecompressionPostponed } from '../compression/index.js';
 
 export interface EncodedSource {
   /** Complete batches, concatenated. */
@@ -25,6 +27,8 @@ export interface EncodedSource {
   readonly nextOffset: number;
   /** Larger records are replaced by placeholders. Default: no limit, and no placeholders. */
   readonly maxRecordBytes?: number | undefined;
+  /** If it postpones a batch, the encoder has `ready`. */
+  readonly decompress?: Decompress | undefined;
 }
 
 /** The framing around the field in its enclosing message. */
@@ -84,6 +88,9 @@ export class ConsumedRecordsEncoder {
   /** Whether a record has been read but not yet returned. */
   #isPending = false;
   #pendingError: { readonly error: unknown } | undefined;
+  #ready: Promise<void> | undefined;
+  /** The result for the postponed batch at the cursor. */
+  #decompressed: Decompress | undefined;
 
   constructor(source: EncodedSource) {
     this.#source = source;
@@ -97,9 +104,14 @@ export class ConsumedRecordsEncoder {
     return content === undefined || content === this.#source.batches ? 0 : content.length;
   }
 
+  /** Set while the next record's batch is being decompressed. Until then, `next` returns no records. */
+  get ready(): Promise<void> | undefined {
+    return this.#ready;
+  }
+
   /** Whether all records have been returned. */
   get isDone(): boolean {
-    return !this.#isPending && this.#pendingError === undefined;
+    return !this.#isPending && this.#pendingError === undefined && this.#ready === undefined;
   }
 
   /**
@@ -178,7 +190,7 @@ export class ConsumedRecordsEncoder {
     }
   }
 
-  /** Opens the next batch that has records. Returns undefined at the end, or if a placeholder is pending. */
+  /** Opens the next batch that has records. Returns undefined at the end, or if a placeholder or `ready` is pending. */
   #open(): RecordReader | undefined {
     const { batches } = this.#source;
     while (this.#cursor < batches.length) {
@@ -190,10 +202,27 @@ export class ConsumedRecordsEncoder {
         this.#leaderEpoch = header.partitionLeaderEpoch;
         continue;
       }
-      const opened = openOrPlaceholder(batches, position, header, this.#source.maxRecordBytes !== undefined);
+      const decompress = this.#decompressed ?? this.#source.decompress;
+      this.#decompressed = undefined;
+      const opened = openOrPlaceholder(
+        batches,
+        position,
+        header,
+        this.#source.maxRecordBytes !== undefined,
+        decompress,
+      );
       if (opened instanceof RecordReader) {
         this.#reader = opened;
         return opened;
+      }
+      if (opened instanceof DecompressionPostponed) {
+        this.#cursor = position;
+        this.#ready = opened.ready.then((result) => {
+          this.#ready = undefined;
+          this.#decompressed = result;
+          this.#settle();
+        });
+        return undefined;
       }
       this.#placeholder = opened;
       this.#span.offset = opened.offset;

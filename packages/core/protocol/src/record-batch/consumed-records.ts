@@ -7,6 +7,8 @@ import { computeCrc, readBatchHeader, validateBatch } from './header.js';
 import { openOrPlaceholder, oversizedRecord } from './oversized-records.js';
 import { RecordReader } from './records.js';
 import type { StoredRecord } from './types.js';
+import type { Decompress } from '../compression/index.js';
+import { DecompressionPostponed } from '../compression/index.js';
 
 /** The number of key, value and header bytes to collect in one message. */
 const CHUNK_BYTES = 256 * 1024;
@@ -34,6 +36,8 @@ export interface ConsumedRecordsOptions {
   readonly maxRecordBytes?: number | undefined;
   /** Receives the decompressed size of each compressed batch, which stays in memory until the next batch. */
   readonly onDecompressed?: ((bytes: number) => void) | undefined;
+  /** If it postpones a batch, a chunk with `ready` is yielded. */
+  readonly decompress?: Decompress | undefined;
 }
 
 /** Records for one message. */
@@ -41,6 +45,8 @@ export interface ConsumedChunk {
   readonly records: v1.ConsumedRecord[];
   /** The size of the records in bytes. */
   readonly bytes: number;
+  /** If set, the chunk is empty. Wait for this before taking the next one. */
+  readonly ready?: Promise<void>;
 }
 
 /**
@@ -50,7 +56,7 @@ export interface ConsumedChunk {
 export function* consumedRecords(
   { topic, partition, from, until }: WantedRecords,
   batches: Buffer,
-  { checkCrcs, maxRecordBytes = Infinity, onDecompressed }: ConsumedRecordsOptions,
+  { checkCrcs, maxRecordBytes = Infinity, onDecompressed, decompress }: ConsumedRecordsOptions,
 ): Generator<ConsumedChunk, void, undefined> {
   let records: v1.ConsumedRecord[] = [];
   let bytes = 0;
@@ -62,7 +68,12 @@ export function* consumedRecords(
     // `validateBatch` would read the header again, so it is called only to report a mismatch.
     if (checkCrcs && computeCrc(batches, position, header.sizeInBytes) !== header.crc) validateBatch(batches, position);
     if (header.lastOffset < from || header.baseOffset >= until) continue;
-    const reader = openOrPlaceholder(batches, position, header, maxRecordBytes < Infinity);
+    let reader = openOrPlaceholder(batches, position, header, maxRecordBytes < Infinity, decompress);
+    while (reader instanceof DecompressionPostponed) {
+      const results: Decompress[] = [];
+      yield { records: [], bytes: 0, ready: reader.ready.then((result) => void results.push(result)) };
+      reader = openOrPlaceholder(batches, position, header, maxRecordBytes < Infinity, results.pop());
+    }
     if (!(reader instanceof RecordReader)) {
       if (reader.offset >= from && reader.offset < until) records.push({ ...reader, topic, partition });
       continue;

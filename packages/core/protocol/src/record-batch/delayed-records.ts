@@ -32,14 +32,19 @@ const [MIN_AFTER_MS, MAX_AFTER_MS] = [10 * 60_000, 24 * 3_600_000];
  * time.
  */
 export function keptUntilMs({ headers, timestamp }: Pick<Record, 'headers' | 'timestamp'>): number {
+  const dueMs = deliveryTimeMs(headers);
+  return dueMs === undefined || dueMs <= timestamp ? -1 : waitsUntilMs(dueMs, timestamp);
+}
+
+/** Returns the earliest delivery time that a record's headers give, if they give a valid one. */
+export function deliveryTimeMs(headers: Record['headers']): number | undefined {
   for (let index = 0; index < headers.length; index++) {
     const header = headers[index];
     if (header?.key !== DELIVER_AT_HEADER || header.value === null) continue;
     const dueMs = Number(Buffer.from(header.value).toString());
-    if (!Number.isSafeInteger(dueMs) || dueMs <= timestamp) return -1;
-    return waitsUntilMs(dueMs, timestamp);
+    return Number.isSafeInteger(dueMs) ? dueMs : undefined;
   }
-  return -1;
+  return undefined;
 }
 
 /** Like `keptUntilMs`, for a record whose delivery time is already known. */

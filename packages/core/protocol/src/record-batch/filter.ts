@@ -7,9 +7,9 @@
  *         leader epoch at which it continues
  *   FIL3  a batch that cannot be decoded is passed on unchanged, so that the reader reports it at its offset
  */
-import { runToEnd } from '@barnabas/common';
+import { runToEnd, waitFor } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
-import { compress } from '../compression/index.js';
+import { compress, DEFAULT_MAX_DECOMPRESSED_BYTES, SHORT_DECOMPRESSED_BYTES } from '../compression/index.js';
 import { BarnabasError } from '../errors.js';
 import type * as v1 from '../messages/v1.js';
 import { emptyBatch, sealed } from './compacted.js';
@@ -48,13 +48,20 @@ export function filterBatches(batches: Buffer, filter: v1.RecordFilter, checkCrc
   return runToEnd(filterBatchesInSteps(batches, filter, checkCrcs));
 }
 
-/** Like `filterBatches`, for `runSliced`. A megabyte of compressed batches can take minutes. */
+/**
+ * Like `filterBatches`, for `runSliced`. A megabyte of compressed batches can take minutes. `filterLarge` takes over each
+ * batch that is too large for one step.
+ */
 export function* filterBatchesInSteps(
   batches: Buffer,
   filter: v1.RecordFilter,
   checkCrcs: boolean,
+  filterLarge?: (batch: Buffer, filter: v1.RecordFilter) => Promise<FilteredBatches>,
 ): Steps<FilteredBatches> {
-  const options = { headerNames: filter.headers.map(({ key }) => Buffer.from(key)) };
+  const options = {
+    headerNames: filter.headers.map(({ key }) => Buffer.from(key)),
+    maxDecompressedBytes: filterLarge === undefined ? DEFAULT_MAX_DECOMPRESSED_BYTES : SHORT_DECOMPRESSED_BYTES,
+  };
   let count = 0;
   const kept: Buffer[] = [];
   let isEmpty = true;
@@ -69,6 +76,11 @@ export function* filterBatchesInSteps(
       rest = header.isControl ? undefined : filterBatch(bytes, reader, filter);
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
+      if (filterLarge !== undefined && error.errorName === 'MESSAGE_TOO_LARGE') {
+        const filtered = yield* waitFor(filterLarge(bytes, filter));
+        scannedBytes += filtered.scannedBytes;
+        rest = filtered.isEmpty ? undefined : filtered.batches;
+      }
     }
     isEmpty &&= rest === undefined;
     if (rest !== undefined) kept.push(rest);

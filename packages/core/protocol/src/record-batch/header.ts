@@ -301,6 +301,12 @@ export function setMaxTimestamp(buffer: Buffer, at: number, timestampMs: number)
   rewriteCrc(buffer, at);
 }
 
+/** Moves the timestamps of all records, which are relative to the base timestamp. */
+export function setTimestamps(batch: Buffer, baseTimestampMs: number, maxTimestampMs: number): void {
+  layout.writeInt64(batch, baseTimestampMs, layout.BASE_TIMESTAMP_AT);
+  setMaxTimestamp(batch, 0, maxTimestampMs);
+}
+
 /** Replaces the batch's producer id, epoch and sequence. Used when the producer's epoch was bumped before a retry. */
 export function setProducerState(buffer: Buffer, at: number, state: ProducerState): void {
   writeProducerState(buffer, at, state);

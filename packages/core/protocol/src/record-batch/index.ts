@@ -22,11 +22,18 @@ export {
 } from './header.js';
 export type { BatchLimits, BatchSlice } from './header.js';
 export { RECORDS_AT as BATCH_HEADER_BYTES } from './layout.js';
-export { checksumIn, patchBatch, setLogAppendTime, setMaxTimestamp, setProducerState } from './header.js';
+export {
+  checksumIn,
+  patchBatch,
+  setLogAppendTime,
+  setMaxTimestamp,
+  setProducerState,
+  setTimestamps,
+} from './header.js';
 export type { LeaderAssignment } from './header.js';
 export { markCompressed, markWaiting } from './mark-delayed-records.js';
 export { decodeRecords, iterateRecords, RecordReader } from './records.js';
 export type { DecodeOptions, RecordSpan } from './records.js';
 export * from './types.js';
-export { DELIVER_AT_HEADER, keptUntilMs, toStoredHeader, waitsUntilMs } from './delayed-records.js';
+export { DELIVER_AT_HEADER, deliveryTimeMs, keptUntilMs, toStoredHeader, waitsUntilMs } from './delayed-records.js';
 export { checkRecords } from './check-records.js';

@@ -2,7 +2,8 @@
  * Placeholders for records that are too large to send. A compressed batch that is within max.message.bytes can hold a
  * record of any size, and one such record must not keep a client from reading those after it.
  */
-import { DEFAULT_MAX_DECOMPRESSED_BYTES } from '../compression/index.js';
+import { DecompressionPostponed, DEFAULT_MAX_DECOMPRESSED_BYTES } from '../compression/index.js';
+import type { Decompress } from '../compression/index.js';
 import { BarnabasError, errorToProto } from '../errors.js';
 import type * as v1 from '../messages/v1.js';
 import { RecordReader } from './records.js';
@@ -32,10 +33,12 @@ export function openOrPlaceholder(
   at: number,
   { baseOffset, lastOffset, baseTimestamp }: BatchHeader,
   acceptsPlaceholders: boolean,
-): RecordReader | v1.ConsumedRecord {
+  decompress?: Decompress,
+): RecordReader | v1.ConsumedRecord | DecompressionPostponed {
   try {
-    return new RecordReader(batches, at);
+    return new RecordReader(batches, at, { decompress });
   } catch (error) {
+    if (error instanceof DecompressionPostponed) return error;
     if (!acceptsPlaceholders || !(error instanceof BarnabasError) || error.errorName !== 'MESSAGE_TOO_LARGE')
       throw error;
     const description = `The batch at offsets ${baseOffset} to ${lastOffset} decompresses to more than ${DEFAULT_MAX_DECOMPRESSED_BYTES} bytes`;

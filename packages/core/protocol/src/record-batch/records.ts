@@ -10,6 +10,7 @@
  *   key, value, name => varint length (-1 is null, not for a name), then the bytes
  */
 import { DEFAULT_MAX_DECOMPRESSED_BYTES, decompress } from '../compression/index.js';
+import type { Decompress } from '../compression/index.js';
 import { BarnabasError } from '../errors.js';
 import { VarintReader } from '../varint.js';
 import { readBatchHeader } from './header.js';
@@ -23,6 +24,8 @@ export interface DecodeOptions {
   readonly onHeaders?: (count: number) => void;
   /** Decodes only the headers with these names. The others are validated and omitted, which is much faster. */
   readonly headerNames?: readonly Buffer[];
+  /** Replaces the built-in decompression. */
+  readonly decompress?: Decompress | undefined;
 }
 
 /** The positions of a record's fields in a reader's `content`. One object can be reused for many records. */
@@ -94,7 +97,7 @@ export class RecordReader {
       return;
     }
     const maxBytes = options.maxDecompressedBytes ?? DEFAULT_MAX_DECOMPRESSED_BYTES;
-    const content = decompress(compression, batch.subarray(at + RECORDS_AT, end), maxBytes);
+    const content = (options.decompress ?? decompress)(compression, batch.subarray(at + RECORDS_AT, end), maxBytes);
     if (recordCount * SMALLEST_RECORD_BYTES > content.length) {
       throw new BarnabasError('CORRUPT_MESSAGE', 'A batch declares more records than its bytes can hold', {
         recordCount,

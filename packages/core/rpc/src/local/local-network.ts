@@ -157,12 +157,11 @@ export class LocalEndpoint {
     if (call.signal?.aborted === true) throw cancelledByCaller();
     const route = this.#routes.get(call.name);
     if (route === undefined) throw unimplementedMethod(call.name);
-    this.#checkSize(request);
+    this.#checkSize(request, call.requestBytes);
     return route;
   }
 
-  #checkSize(message: unknown): void {
-    const bytes = estimateBytes(message);
+  #checkSize(message: unknown, bytes = estimateBytes(message)): void {
     if (bytes > this.#limits.maxMessageBytes) throw tooLarge(bytes, this.#limits.maxMessageBytes);
   }
 

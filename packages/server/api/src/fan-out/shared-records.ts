@@ -5,6 +5,7 @@ import { consumedRecords } from '@barnabas/protocol';
 import type { ConsumedChunk, WantedRecords, v1 } from '@barnabas/protocol';
 import { encodeOnce } from '@barnabas/rpc';
 import type { SharedResult } from './shared-work.js';
+import { decompressIfShort } from '../large-batches/large-batches.js';
 
 /** Batches that expand to more than this are decoded by each stream, at the pace of its client. */
 const MAX_DECODED_BYTES = 4 * 1024 * 1024;
@@ -26,7 +27,12 @@ export function decodeAll(
   const onDecompressed = (bytes: number): void => {
     heldBytes += bytes;
   };
-  for (const chunk of consumedRecords(wanted, batches, { checkCrcs: true, maxRecordBytes, onDecompressed })) {
+  for (const chunk of consumedRecords(wanted, batches, {
+    checkCrcs: true,
+    maxRecordBytes,
+    onDecompressed,
+    decompress: decompressIfShort,
+  })) {
     for (const { headers } of chunk.records) heldBytes += (1 + headers.length) * OBJECT_BYTES;
     if (heldBytes > MAX_DECODED_BYTES) return undefined;
     chunks.push(chunk);

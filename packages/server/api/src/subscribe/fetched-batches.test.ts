@@ -1,6 +1,10 @@
+import { deferred } from '@barnabas/common';
+import { TaskThread } from '@barnabas/common/task-thread';
 import { BatchBuilder, patchBatch, v1 } from '@barnabas/protocol';
 import { FetchedBatches, encodeHeader } from './fetched-batches.js';
 import type { EncodedResponse } from './wire.js';
+import { SharedWork } from '../fan-out/shared-work.js';
+import { decompressInWorker } from '../large-batches/large-batches.js';
 
 const NO_LIMITS = { maxRecords: Infinity, maxBytes: Infinity };
 
@@ -57,4 +61,30 @@ test('a fetch message without records advances the consumer’s position', () =>
   const { response } = v1.SubscribeResponse.decode((payload as EncodedResponse).bytes);
   expect(response).toMatchObject({ $case: 'records', records: { records: [], position: { offset: 6 } } });
   expect(framed((payload as EncodedResponse).bytes)).toMatchObject({ stated: expect.any(Number) as number });
+});
+
+test('a large batch of a shared fetch is delivered once the worker thread has decompressed it', async () => {
+  const builder = new BatchBuilder({ compression: 'gzip', maxBytes: 1 << 25, maxBatchBytes: 1 << 25 });
+  builder.tryAppend({ key: null, value: Buffer.alloc(9_000_000), headers: [], timestamp: 1 });
+  const batches = builder.build();
+  patchBatch(batches, 0, { baseOffset: 0, partitionLeaderEpoch: 7 });
+  const state = { highWatermark: 1, lastStableOffset: 1, logStartOffset: 0, leaderEpoch: 7 };
+  const data = { batches, nextOffset: 1, ...state, release: () => undefined };
+  const ready = deferred<void>();
+  const decompression = { decompress: decompressInWorker(), onReady: () => ready.resolve() };
+  const header = encodeHeader({ topic: 't', topicId: 'id', partition: 0 });
+  const records = new FetchedBatches(
+    header,
+    data,
+    0,
+    1,
+    1 << 24,
+    undefined,
+    new SharedWork(7, undefined),
+    decompression,
+  );
+  expect([records.isDecompressing, records.isDone]).toEqual([true, false]);
+  await ready.promise;
+  expect(records.take(NO_LIMITS)).toMatchObject({ records: 1, bytes: 9_000_000, nextOffset: 1 });
+  await new TaskThread('').release();
 });

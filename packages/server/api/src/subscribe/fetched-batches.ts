@@ -6,12 +6,14 @@
  * been encoded are placed after them.
  */
 import { ConsumedRecordsEncoder, sizeOfUnsigned, v1, writeUnsigned } from '@barnabas/protocol';
+import type { Decompress } from '@barnabas/protocol';
 import type { FetchedData } from '@barnabas/client/internals';
 import { DecompressedBytes } from '@barnabas/rpc';
 import type { StreamMemory } from '@barnabas/rpc';
 import type { SharedWork } from '../fan-out/shared-work.js';
 import type { FetchedRecords, IdentifiedPartition, RecordChunk, TakeLimits } from './core/index.js';
 import { EncodedResponse } from './wire.js';
+import { decompressIfShort } from '../large-batches/large-batches.js';
 
 const LENGTH_DELIMITED = 2;
 /** SubscribeResponse.records. */
@@ -46,6 +48,12 @@ export function encodeHeader({ topic, topicId, partition }: IdentifiedPartition)
   };
 }
 
+export interface Decompression {
+  readonly decompress: Decompress;
+  /** Called when records of a postponed batch can be taken. */
+  onReady(): void;
+}
+
 export class FetchedBatches implements FetchedRecords {
   readonly #encodedHeader: EncodedHeader;
   readonly #data: FetchedData;
@@ -56,6 +64,7 @@ export class FetchedBatches implements FetchedRecords {
   #hasTakenShared = false;
   readonly #endOffset: number;
   readonly #decompressed: DecompressedBytes;
+  #isReleased = false;
 
   /** `endOffset` is the end of the readable range. */
   constructor(
@@ -66,14 +75,36 @@ export class FetchedBatches implements FetchedRecords {
     maxRecordBytes?: number,
     memory?: StreamMemory,
     work?: SharedWork,
+    private readonly decompression?: Decompression,
   ) {
     this.#encodedHeader = encodedHeader;
     this.#data = data;
     this.#endOffset = endOffset;
-    this.#source = { batches: data.batches, from, nextOffset: data.nextOffset, maxRecordBytes };
+    this.#source = {
+      batches: data.batches,
+      from,
+      nextOffset: data.nextOffset,
+      maxRecordBytes,
+      decompress: decompression?.decompress,
+    };
     this.#decompressed = new DecompressedBytes(memory);
     this.#work = work;
-    if (this.#sharedChunk() === undefined) this.#decompressed.set(this.#ownEncoder().decompressedBytes);
+    if (this.#sharedChunk() === undefined) this.#trackBatch();
+  }
+
+  /** Charges the batch that the encoder has reached, now or when it has been decompressed. */
+  #trackBatch(): void {
+    const encoder = this.#ownEncoder();
+    this.#decompressed.set(encoder.decompressedBytes);
+    void encoder.ready?.then(() => {
+      if (this.#isReleased) return;
+      this.#trackBatch();
+      this.decompression?.onReady();
+    });
+  }
+
+  get isDecompressing(): boolean {
+    return this.#encoder?.ready !== undefined;
   }
 
   get isDone(): boolean {
@@ -88,7 +119,7 @@ export class FetchedBatches implements FetchedRecords {
     }
     const encoder = this.#ownEncoder();
     const chunk = this.#encode(encoder, limits);
-    this.#decompressed.set(encoder.decompressedBytes);
+    this.#trackBatch();
     return chunk;
   }
 
@@ -100,7 +131,7 @@ export class FetchedBatches implements FetchedRecords {
   /** The message that other streams send too. Undefined unless one message holds all the records. */
   #sharedChunk(): RecordChunk | undefined {
     return this.#work?.get(`subscribe ${this.#source.maxRecordBytes}`, () => {
-      const encoder = new ConsumedRecordsEncoder(this.#source);
+      const encoder = new ConsumedRecordsEncoder({ ...this.#source, decompress: decompressIfShort });
       const chunk = this.#encode(encoder, { maxRecords: Infinity, maxBytes: Infinity });
       const heldBytes = (chunk.payload as EncodedResponse).bytes.length;
       return encoder.isDone && chunk.records > 0 ? { chunk, heldBytes } : undefined;
@@ -129,6 +160,7 @@ export class FetchedBatches implements FetchedRecords {
 
   /** Returns the credit for these bytes, so that more can be fetched. */
   release(): void {
+    this.#isReleased = true;
     this.#decompressed.set(0);
     this.#data.release();
   }

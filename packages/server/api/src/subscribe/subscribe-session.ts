@@ -40,6 +40,7 @@ import { checkStart, checkSubscription } from './start-validation.js';
 import type { CheckedStart } from './start-validation.js';
 import { bundled } from './wire.js';
 import type { EncodedResponse, SubscribeOutput } from './wire.js';
+import { decompressUnlessClosed } from '../large-batches/large-batches.js';
 
 export interface SubscribeParts {
   readonly router: ClusterRouter;
@@ -310,6 +311,10 @@ export class SubscribeSession {
   #fetch({ subscription, start, fetches }: Running, effect: Effect & { readonly kind: 'fetch' }): void {
     const { partition, generation, offset, leaderEpoch } = effect;
     const encodedHeader = encodeHeader(partition);
+    const decompression = this.#parts.router.environment.timers.slicer && {
+      decompress: decompressUnlessClosed(() => this.#isEnded),
+      onReady: () => this.#input(() => subscription.decompressed()),
+    };
     let from = offset;
     const isCommitted = start.isolationLevel === v1.IsolationLevel.READ_COMMITTED;
     const fetch = fetches.subscribe(
@@ -330,6 +335,7 @@ export class SubscribeSession {
             start.maxRecordBytes,
             this.#context.memory,
             work,
+            decompression,
           );
           from = data.nextOffset;
           this.#input(() => subscription.fetched(generation, records));

@@ -61,7 +61,7 @@ export function planLeaderAppend(
   const isAppendTime = config.messageTimestampType === 'LogAppendTime';
   const given = readAll(batches, config.maxMessageBytes);
   const checked = options.origin === 'coordinator' ? batches : checkProduced(batches, given, config, options);
-  const stamped = isAppendTime ? stampDelayed(checked, config, options.now) : checked;
+  const stamped = isAppendTime ? stampDelayed(checked, config, options.now, batches) : checked;
   const conforming =
     config.compressionType === 'producer'
       ? stamped

@@ -16,6 +16,9 @@ import type { PlannedBatch } from './append-plan.js';
 import type { LogMetrics } from '../log-metrics.js';
 import type { LogEntry, LogStorage } from '../storage/log-storage.js';
 
+/** Preparing a write of this many batches takes about 10 ms. */
+const MANY_BATCHES = 5_000;
+
 /** One database write. */
 interface Group {
   readonly baseOffset: number;
@@ -114,7 +117,12 @@ export class LogWriter {
   enqueue(baseOffset: number, segmentEnd: Buffer | undefined, batches: readonly PlannedBatch[]): Promise<void> {
     if (this.#failure !== undefined) return suppressUnhandled(Promise.reject(this.#failure));
     let group = this.#queue.at(-1);
-    if (group === undefined || segmentEnd !== undefined || group.bytes >= this.options.maxWriteBytes) {
+    if (
+      group === undefined ||
+      segmentEnd !== undefined ||
+      group.bytes >= this.options.maxWriteBytes ||
+      group.batches.length >= MANY_BATCHES
+    ) {
       group = newGroup(baseOffset, segmentEnd);
       this.#queue.push(group);
     }
@@ -238,6 +246,8 @@ export class LogWriter {
           continue;
         }
         this.#writing = group;
+        // The append of these batches has already taken much of this turn.
+        if (group.batches.length >= MANY_BATCHES) await this.options.timers.slicer?.nextTurn();
         if (group.segmentEnd !== undefined) await this.#syncWritten();
         const sync = group.write !== undefined || this.#isSynced(group);
         group.write ??= this.#store(group, sync);
@@ -275,7 +285,7 @@ export class LogWriter {
     if (this.#failure !== undefined || this.#flushes.length > 0 || this.#unsyncedRecords > 0) return;
     const mayOverlap = (group: Group): boolean =>
       group.segmentEnd === undefined && this.options.usesValueFile(group.bytes) && this.#isSynced(group);
-    if (!mayOverlap(writing) || !mayOverlap(next)) return;
+    if (!mayOverlap(writing) || !mayOverlap(next) || next.batches.length >= MANY_BATCHES) return;
     this.#queue.shift();
     this.#overlapping = next;
     next.write = this.#store(next, true);

@@ -1,5 +1,12 @@
 /** A leader checks or recomputes what a producer's batch header states about its records. */
-import { BatchBuilder, DELIVER_AT_HEADER, crc32c, readBatchHeader, setMaxTimestamp } from '@barnabas/protocol';
+import {
+  BatchBudget,
+  BatchBuilder,
+  crc32c,
+  DELIVER_AT_HEADER,
+  readBatchHeader,
+  setMaxTimestamp,
+} from '@barnabas/protocol';
 import type { CompressionType } from '@barnabas/protocol';
 import fc from 'fast-check';
 import type { LogConfig } from '../index.js';
@@ -119,3 +126,34 @@ test('an append uses batches that were recompressed in advance, unless the codec
   const corrupt = batchOf(['a']).fill(0, AT.crc, AT.attributes);
   await expect(recompressAhead(corrupt, Infinity, config)).rejects.toMatchObject({ errorName: 'CORRUPT_MESSAGE' });
 });
+
+test.each([
+  ['producer', 'LogAppendTime', 0],
+  ['lz4', 'LogAppendTime', 0],
+  ['lz4', 'CreateTime', 1],
+] as const)(
+  'stamping delayed records in advance stores the same batch (%s, then %s)',
+  async (compressionType, messageTimestampType, builds) => {
+    const builder = new BatchBuilder({ compression: 'gzip', maxBytes: 1 << 20 });
+    for (const delayMs of [60_000, 3_600_000, -1]) {
+      const headers = [{ key: DELIVER_AT_HEADER, value: Buffer.from(`${NOW + delayMs}`) }];
+      builder.tryAppend({ key: null, value: Buffer.alloc(1_000), headers, timestamp: NOW - 9_000 });
+    }
+    const batch = builder.build();
+    setMaxTimestamp(batch, 0, -1);
+    const { store } = await open({ compressionType, messageTimestampType });
+    const { crc, baseTimestamp, maxTimestamp } = await store(Buffer.from(batch));
+    const config: LogConfig = { ...DEFAULT_LOG_CONFIG, compressionType, messageTimestampType: 'LogAppendTime' };
+    await recompressAhead(
+      batch,
+      Infinity,
+      config,
+      {},
+      { budget: new BatchBudget(), clock: { now: () => NOW - 5_000 } },
+    );
+    const build = jest.spyOn(BatchBuilder.prototype, 'build');
+    expect(await store(batch)).toMatchObject({ crc, baseTimestamp, maxTimestamp });
+    expect(build).toHaveBeenCalledTimes(builds);
+    build.mockRestore();
+  },
+);

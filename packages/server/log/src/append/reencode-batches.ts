@@ -6,8 +6,17 @@
  *     single timestamp in the field that holds their retention deadline (delayed-records.ts in @barnabas/protocol), so
  *     each record is stamped individually instead.
  */
-import { BarnabasError, BatchBuilder, iterateRecords, splitBatches, validateBatch } from '@barnabas/protocol';
-import type { BatchHeader, CompressionType } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  BatchBuilder,
+  deliveryTimeMs,
+  iterateRecords,
+  setTimestamps,
+  splitBatches,
+  validateBatch,
+  waitsUntilMs,
+} from '@barnabas/protocol';
+import type { BatchHeader, CompressionType, Record } from '@barnabas/protocol';
 import type { LogConfig } from '../log-config.js';
 
 /** The limit on a batch's decompressed size, so that a small request cannot exhaust memory. */
@@ -24,11 +33,42 @@ export function needsRecompression(batches: Buffer, config: LogConfig): boolean 
   );
 }
 
-/** Results of `conformBatches` that were computed before the append, by the producer's buffer. */
-const recompressed = new WeakMap<Buffer, Buffer>();
+/** Batches that were re-encoded before their append, one for each produced batch. */
+export interface Reencoded {
+  readonly batches: Buffer;
+  /** The latest delivery time in each stamped batch, by index. */
+  readonly latestDueMs: ReadonlyMap<number, number>;
+}
 
-export function rememberRecompressed(produced: Buffer, result: Buffer): void {
+/** By the producer's buffer. */
+const recompressed = new WeakMap<Buffer, Reencoded>();
+
+export function rememberRecompressed(produced: Buffer, result: Reencoded): void {
   recompressed.set(produced, result);
+}
+
+/**
+ * Does the work of `conformBatches`, and that of `stampDelayed` for the batches with the given indexes. All records of a
+ * stamped batch have its base timestamp, so the append changes only the header.
+ */
+export function reencodeAhead(
+  batches: Buffer,
+  config: LogConfig,
+  delayed: ReadonlySet<number>,
+  now: number,
+): Reencoded {
+  const latestDueMs = new Map<number, number>();
+  const results = [...splitBatches(batches)].map(({ header, bytes }, index) => {
+    if (!delayed.has(index)) return conformBatches(bytes, config);
+    validateBatch(bytes, 0, { maxBatchBytes: config.maxMessageBytes });
+    return reencode(header, bytes, config, {
+      compression: conforms(header, config) ? header.compression : wanted(config),
+      timestamp: now,
+      visit: ({ headers }) =>
+        latestDueMs.set(index, Math.max(latestDueMs.get(index) ?? -1, deliveryTimeMs(headers) ?? -1)),
+    });
+  });
+  return { batches: Buffer.concat(results), latestDueMs };
 }
 
 /**
@@ -40,7 +80,9 @@ export function conformBatches(batches: Buffer, config: LogConfig, produced: Buf
   if (slices.every(({ header }) => conforms(header, config))) return batches;
   const ready = recompressed.get(produced);
   recompressed.delete(produced);
-  const readySlices = ready === undefined ? [] : [...splitBatches(ready)];
+  // Stamped batches have lost the producer's timestamps, which the topic may want by now.
+  const isUsable = ready?.latestDueMs.size === 0 || config.messageTimestampType === 'LogAppendTime';
+  const readySlices = ready !== undefined && isUsable ? [...splitBatches(ready.batches)] : [];
   return Buffer.concat(
     slices.map(({ header, bytes }, index) => {
       if (conforms(header, config)) return bytes;
@@ -61,15 +103,31 @@ export function isStampedDelayed({ baseTimestamp, maxTimestamp }: BatchHeader, n
   return baseTimestamp === now && maxTimestamp > now + CLOCK_SKEW_MS;
 }
 
-/** For LogAppendTime topics, stamps each record of batches with delayed records. Otherwise returns the same buffer. */
-export function stampDelayed(batches: Buffer, config: LogConfig, now: number): Buffer {
+export function mayBeDelayed(
+  { isControl, maxTimestamp }: Pick<BatchHeader, 'isControl' | 'maxTimestamp'>,
+  now: number,
+): boolean {
+  return !isControl && maxTimestamp > now + CLOCK_SKEW_MS;
+}
+
+/**
+ * For LogAppendTime topics, stamps each record of batches with delayed records. Otherwise returns the same buffer.
+ * `produced` must have the same records.
+ */
+export function stampDelayed(batches: Buffer, config: LogConfig, now: number, produced: Buffer = batches): Buffer {
   const slices = [...splitBatches(batches)];
-  const mayBeDelayed = ({ isControl, maxTimestamp }: BatchHeader): boolean =>
-    !isControl && maxTimestamp > now + CLOCK_SKEW_MS;
-  if (!slices.some(({ header }) => mayBeDelayed(header))) return batches;
+  if (!slices.some(({ header }) => mayBeDelayed(header, now))) return batches;
+  const ready = recompressed.get(produced);
+  recompressed.delete(produced);
+  const readySlices = ready === undefined ? [] : [...splitBatches(ready.batches)];
   return Buffer.concat(
-    slices.map(({ header, bytes }) => {
-      if (!mayBeDelayed(header)) return bytes;
+    slices.map(({ header, bytes }, index) => {
+      const [reencoded, dueMs] = [readySlices[index]?.bytes, ready?.latestDueMs.get(index)];
+      if (reencoded !== undefined && dueMs !== undefined) {
+        setTimestamps(reencoded, now, dueMs > now ? waitsUntilMs(dueMs, now) : now);
+        return reencoded;
+      }
+      if (!mayBeDelayed(header, now)) return conforms(header, config) ? bytes : (reencoded ?? bytes);
       validateBatch(bytes, 0, { maxBatchBytes: config.maxMessageBytes });
       return reencode(header, bytes, config, { compression: header.compression, timestamp: now });
     }),
@@ -80,13 +138,14 @@ interface Encoding {
   readonly compression: CompressionType;
   /** Overrides the records' timestamps. */
   readonly timestamp?: number;
+  readonly visit?: (record: Record) => void;
 }
 
 function reencode(
   header: BatchHeader,
   batch: Buffer,
   config: LogConfig,
-  { compression, timestamp }: Encoding = { compression: wanted(config) },
+  { compression, timestamp, visit }: Encoding = { compression: wanted(config) },
 ): Buffer {
   const level = levelFor(compression, config);
   const builder = new BatchBuilder({
@@ -96,6 +155,7 @@ function reencode(
     maxBatchBytes: MAX_DECOMPRESSED_BYTES,
   });
   for (const record of iterateRecords(batch, 0, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES })) {
+    visit?.(record);
     if (!builder.tryAppend(timestamp === undefined ? record : { ...record, timestamp })) {
       throw new BarnabasError(
         'MESSAGE_TOO_LARGE',

@@ -38,6 +38,7 @@ import { checkConsume, findExtents } from './consume-start.js';
 import type { Extent } from './consume-start.js';
 import { FilteredReads } from './filtered-reads.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
+import { decompressUnlessClosed } from '../../large-batches/large-batches.js';
 
 /** Transient errors, which a new leader or a later retry may resolve. */
 const PASSING = new Set([
@@ -112,6 +113,7 @@ export class ConsumeStream {
   #isFlowing = false;
   /** Waiting for the next turn of the event loop. */
   #isYielding = false;
+  readonly #decompress = decompressUnlessClosed(() => this.#isOver);
   #isOver = false;
   #stopWatching: () => void = () => {};
   #retryTimer: Timer | undefined;
@@ -445,11 +447,13 @@ export class ConsumeStream {
   }
 
   /** Sends fetched records until none remain or the client's transport is full. */
-  #flow(): void {
+  #flow(hasDecompressed = false): void {
     // Releasing data can deliver more data reentrantly.
     if (this.#isFlowing) return;
     this.#isFlowing = true;
     try {
+      // Opening the batch charges it to the stream, so that must not wait for the client.
+      if (hasDecompressed && !this.#isOver) this.#step();
       while (!this.#isBlocked && !this.#isYielding && !this.#isOver && this.#step());
     } finally {
       this.#isFlowing = false;
@@ -463,8 +467,17 @@ export class ConsumeStream {
     this.#chunks ??= this.#chunksOf(current);
     const next = this.#chunks.next();
     if (next.done === true) this.#endMessage(current);
+    else if (next.value.ready !== undefined) this.#resumeAfter(next.value.ready);
     else this.#write(current.reading, next.value);
     return true;
+  }
+
+  #resumeAfter(decompression: Promise<void>): void {
+    this.#isYielding = true;
+    void decompression.then(() => {
+      this.#isYielding = false;
+      this.#guarded(() => this.#flow(true));
+    });
   }
 
   #chunksOf({ reading, from, batches, nextOffset, work }: Fetched): Iterator<ConsumedChunk> {
@@ -485,6 +498,7 @@ export class ConsumeStream {
       checkCrcs: this.#log.isRouted,
       maxRecordBytes,
       onDecompressed: this.#decompressed.set,
+      decompress: this.#log.timers.slicer && this.#decompress,
     });
   }
 

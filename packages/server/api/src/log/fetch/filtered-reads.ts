@@ -15,6 +15,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
 import type { SharedWork } from '../../fan-out/shared-work.js';
 import type { LogReads, PartitionRead, PartitionReads, ReadSink } from './port.js';
+import { filterInWorker } from '../../large-batches/large-batches.js';
 
 const TURN_BYTES = 256 * 1024;
 const HOLD_MS = 500;
@@ -117,7 +118,12 @@ export class FilteredReads implements PartitionReads {
       this.#sendHeld(filtering);
       return this.#send(message, release);
     }
-    const steps = filterBatchesInSteps(message.batches, filtering.filter, this.#checkCrcs);
+    const steps = filterBatchesInSteps(
+      message.batches,
+      filtering.filter,
+      this.#checkCrcs,
+      this.#timers.slicer && filterInWorker,
+    );
     let step = steps.next();
     for (; step.done !== true; step = steps.next()) {
       yield step.value;

@@ -103,7 +103,7 @@ export class Pushing {
       const owned = this.#line.shift();
       if (owned === undefined) return undefined;
       owned.isInLine = false;
-      if (mayPush(owned) && owned.fetched.length > 0) return owned;
+      if (mayPush(owned) && owned.fetched.length > 0 && owned.fetched[0]?.isDecompressing !== true) return owned;
     }
     return undefined;
   }

@@ -123,6 +123,10 @@ export class Reading {
     else this.#pushing.add(owned, records);
   }
 
+  decompressed(): void {
+    for (const owned of this.#state.partitions) this.#pushing.enter(owned);
+  }
+
   fetchEnded(generation: number, error: BarnabasError, nowMs: number): void {
     const owned = this.#state.byGeneration.get(generation);
     if (owned === undefined) return;

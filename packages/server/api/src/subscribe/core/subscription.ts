@@ -159,6 +159,11 @@ export class Subscription {
     this.#reading.fetched(generation, records);
   }
 
+  /** Some fetched records are no longer `isDecompressing`. */
+  decompressed(): void {
+    this.#reading.decompressed();
+  }
+
   fetchEnded(generation: number, error: BarnabasError, nowMs: number): void {
     this.#reading.fetchEnded(generation, error, nowMs);
     this.#proceed(nowMs);

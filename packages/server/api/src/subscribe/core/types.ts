@@ -74,6 +74,8 @@ export interface RecordChunk extends CreditAmount {
 export interface FetchedRecords {
   /** Everything has been taken. */
   readonly isDone: boolean;
+  /** Nothing can be taken until the `decompressed` input. */
+  readonly isDecompressing?: boolean;
   /** Throws if a batch is invalid. */
   take(limits: TakeLimits): RecordChunk;
 }

@@ -1,0 +1,26 @@
+/** The worker thread's part of large-batches.ts. */
+import { BarnabasError, decompress, errorToProto, filterBatches } from '@barnabas/protocol';
+import type { CompressionType, v1 } from '@barnabas/protocol';
+
+export interface Decompression {
+  readonly type: CompressionType;
+  readonly data: Uint8Array;
+  readonly maxBytes: number;
+}
+
+export function decompressBatch({ type, data, maxBytes }: Decompression): Uint8Array | { error: v1.Error } {
+  try {
+    const content = decompress(type, Buffer.from(data), maxBytes);
+    // The buffers of native addons cannot be transferred.
+    return type === 'snappy' || type === 'lz4' ? new Uint8Array(content) : content;
+  } catch (error) {
+    if (error instanceof BarnabasError) return { error: errorToProto(error) };
+    throw error;
+  }
+}
+
+export function filterBatch(input: { batch: Uint8Array; filter: v1.RecordFilter }): ReturnType<typeof filterBatches> {
+  // Buffers arrive as plain byte arrays.
+  const headers = input.filter.headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) }));
+  return filterBatches(Buffer.from(input.batch), { ...input.filter, headers }, false);
+}
