@@ -1,4 +1,5 @@
 /** Injected bugs in the handling of hung disks, each with the episode that reveals it. */
+import type { v1 } from '@barnabas/protocol';
 import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import type { Episode } from './episode-run.js';
 
@@ -10,6 +11,20 @@ export const STALL_BUGS: readonly (ClusterBug & { readonly episode: Episode })[]
     episode: 'hung broker',
     controller: ({ cluster }) => {
       cluster.stalledDisks.mustLeaveIsr = () => false;
+    },
+  },
+  {
+    name: 'share-offsets-lost',
+    description: 'a share coordinator does not keep an offset that was set before the hang',
+    caughtBy: ['hung-disk-liveness'],
+    episode: 'hung broker',
+    onReceive: ({ method, isRequest, message }) => {
+      if (method !== 'AlterShareGroupOffsets' || !isRequest) return message;
+      const request = message as v1.AlterShareGroupOffsetsRequest;
+      return {
+        ...request,
+        offsets: request.offsets.map((one) => (one.partition === 0 ? { ...one, startOffset: 0 } : one)),
+      };
     },
   },
   {
