@@ -102,6 +102,7 @@ export interface CheckpointsOptions {
   readonly clusterId: string;
   readonly nodeId: number;
   readonly newDirectoryId?: string;
+  readonly mayRecordTruncations?: () => boolean;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Logger;
 }
@@ -178,9 +179,7 @@ export class Checkpoints {
       const directoryId = await directoryIdOf(store, options.newDirectoryId);
       // A corrupt mark is treated as missing, so the directory counts as an older copy.
       const mark = decodeChecked(await store.get(MARK_KEY)) as DiskMark | undefined;
-      // An outdated list could name batches that were appended again.
-      if (isRepaired)
-        await store.clear({ gte: Buffer.from('truncated/'), lt: Buffer.from('truncated0') }).then(() => store.sync());
+      if (isRepaired || options.mayRecordTruncations?.() === false) await forgetTruncations(store);
       const shutdown = await takeCleanShutdown(store, isRepaired);
       return new Checkpoints(
         new CheckpointDatabase(store, open, directory),
@@ -395,6 +394,12 @@ async function directoryIdOf(store: KeyValueStore, newId: string | undefined): P
   if (known !== undefined || newId === undefined) return known?.toString();
   await store.write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(newId) }], { sync: true });
   return newId;
+}
+
+/** After damage or a rollback to an earlier release, the lists could name batches that were appended again. */
+async function forgetTruncations(store: KeyValueStore): Promise<void> {
+  await store.clear({ gte: Buffer.from('truncated/'), lt: Buffer.from('truncated0') });
+  await store.sync();
 }
 
 /** Reads and deletes the clean shutdown marker, so that a later crash is detected as one. */

@@ -2,8 +2,9 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { present } from '@barnabas/common';
+import { present, silentLogger } from '@barnabas/common';
 import { levelStoreFactory } from '@barnabas/store';
+import { Checkpoints } from '../directories/checkpoints.js';
 import { DEFAULT_LOG_CONFIG } from '../index.js';
 import type { LogConfig, PartitionLog, RepairPeers } from '../index.js';
 import { ORDERS, readAll, TOPIC_ID, World } from '../test-support.js';
@@ -91,6 +92,26 @@ it('truncated batches can be appended again, also after a restart', async () => 
   await write(await world.reopen(), 0, 'b');
   await kill();
   expect(await readAll(await world.open())).toEqual(['a', 'b']);
+});
+
+it('a start below metadata.version 11 forgets the truncations, which an earlier release does not update', async () => {
+  const log = await start({});
+  await write(log, 0, 'a', 'b');
+  await log.truncateTo(1);
+  await world.stop();
+  const found: unknown[] = [];
+  for (const isAllowed of [true, false, true]) {
+    const options = {
+      clusterId: 'cluster-a',
+      nodeId: 1,
+      clock: world.time,
+      logger: silentLogger,
+      mayRecordTruncations: () => isAllowed,
+    };
+    const checkpoints = await Checkpoints.open(levelStoreFactory, world.directory, options);
+    found.push((await checkpoints.readLog(ORDERS).finally(() => checkpoints.close())).truncated);
+  }
+  expect(found).toEqual([[{ leaderEpoch: 0, fromOffset: 1, toOffset: 2 }], undefined, undefined]);
 });
 
 describe.each([
