@@ -5,7 +5,7 @@
  *   readable   they have every acknowledged record whose loss no command has named
  */
 import type { PartitionLog } from '@barnabas/log';
-import { decodeRecords } from '@barnabas/protocol';
+import { BarnabasError, decodeRecords } from '@barnabas/protocol';
 import { tagIn } from '../cluster/truth/replica-log.js';
 import { Violation } from '../kernel/violation.js';
 import { recordKey } from './census.js';
@@ -16,6 +16,9 @@ export async function audit({ image, brokers, ledger, counters }: CarelessWorld)
   for (const { id, name, partitions } of image?.topics.values() ?? []) {
     for (const [partition, { replicas }] of partitions.entries()) {
       const logs = replicas.flatMap((brokerId) => brokers[brokerId - 1]?.logs?.log(id, partition) ?? []);
+      // The final write has opened every log, so this one has failed since, and is repaired before the next audit.
+      if (logs.length < replicas.length)
+        throw new BarnabasError('KAFKA_STORAGE_ERROR', `A replica of ${name}-${partition} has no open log`);
       const startOffset = Math.max(...logs.map((log) => log.logStartOffset));
       const [first = [], ...others] = await Promise.all(logs.map((log) => readKeys(log, startOffset)));
       for (const other of others) {
@@ -30,6 +33,7 @@ export async function audit({ image, brokers, ledger, counters }: CarelessWorld)
       throw new Violation('readable', 'a record cannot be read, and no command named its loss', { ...record });
     counters.count('records read back');
   }
+  counters.count('records with a named loss', ledger.kept().length - ledger.readable().length);
   for (const { key } of ledger.kept()) if (!found.has(key)) counters.count('records that are only set aside');
 }
 

@@ -50,12 +50,14 @@ export function checkReason(
   damagedOn: ReadonlyMap<string, readonly number[]>,
 ): void {
   const holders = reason.kind === 'held-elsewhere' ? reason.copies.map(({ holder }) => holder) : [];
+  const namesBrokers = holders.some((holder) => holder.startsWith('broker '));
   for (const record of covered) {
     if (census.get(brokerId)?.live.has(record.key) !== true) continue;
     // The holder had the record until a disk fault. `last-copy` still fails if this copy is not kept.
     if (damagedOn.get(record.key)?.some((id) => holders.includes(`broker ${id}`)) === true) continue;
     const needsOtherCopy = reason.kind === 'held-elsewhere' || (reason.kind === 'never-committed' && record.isRetry);
-    if (needsOtherCopy && holdersOf(census, record.key).length > 1) continue;
+    const others = holdersOf(census, record.key).filter((id) => id !== brokerId);
+    if (needsOtherCopy && others.some((id) => !namesBrokers || holders.includes(`broker ${id}`))) continue;
     throw new Violation('destruction-reason', `the reason "${reason.kind}" is not true of an acknowledged record`, {
       brokerId,
       record: record.key,

@@ -56,6 +56,7 @@ function replace(
   node.losePower(false);
   node.disk.wasRestored ||= how === 'rolled back';
   if (!(node instanceof ProductionBroker)) return node.disk.files.restore(files);
+  if (how === 'wiped') node.rollbacks.onWiped();
   world.damage(node, () => node.disk.files.restore(files), how === 'rolled back');
   node.metadataCopies.objects.clear();
   for (const [name, bytes] of metadataCopies) node.metadataCopies.objects.set(name, bytes);

@@ -35,6 +35,7 @@ export class Ledger {
   /** By `recordKey`: the brokers from which a disk fault has removed the record. */
   readonly damagedOn = new Map<string, readonly number[]>();
   readonly #acknowledged: LedgerRecord[] = [];
+  readonly #latestOffsets = new Map<string, number>();
   readonly #owners = new Map<string, string>();
   readonly #deletions: ((record: LedgerRecord) => boolean)[] = [];
   readonly #namedLosses: ((record: LedgerRecord) => boolean)[] = [];
@@ -46,6 +47,7 @@ export class Ledger {
       for (const { value } of decodeRecords(bytes)) {
         const tag = tagIn(value ?? Buffer.alloc(0));
         const key = recordKey(tag, offset);
+        this.#latestOffsets.set(tag, offset);
         this.appended.set(key, {
           ...append,
           offset: offset++,
@@ -59,7 +61,9 @@ export class Ledger {
     this.#claim('epoch-reuse', `epoch ${append.leaderEpoch} of ${describe(append)}`, `broker ${append.brokerId}`);
   }
 
-  onAcknowledged(tag: string, offset: number): void {
+  /** The offset of a duplicate may be unknown, and is then that of its latest append. */
+  onAcknowledged(tag: string, reportedOffset: number): void {
+    const offset = reportedOffset >= 0 ? reportedOffset : (this.#latestOffsets.get(tag) ?? -1);
     const record = this.appended.get(recordKey(tag, offset));
     if (record === undefined) throw new Violation('acknowledged', 'no leader appended the record', { tag, offset });
     const rivals = this.#acknowledged.filter((one) => one.offset === offset && describe(one) === describe(record));

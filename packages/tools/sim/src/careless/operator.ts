@@ -127,7 +127,9 @@ export class CarelessOperator {
   /** The first topic stays, so that every run has records to check. */
   async #deleteTopic(topic: string): Promise<void> {
     if (topic === 'topic0') return this.createTopic();
-    this.world.ledger.onDeletionRequested((record) => record.topic === topic);
+    // The deletion must not hide an earlier loss.
+    void this.world.checkLastCopies();
+    this.world.pendingDeletions.add(topic);
     return this.commands.run('deleteTopic', topic, (admin) => admin.deleteTopics([topic]));
   }
 
@@ -137,6 +139,7 @@ export class CarelessOperator {
     const oldest = ledger.kept().filter(isHere).slice(0, 4);
     if (oldest.length === 0) return;
     const request = { topic, partition, beforeOffset: rng.pick(oldest).offset };
+    void this.world.checkLastCopies();
     ledger.onDeletionRequested((record) => isHere(record) && record.offset < request.beforeOffset);
     await this.commands.run('deleteRecords', request, (admin) => admin.deleteRecords([request]));
   }

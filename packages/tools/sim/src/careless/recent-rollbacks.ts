@@ -16,6 +16,12 @@ export class RecentRollbacks {
     this.#unregistered.push(...removed);
   }
 
+  /** An empty disk is always detected, so no earlier rollback excuses what it lacks. */
+  onWiped(): void {
+    this.#unregistered = [];
+    this.#undetected = [];
+  }
+
   onDetected(): void {
     this.#unregistered = [];
   }

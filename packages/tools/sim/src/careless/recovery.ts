@@ -9,15 +9,11 @@ import { TopicsImage, decodeImageFile } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { ControllerNode } from '../cluster/nodes/controller-node.js';
-import type { ClusterFault } from '../cluster/plan.js';
 import { Scope } from '../kernel/scheduler.js';
 import { Violation } from '../kernel/violation.js';
 import type { ProductionBroker } from './nodes.js';
 import { METADATA_DIR, controllerAddress } from './plan.js';
 import type { CarelessWorld } from './world.js';
-
-/** These can keep a working controller from responding to the command. */
-const SILENCING_FAULTS: readonly ClusterFault[] = ['freeze', 'reset', 'isolation', 'split', 'oneWay'];
 
 const LEADER_EPOCH_MARGIN = 150;
 
@@ -46,6 +42,7 @@ export async function recoverQuorum(world: CarelessWorld, command: RecoveryComma
     nameLosses(world, plan, options.acceptsLoss);
     const image = world.bug.recoveredImage?.(plan) ?? plan.image;
     const voter = { nodeId: controller.id, endpoint: controllerAddress(controller.id) };
+    world.counters.count('recoveries begun');
     const written = writeNewQuorum({ ...options, ...plan, ...voter, image }).then(() => true);
     const killed = interruptAfterMs === undefined ? [] : [scope.delay(interruptAfterMs, 'is killed').then(() => false)];
     const isDone = await Promise.race([written, ...killed]);
@@ -93,6 +90,7 @@ function copiesOf({ metadataCopies }: ProductionBroker): RecoverySource[] {
 
 async function planChecked(world: CarelessWorld, options: RecoveryPlanOptions): Promise<RecoveryPlan> {
   const active = world.activeController;
+  const startedMs = world.scheduler.elapsedMs;
   const term = active?.status?.term;
   const plan = await planRecovery(options).catch((error: unknown) => {
     const choices = [...String(error).matchAll(/(\S+) \(history /g)].map(([, name]) => name);
@@ -100,11 +98,7 @@ async function planChecked(world: CarelessWorld, options: RecoveryPlanOptions): 
     world.note('choices between histories', String(error));
     return planRecovery({ ...options, use: world.rng.pick(choices) });
   });
-  if (
-    !world.plan.faults.some((fault) => SILENCING_FAULTS.includes(fault)) &&
-    active?.isActive === true &&
-    active.status?.term === term
-  )
+  if (world.silencedUntilMs < startedMs && active?.isActive === true && active.status?.term === term)
     world.fail(new Violation('working-quorum', 'a working quorum was recovered', { active: active.name }));
   return plan;
 }

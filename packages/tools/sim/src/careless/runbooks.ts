@@ -63,6 +63,8 @@ export class Runbooks {
     const { controllers, brokers, rng } = world;
     const isLost = this.#hasLasted('no quorum', world.activeController === undefined, NO_QUORUM_MS);
     if (!isLost && !(world.isRecoveryAdvised && (world.isWindingDown || rng.chance(0.2)))) return;
+    // Once the faults have ended, intact controllers must elect a leader by themselves.
+    if (world.isWindingDown && !world.mayHaveLostQuorum) return;
     this.#isRecovering = true;
     for (const controller of controllers) controller.kill();
     const controller = rng.pick(controllers);

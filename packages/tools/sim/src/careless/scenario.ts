@@ -9,6 +9,7 @@ import { ClusterNemesis } from '../cluster/nemesis.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { run } from '../kernel/scenario-run.js';
 import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
+import { Violation } from '../kernel/violation.js';
 import { audit } from './audit.js';
 import { Commands } from './commands.js';
 import { CARELESS_BUGS } from './injected-bugs.js';
@@ -67,9 +68,12 @@ class CarelessRun implements ScenarioRun {
     for (let attempt = 1; ; attempt++) {
       this.#writer.restart();
       await this.#untilHealthy(events);
+      const { image } = sim;
       const failure = await events.of('every partition can be written and read', this.#verify(), () => false);
       if (failure === undefined) return;
-      const isDisturbed = failure instanceof BarnabasError || this.#unmetConditions().length > 0;
+      // A violation stands unless replicas or leaders changed during the audit. Another repair could erase its evidence.
+      const isDisturbed =
+        failure instanceof BarnabasError || (failure instanceof Violation && sim.image?.topics !== image?.topics);
       if (!isDisturbed || attempt === MAX_REPAIRS) throw failure;
     }
   }

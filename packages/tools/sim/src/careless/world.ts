@@ -9,6 +9,7 @@ import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { Cluster } from '../cluster/cluster.js';
 import type { ControllerNode } from '../cluster/nodes/controller-node.js';
+import type { ClusterFault } from '../cluster/plan.js';
 import { holdersOf, readDisk } from './census.js';
 import type { Census } from './census.js';
 import { checkLastCopies, checkLeastLoss, checkReason, isCoveredBy } from './checks.js';
@@ -18,6 +19,10 @@ import { ProductionBroker, ProductionController } from './nodes.js';
 import { planCareless } from './plan.js';
 
 const UNCLEAN_ELECTION = 'Elected a leader that may be missing committed records';
+
+/** These can keep a working controller from responding to a command, for at most MAX_SILENCE_MS. */
+const SILENCING_FAULTS: readonly ClusterFault[] = ['freeze', 'reset', 'isolation', 'split', 'oneWay'];
+const MAX_SILENCE_MS = 6000;
 
 interface UncleanElection {
   readonly topicId: string;
@@ -34,6 +39,11 @@ export class CarelessWorld extends Cluster {
   readonly superseded = new Set<string>();
   /** Whether a broker has asked for a recovery since the last one. */
   isRecoveryAdvised = false;
+  /** Until this time, a working controller may fail to respond. */
+  silencedUntilMs = -1;
+  /** The topics whose deletion was requested, but which no controller has deleted yet. */
+  readonly pendingDeletions = new Set<string>();
+  #silencingFaults = 0;
   #inspections: Promise<void> = Promise.resolve();
 
   constructor(seed: number, bug: CarelessBug) {
@@ -50,7 +60,17 @@ export class CarelessWorld extends Cluster {
     return active.sort((a, b) => (b.image?.term ?? 0) - (a.image?.term ?? 0))[0];
   }
 
+  /** Until a controller's log has been replaced, no controller may need an operator. */
+  get mayHaveLostQuorum(): boolean {
+    const causes = ['controllers wiped', 'controllers rolled back', 'recoveries begun'];
+    return causes.some((cause) => this.counters.of(cause) > 0);
+  }
+
   override runChecks(): void {
+    const faults = SILENCING_FAULTS.reduce((sum, fault) => sum + this.counters.of(fault), 0);
+    if (faults > this.#silencingFaults) this.silencedUntilMs = this.scheduler.elapsedMs + MAX_SILENCE_MS;
+    this.#silencingFaults = faults;
+    this.#excuseDeletedTopics();
     const image = this.activeController?.image;
     if (image === undefined || image === this.image) return;
     this.image = image;
@@ -86,13 +106,20 @@ export class CarelessWorld extends Cluster {
     if (!(error instanceof BarnabasError)) return this.isExpectedError(error);
     this.#onAdvice(name, error.message);
     if (name.startsWith('broker')) return error.errorName === 'INVALID_REGISTRATION';
-    if (error.errorName !== 'INVALID_CONFIG') return false;
+    if (error.errorName !== 'INVALID_CONFIG' || !this.mayHaveLostQuorum) return false;
     this.superseded.add(name);
     return true;
   }
 
   checkLastCopies(): Promise<void> {
-    return this.#inspect((census) => checkLastCopies(census, this.ledger.kept()));
+    const kept = this.ledger.kept();
+    // A disk fault in the same event is still being inspected.
+    return this.#inspect((census) =>
+      checkLastCopies(
+        census,
+        kept.filter(({ isDestroyed }) => !isDestroyed),
+      ),
+    );
   }
 
   /** Applies a disk fault, and excuses exactly the records whose last copy it removes. */
@@ -120,6 +147,16 @@ export class CarelessWorld extends Cluster {
 
   protected override createBroker(id: number): ProductionBroker {
     return new ProductionBroker(id, this, (...append) => this.runCheck(() => this.ledger.onAppended(...append)));
+  }
+
+  /** A deletion that never takes effect excuses nothing. */
+  #excuseDeletedTopics(): void {
+    for (const topic of this.pendingDeletions) {
+      if (!this.controllers.some(({ image }) => image !== undefined && image.topics.named(topic) === undefined))
+        continue;
+      this.pendingDeletions.delete(topic);
+      this.ledger.onDeletionRequested((record) => record.topic === topic);
+    }
   }
 
   #excuseUndetectableRollbacks(image: MetadataImage): void {

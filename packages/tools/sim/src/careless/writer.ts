@@ -37,8 +37,7 @@ export class CarelessWriter {
       const { offset } = await session.producer.send({ topic, partition, value: tag });
       world.trace.note(`  ${tag} is acknowledged at ${offset} of ${topic}-${partition}`);
       world.counters.count('records acknowledged');
-      // The offset of a duplicate may be unknown.
-      if (offset >= 0) world.ledger.onAcknowledged(tag, offset);
+      world.ledger.onAcknowledged(tag, offset);
       return true;
     } catch (error) {
       if (error instanceof BarnabasError) world.trace.note(`  ${tag} failed: ${error.message}`);
