@@ -79,6 +79,7 @@ export const suites = {
       'CPU time and memory by the number of users, groups, topics and more',
       program('bench/counts/main'),
     ],
+    'bench:nats': ['Go services on Barnabas and on NATS JetStream', program('bench/nats/main')],
     'bench:queues': ['share groups compared with RabbitMQ', program('bench/queues/main')],
     'bench:streams': ['the streams library compared with Kafka Streams', program('bench/streams/main')],
     'bench:client-costs': [
