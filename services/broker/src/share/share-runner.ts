@@ -559,13 +559,14 @@ export class ShareRunner implements Runner {
       recordLockDurationMs: 0,
     };
     const lockedUntilMs = this.options.clock.monotonic() + recordLockDurationMs;
-    const shared = entries.flatMap((entry): v1.SharedRecord[] => {
+    const shared: v1.SharedRecord[] = [];
+    for (const entry of entries) {
       const [record, deliveryCount = 0] = [records.get(entry.offset), counts.get(entry.offset)];
       const isHeld = entry.state === 'acquired' && entry.holder === member && entry.deliveries === deliveryCount;
-      if (record === undefined || !isHeld) return [];
+      if (record === undefined || !isHeld) continue;
       partition.sent(entry, lockedUntilMs);
-      return [{ record, deliveryCount }];
-    });
+      shared.push({ record, deliveryCount });
+    }
     const sendable = shared.filter(({ record }) => record?.error === undefined);
     if (sendable.length > 0) {
       metrics.delivered(sendable.length);

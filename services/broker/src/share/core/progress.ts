@@ -229,8 +229,9 @@ function nextUnfinished(from: number, gaps: OffsetRanges, pageAt: (number: numbe
 /** The pages that end between two start offsets. Usually a few, out of possibly thousands. */
 function passedPages(pages: ReadonlyMap<number, Page>, from: number, to: number): number[] {
   const [first, end] = [Math.max(0, pageOf(from)), pageOf(to)];
+  if (end <= first) return [];
   if (end - first > pages.size) return [...pages.keys()].filter((number) => number < end);
-  return Array.from({ length: Math.max(0, end - first) }, (_, index) => first + index);
+  return Array.from({ length: end - first }, (_, index) => first + index);
 }
 
 function pageOf(offset: number): number {

@@ -232,7 +232,7 @@ export class ShareGroup {
 
   /** Assigns ready records to consumers, and gives up on expired ones. */
   dispatch(now: Now): Failed & { readonly deliveries: Delivery[] } {
-    const deliveries = new Map<string, Delivery>();
+    const deliveries = new Deliveries();
     const expired: Entry[] = [];
     const members = this.#rotation;
     const lockedUntilMs = now.monotonicMs + this.settings.recordLockDurationMs;
@@ -256,7 +256,7 @@ export class ShareGroup {
           if (entry === undefined) break;
           taken += 1;
           member.demand -= 1;
-          if (entry.expiresAtMs > now.wallMs) add(deliveries, member, entry);
+          if (entry.expiresAtMs > now.wallMs) deliveries.add(member, entry);
           else expired.push(entry);
         }
       }
@@ -265,7 +265,7 @@ export class ShareGroup {
     // Expired records reach no consumer, so this is not a delivery. If the write fails, the next dispatch retries.
     for (const entry of expired) entry.partition.putBack(entry, now.wallMs);
     const failed = this.fail(expired, { final: 'expired', pauses: false, reason: 'the record has expired' }, now);
-    return { deliveries: [...deliveries.values()], ...failed };
+    return { deliveries: deliveries.all, ...failed };
   }
 
   /** The number of records that wait for a consumer. */
@@ -377,7 +377,9 @@ export class ShareGroup {
       if (edit === undefined) edits.set(partition, (edit = partition.progress.edit(partition.sharePartition)));
       change(edit, entry);
     }
-    return [...edits.values()].flatMap((edit) => edit.records());
+    const records: ShareRecord[] = [];
+    for (const edit of edits.values()) for (const record of edit.records()) records.push(record);
+    return records;
   }
 }
 
@@ -402,12 +404,22 @@ export function endDelivery({ member, partition, entries }: Delivery): boolean {
   return wasFull;
 }
 
-function add(deliveries: Map<string, Delivery>, member: ShareMember, entry: Entry): void {
-  const { partition, bytes } = entry;
-  member.unsentBytes += bytes;
-  partition.unsentBytes += bytes;
-  const key = `${member.memberId}/${partition.sharePartition.topicId}/${partition.sharePartition.partition}`;
-  const delivery = deliveries.get(key);
-  if (delivery === undefined) deliveries.set(key, { member, partition, entries: [entry] });
-  else delivery.entries.push(entry);
+/** The deliveries of one dispatch, one for each consumer and partition. */
+class Deliveries {
+  readonly all: Delivery[] = [];
+  readonly #byMember = new Map<ShareMember, Map<SharePartition, Delivery>>();
+
+  add(member: ShareMember, entry: Entry): void {
+    const { partition, bytes } = entry;
+    member.unsentBytes += bytes;
+    partition.unsentBytes += bytes;
+    let byPartition = this.#byMember.get(member);
+    if (byPartition === undefined) this.#byMember.set(member, (byPartition = new Map<SharePartition, Delivery>()));
+    let delivery = byPartition.get(partition);
+    if (delivery === undefined) {
+      byPartition.set(partition, (delivery = { member, partition, entries: [] }));
+      this.all.push(delivery);
+    }
+    delivery.entries.push(entry);
+  }
 }
