@@ -48,6 +48,7 @@ type Producer struct {
 	ctx          context.Context
 	abort        context.CancelFunc
 	closeTimeout time.Duration // for Client.Close
+	series       seriesPool
 
 	mu       sync.Mutex
 	lanes    map[destination]*lane // An entry exists while its goroutine runs.

@@ -136,7 +136,7 @@ func (l *lane) take(now time.Time) (due *batch, dueAt time.Time) {
 }
 
 func (l *lane) sendOnStream(b *batch, now time.Time) {
-	f := &flight{produceRequest: newRequest(l.to, b.deliveries), batch: b, sent: now}
+	f := &flight{produceRequest: l.producer.series.begin(newRequest(l.to, b.deliveries)), batch: b, sent: now}
 	ordered := slices.ContainsFunc(l.inFlight, func(earlier *flight) bool { return earlier.batch.precedes.Load() })
 	timeoutMs := min(l.producer.client.serverTimeout(), millis(b.deadline.Sub(now)))
 	f.correlationID = l.stream.send(f.message(timeoutMs), b.size, !ordered)
@@ -148,7 +148,7 @@ func (l *lane) sendUnary(b *batch, now time.Time) {
 	if s := l.stream; s != nil && (s.sentBytes > 0 || now.Sub(s.opened) >= maxStreamIdle) {
 		l.closeStream()
 	}
-	l.deliver(b, newRequest(l.to, b.deliveries))
+	l.deliver(b, p.series.begin(newRequest(l.to, b.deliveries)))
 	if b.deliveries[0].err == nil {
 		// A stream would only add to the cost of an occasional record.
 		p.mu.Lock()
@@ -166,6 +166,7 @@ func (l *lane) deliver(b *batch, request *produceRequest) {
 	ctx, cancel := context.WithDeadline(l.producer.ctx, b.deadline)
 	defer cancel()
 	l.producer.deliver(ctx, request)
+	l.producer.series.end(request)
 }
 
 func (l *lane) complete(b *batch) {
@@ -253,6 +254,7 @@ func (l *lane) receive(response *pb.ProduceStreamResponse) {
 	// The estimate falls slowly, so that one quick write does not split the next batches.
 	l.writeTime = max(l.writeTime*7/8, time.Duration(response.GetWriteTimeMs())*time.Millisecond)
 	l.inFlight = slices.Delete(l.inFlight, index, index+1)
+	l.producer.series.end(f.produceRequest)
 	l.complete(f.batch)
 }
 

@@ -9,8 +9,10 @@ import (
 )
 
 type produceRequest struct {
-	to destination
-	id string
+	to            destination
+	id            string
+	series        *pb.RequestSeries
+	acceptsSeries bool // according to its last response
 	// deliveries are the records without an outcome. A partition's records fail together, so a retry makes the same
 	// batch for it.
 	deliveries []*Delivery
@@ -33,11 +35,12 @@ func (r *produceRequest) message(timeoutMs int32) *pb.ProduceRequest {
 		Topic: r.to.Topic, Partition: r.to.partition(),
 		Payload: &pb.ProduceEntry_Records{Records: &pb.RecordList{Records: records}},
 	}
-	return &pb.ProduceRequest{RequestId: &r.id, TimeoutMs: timeoutMs, Entries: []*pb.ProduceEntry{entry}}
+	return &pb.ProduceRequest{RequestId: &r.id, Series: r.series, TimeoutMs: timeoutMs, Entries: []*pb.ProduceEntry{entry}}
 }
 
 // apply stores the successes of a response, and reports the failures.
 func (r *produceRequest) apply(response *pb.ProduceResponse, onFailure func([]*Delivery, error)) {
+	r.acceptsSeries = response.GetAcceptsSeries()
 	for _, result := range response.Results {
 		covered := r.deliveries
 		if len(result.RecordIndexes) > 0 {

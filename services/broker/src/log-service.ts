@@ -2,7 +2,7 @@
 import type { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { produceOnce } from '@barnabas/api/log';
-import { requestScope } from '@barnabas/metadata';
+import { acceptsRequestSeries, requestScope } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Deduplicate, LogReaders, LogReads, ProduceHandler } from '@barnabas/api/log';
 import { service } from '@barnabas/rpc';
@@ -57,6 +57,7 @@ export function logService(
       const { produce, reads } = serving();
       return produceOnce(request, {
         partitionsOf: async (topic) => reads.topic(topic).partitionCount,
+        acceptsSeries: acceptsRequestSeries(view),
         principal: requestScope(context.caller.principal, view),
         now: () => clock.now(),
         timers: produce.timers,

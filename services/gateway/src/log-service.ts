@@ -1,7 +1,7 @@
 /** barnabas.v1.LogService on a gateway: the shared handlers, backed by the router's connections to leaders. */
 import { LogReaders, produceOnce } from '@barnabas/api/log';
 import type { Deduplicate, ProduceHandler } from '@barnabas/api/log';
-import { requestScope } from '@barnabas/metadata';
+import { acceptsRequestSeries, requestScope } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -40,6 +40,7 @@ export class GatewayLogService {
         const options = { timeoutMs, allowAutoTopicCreation: true };
         return produceOnce(request, {
           partitionsOf: async (topic) => (await fetch.view.ensureTopic(topic, options)).partitions.length,
+          acceptsSeries: acceptsRequestSeries(fetch.view),
           principal: requestScope(context.caller.principal, fetch.view),
           now: () => log.clock.now(),
           timers: produce.timers,

@@ -103,8 +103,11 @@ type ProduceRequest struct {
 	// producer can then write to them without contacting the coordinator until its epoch is bumped. See leader_commits in
 	// InitTransactionsResponse.
 	RegistersPartitions *bool `protobuf:"varint,6,opt,name=registers_partitions,json=registersPartitions,proto3,oneof" json:"registers_partitions,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// With `request_id`: lets partitions forget the earlier requests of the series, instead of keeping each id for 10
+	// minutes. Use it only after a response with `accepts_series`, and keep it unchanged in retries.
+	Series        *RequestSeries `protobuf:"bytes,7,opt,name=series,proto3,oneof" json:"series,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProduceRequest) Reset() {
@@ -179,6 +182,69 @@ func (x *ProduceRequest) GetRegistersPartitions() bool {
 	return false
 }
 
+func (x *ProduceRequest) GetSeries() *RequestSeries {
+	if x != nil {
+		return x.Series
+	}
+	return nil
+}
+
+// Requests of one client, each of which is sent only when the previous one will no longer be retried.
+type RequestSeries struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A unique id of 1 to 255 characters, such as a UUID.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// From 0 to 32,767, and higher than that of the previous request. A partition that has a later request of the series
+	// rejects this one with INVALID_REQUEST.
+	Number        int32 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestSeries) Reset() {
+	*x = RequestSeries{}
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestSeries) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestSeries) ProtoMessage() {}
+
+func (x *RequestSeries) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestSeries.ProtoReflect.Descriptor instead.
+func (*RequestSeries) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RequestSeries) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RequestSeries) GetNumber() int32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 // The data for one partition or, in the case of records, for one topic.
 type ProduceEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -209,7 +275,7 @@ type ProduceEntry struct {
 
 func (x *ProduceEntry) Reset() {
 	*x = ProduceEntry{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[1]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -221,7 +287,7 @@ func (x *ProduceEntry) String() string {
 func (*ProduceEntry) ProtoMessage() {}
 
 func (x *ProduceEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[1]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -234,7 +300,7 @@ func (x *ProduceEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceEntry.ProtoReflect.Descriptor instead.
 func (*ProduceEntry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{1}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ProduceEntry) GetTopic() string {
@@ -349,7 +415,7 @@ type ConditionalAppend struct {
 
 func (x *ConditionalAppend) Reset() {
 	*x = ConditionalAppend{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +427,7 @@ func (x *ConditionalAppend) String() string {
 func (*ConditionalAppend) ProtoMessage() {}
 
 func (x *ConditionalAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +440,7 @@ func (x *ConditionalAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConditionalAppend.ProtoReflect.Descriptor instead.
 func (*ConditionalAppend) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{2}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ConditionalAppend) GetPayload() isConditionalAppend_Payload {
@@ -448,7 +514,7 @@ type ExpectedKey struct {
 
 func (x *ExpectedKey) Reset() {
 	*x = ExpectedKey{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -460,7 +526,7 @@ func (x *ExpectedKey) String() string {
 func (*ExpectedKey) ProtoMessage() {}
 
 func (x *ExpectedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -473,7 +539,7 @@ func (x *ExpectedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpectedKey.ProtoReflect.Descriptor instead.
 func (*ExpectedKey) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{3}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ExpectedKey) GetKey() []byte {
@@ -501,7 +567,7 @@ type RecordList struct {
 
 func (x *RecordList) Reset() {
 	*x = RecordList{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -513,7 +579,7 @@ func (x *RecordList) String() string {
 func (*RecordList) ProtoMessage() {}
 
 func (x *RecordList) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -526,7 +592,7 @@ func (x *RecordList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordList.ProtoReflect.Descriptor instead.
 func (*RecordList) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{4}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RecordList) GetRecords() []*Record {
@@ -545,13 +611,15 @@ type ProduceResponse struct {
 	// Set if the caller has exceeded its quota: the milliseconds for which the call was delayed, or for which the server
 	// stops reading the stream.
 	ThrottleTimeMs *int32 `protobuf:"varint,2,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For a request with `request_id`: all nodes understand `series`, which requires metadata.version 11.
+	AcceptsSeries *bool `protobuf:"varint,3,opt,name=accepts_series,json=acceptsSeries,proto3,oneof" json:"accepts_series,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProduceResponse) Reset() {
 	*x = ProduceResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -563,7 +631,7 @@ func (x *ProduceResponse) String() string {
 func (*ProduceResponse) ProtoMessage() {}
 
 func (x *ProduceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -576,7 +644,7 @@ func (x *ProduceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceResponse.ProtoReflect.Descriptor instead.
 func (*ProduceResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{5}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ProduceResponse) GetResults() []*ProduceResult {
@@ -591,6 +659,13 @@ func (x *ProduceResponse) GetThrottleTimeMs() int32 {
 		return *x.ThrottleTimeMs
 	}
 	return 0
+}
+
+func (x *ProduceResponse) GetAcceptsSeries() bool {
+	if x != nil && x.AcceptsSeries != nil {
+		return *x.AcceptsSeries
+	}
+	return false
 }
 
 // The result of one entry.
@@ -619,7 +694,7 @@ type ProduceResult struct {
 
 func (x *ProduceResult) Reset() {
 	*x = ProduceResult{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -631,7 +706,7 @@ func (x *ProduceResult) String() string {
 func (*ProduceResult) ProtoMessage() {}
 
 func (x *ProduceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -644,7 +719,7 @@ func (x *ProduceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceResult.ProtoReflect.Descriptor instead.
 func (*ProduceResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{6}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ProduceResult) GetEntry() int32 {
@@ -731,7 +806,7 @@ type ProduceStreamRequest struct {
 
 func (x *ProduceStreamRequest) Reset() {
 	*x = ProduceStreamRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +818,7 @@ func (x *ProduceStreamRequest) String() string {
 func (*ProduceStreamRequest) ProtoMessage() {}
 
 func (x *ProduceStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +831,7 @@ func (x *ProduceStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceStreamRequest.ProtoReflect.Descriptor instead.
 func (*ProduceStreamRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{7}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ProduceStreamRequest) GetCorrelationId() uint64 {
@@ -826,7 +901,7 @@ type ProduceStreamResponse struct {
 
 func (x *ProduceStreamResponse) Reset() {
 	*x = ProduceStreamResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +913,7 @@ func (x *ProduceStreamResponse) String() string {
 func (*ProduceStreamResponse) ProtoMessage() {}
 
 func (x *ProduceStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +926,7 @@ func (x *ProduceStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceStreamResponse.ProtoReflect.Descriptor instead.
 func (*ProduceStreamResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{8}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ProduceStreamResponse) GetCorrelationId() uint64 {
@@ -925,7 +1000,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1012,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1025,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{9}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FetchRequest) GetRequest() isFetchRequest_Request {
@@ -1066,7 +1141,7 @@ type FetchSubscribe struct {
 
 func (x *FetchSubscribe) Reset() {
 	*x = FetchSubscribe{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1078,7 +1153,7 @@ func (x *FetchSubscribe) String() string {
 func (*FetchSubscribe) ProtoMessage() {}
 
 func (x *FetchSubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1091,7 +1166,7 @@ func (x *FetchSubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSubscribe.ProtoReflect.Descriptor instead.
 func (*FetchSubscribe) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{10}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FetchSubscribe) GetSubscriptionId() uint32 {
@@ -1196,7 +1271,7 @@ type FetchUnsubscribe struct {
 
 func (x *FetchUnsubscribe) Reset() {
 	*x = FetchUnsubscribe{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1283,7 @@ func (x *FetchUnsubscribe) String() string {
 func (*FetchUnsubscribe) ProtoMessage() {}
 
 func (x *FetchUnsubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1296,7 @@ func (x *FetchUnsubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchUnsubscribe.ProtoReflect.Descriptor instead.
 func (*FetchUnsubscribe) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{11}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FetchUnsubscribe) GetSubscriptionId() uint32 {
@@ -1246,7 +1321,7 @@ type FetchCredit struct {
 
 func (x *FetchCredit) Reset() {
 	*x = FetchCredit{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1333,7 @@ func (x *FetchCredit) String() string {
 func (*FetchCredit) ProtoMessage() {}
 
 func (x *FetchCredit) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1346,7 @@ func (x *FetchCredit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchCredit.ProtoReflect.Descriptor instead.
 func (*FetchCredit) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{12}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FetchCredit) GetBytes() uint32 {
@@ -1334,7 +1409,7 @@ type FetchResponse struct {
 
 func (x *FetchResponse) Reset() {
 	*x = FetchResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1421,7 @@ func (x *FetchResponse) String() string {
 func (*FetchResponse) ProtoMessage() {}
 
 func (x *FetchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1434,7 @@ func (x *FetchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResponse.ProtoReflect.Descriptor instead.
 func (*FetchResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{13}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FetchResponse) GetSubscriptionId() uint32 {
@@ -1478,7 +1553,7 @@ type FetchResponseList struct {
 
 func (x *FetchResponseList) Reset() {
 	*x = FetchResponseList{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1565,7 @@ func (x *FetchResponseList) String() string {
 func (*FetchResponseList) ProtoMessage() {}
 
 func (x *FetchResponseList) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1578,7 @@ func (x *FetchResponseList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResponseList.ProtoReflect.Descriptor instead.
 func (*FetchResponseList) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{14}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FetchResponseList) GetResponses() []*FetchResponse {
@@ -1526,7 +1601,7 @@ type DivergingLog struct {
 
 func (x *DivergingLog) Reset() {
 	*x = DivergingLog{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1613,7 @@ func (x *DivergingLog) String() string {
 func (*DivergingLog) ProtoMessage() {}
 
 func (x *DivergingLog) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1626,7 @@ func (x *DivergingLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DivergingLog.ProtoReflect.Descriptor instead.
 func (*DivergingLog) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{15}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DivergingLog) GetLeaderEpoch() int32 {
@@ -1586,7 +1661,7 @@ type StartPosition struct {
 
 func (x *StartPosition) Reset() {
 	*x = StartPosition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1673,7 @@ func (x *StartPosition) String() string {
 func (*StartPosition) ProtoMessage() {}
 
 func (x *StartPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1686,7 @@ func (x *StartPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartPosition.ProtoReflect.Descriptor instead.
 func (*StartPosition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{16}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StartPosition) GetPosition() isStartPosition_Position {
@@ -1725,7 +1800,7 @@ type ConsumeRequest struct {
 
 func (x *ConsumeRequest) Reset() {
 	*x = ConsumeRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1737,7 +1812,7 @@ func (x *ConsumeRequest) String() string {
 func (*ConsumeRequest) ProtoMessage() {}
 
 func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1750,7 +1825,7 @@ func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeRequest.ProtoReflect.Descriptor instead.
 func (*ConsumeRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{17}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ConsumeRequest) GetTopic() string {
@@ -1849,7 +1924,7 @@ type ConsumeResponse struct {
 
 func (x *ConsumeResponse) Reset() {
 	*x = ConsumeResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1861,7 +1936,7 @@ func (x *ConsumeResponse) String() string {
 func (*ConsumeResponse) ProtoMessage() {}
 
 func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1874,7 +1949,7 @@ func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeResponse.ProtoReflect.Descriptor instead.
 func (*ConsumeResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ConsumeResponse) GetRecords() []*ConsumedRecord {
@@ -1937,7 +2012,7 @@ type ConsumePositions struct {
 
 func (x *ConsumePositions) Reset() {
 	*x = ConsumePositions{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2024,7 @@ func (x *ConsumePositions) String() string {
 func (*ConsumePositions) ProtoMessage() {}
 
 func (x *ConsumePositions) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2037,7 @@ func (x *ConsumePositions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumePositions.ProtoReflect.Descriptor instead.
 func (*ConsumePositions) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{19}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ConsumePositions) GetPartitions() []*ConsumePosition {
@@ -1999,7 +2074,7 @@ type ConsumePosition struct {
 
 func (x *ConsumePosition) Reset() {
 	*x = ConsumePosition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2086,7 @@ func (x *ConsumePosition) String() string {
 func (*ConsumePosition) ProtoMessage() {}
 
 func (x *ConsumePosition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2099,7 @@ func (x *ConsumePosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumePosition.ProtoReflect.Descriptor instead.
 func (*ConsumePosition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{20}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ConsumePosition) GetPartition() int32 {
@@ -2055,7 +2130,7 @@ type ConsumedPartition struct {
 
 func (x *ConsumedPartition) Reset() {
 	*x = ConsumedPartition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2067,7 +2142,7 @@ func (x *ConsumedPartition) String() string {
 func (*ConsumedPartition) ProtoMessage() {}
 
 func (x *ConsumedPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2080,7 +2155,7 @@ func (x *ConsumedPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumedPartition.ProtoReflect.Descriptor instead.
 func (*ConsumedPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ConsumedPartition) GetPartition() int32 {
@@ -2110,7 +2185,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2122,7 +2197,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,7 +2210,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListOffsetsRequest) GetEntries() []*ListOffsetsEntry {
@@ -2192,7 +2267,7 @@ type ListOffsetsEntry struct {
 
 func (x *ListOffsetsEntry) Reset() {
 	*x = ListOffsetsEntry{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2279,7 @@ func (x *ListOffsetsEntry) String() string {
 func (*ListOffsetsEntry) ProtoMessage() {}
 
 func (x *ListOffsetsEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2292,7 @@ func (x *ListOffsetsEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsEntry.ProtoReflect.Descriptor instead.
 func (*ListOffsetsEntry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListOffsetsEntry) GetTopic() string {
@@ -2440,7 +2515,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2452,7 +2527,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2465,7 +2540,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListOffsetsResponse) GetResults() []*ListOffsetsResult {
@@ -2500,7 +2575,7 @@ type ListOffsetsResult struct {
 
 func (x *ListOffsetsResult) Reset() {
 	*x = ListOffsetsResult{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2587,7 @@ func (x *ListOffsetsResult) String() string {
 func (*ListOffsetsResult) ProtoMessage() {}
 
 func (x *ListOffsetsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2600,7 @@ func (x *ListOffsetsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResult.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{25}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListOffsetsResult) GetTopic() string {
@@ -2586,7 +2661,7 @@ type InitProducerIdRequest struct {
 
 func (x *InitProducerIdRequest) Reset() {
 	*x = InitProducerIdRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2673,7 @@ func (x *InitProducerIdRequest) String() string {
 func (*InitProducerIdRequest) ProtoMessage() {}
 
 func (x *InitProducerIdRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2686,7 @@ func (x *InitProducerIdRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerIdRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerIdRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{26}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{27}
 }
 
 // A producer id that is unique in the cluster.
@@ -2627,7 +2702,7 @@ type InitProducerIdResponse struct {
 
 func (x *InitProducerIdResponse) Reset() {
 	*x = InitProducerIdResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2639,7 +2714,7 @@ func (x *InitProducerIdResponse) String() string {
 func (*InitProducerIdResponse) ProtoMessage() {}
 
 func (x *InitProducerIdResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2652,7 +2727,7 @@ func (x *InitProducerIdResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerIdResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerIdResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{27}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InitProducerIdResponse) GetProducerId() int64 {
@@ -2680,7 +2755,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2767,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2780,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{28}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteRecordsRequest) GetEntries() []*DeleteRecordsEntry {
@@ -2731,7 +2806,7 @@ type DeleteRecordsEntry struct {
 
 func (x *DeleteRecordsEntry) Reset() {
 	*x = DeleteRecordsEntry{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2743,7 +2818,7 @@ func (x *DeleteRecordsEntry) String() string {
 func (*DeleteRecordsEntry) ProtoMessage() {}
 
 func (x *DeleteRecordsEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2756,7 +2831,7 @@ func (x *DeleteRecordsEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsEntry.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsEntry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{29}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteRecordsEntry) GetTopic() string {
@@ -2791,7 +2866,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2803,7 +2878,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2816,7 +2891,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{30}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteRecordsResponse) GetResults() []*DeleteRecordsResult {
@@ -2846,7 +2921,7 @@ type DeleteRecordsResult struct {
 
 func (x *DeleteRecordsResult) Reset() {
 	*x = DeleteRecordsResult{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2858,7 +2933,7 @@ func (x *DeleteRecordsResult) String() string {
 func (*DeleteRecordsResult) ProtoMessage() {}
 
 func (x *DeleteRecordsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2871,7 +2946,7 @@ func (x *DeleteRecordsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResult.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{31}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DeleteRecordsResult) GetTopic() string {
@@ -2931,7 +3006,7 @@ type ReadKeyRequest struct {
 
 func (x *ReadKeyRequest) Reset() {
 	*x = ReadKeyRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2943,7 +3018,7 @@ func (x *ReadKeyRequest) String() string {
 func (*ReadKeyRequest) ProtoMessage() {}
 
 func (x *ReadKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2956,7 +3031,7 @@ func (x *ReadKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadKeyRequest.ProtoReflect.Descriptor instead.
 func (*ReadKeyRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{32}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReadKeyRequest) GetTopic() string {
@@ -3021,7 +3096,7 @@ type ReadKeyResponse struct {
 
 func (x *ReadKeyResponse) Reset() {
 	*x = ReadKeyResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3033,7 +3108,7 @@ func (x *ReadKeyResponse) String() string {
 func (*ReadKeyResponse) ProtoMessage() {}
 
 func (x *ReadKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3046,7 +3121,7 @@ func (x *ReadKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadKeyResponse.ProtoReflect.Descriptor instead.
 func (*ReadKeyResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{33}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReadKeyResponse) GetRecords() []*ConsumedRecord {
@@ -3088,7 +3163,7 @@ var File_barnabas_v1_log_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dbarnabas/v1/log_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\x1a\x18barnabas/v1/record.proto\"\xd4\x02\n" +
+	"\x1dbarnabas/v1/log_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\x1a\x18barnabas/v1/record.proto\"\x98\x03\n" +
 	"\x0eProduceRequest\x12%\n" +
 	"\x04acks\x18\x01 \x01(\x0e2\x11.barnabas.v1.AcksR\x04acks\x12\x1d\n" +
 	"\n" +
@@ -3097,10 +3172,15 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x10transactional_id\x18\x04 \x01(\tH\x00R\x0ftransactionalId\x88\x01\x01\x12\"\n" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tH\x01R\trequestId\x88\x01\x01\x126\n" +
-	"\x14registers_partitions\x18\x06 \x01(\bH\x02R\x13registersPartitions\x88\x01\x01B\x13\n" +
+	"\x14registers_partitions\x18\x06 \x01(\bH\x02R\x13registersPartitions\x88\x01\x01\x127\n" +
+	"\x06series\x18\a \x01(\v2\x1a.barnabas.v1.RequestSeriesH\x03R\x06series\x88\x01\x01B\x13\n" +
 	"\x11_transactional_idB\r\n" +
 	"\v_request_idB\x17\n" +
-	"\x15_registers_partitions\"\xf8\x02\n" +
+	"\x15_registers_partitionsB\t\n" +
+	"\a_series\"7\n" +
+	"\rRequestSeries\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x05R\x06number\"\xf8\x02\n" +
 	"\fProduceEntry\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\x05H\x01R\tpartition\x88\x01\x01\x12\x16\n" +
@@ -3127,11 +3207,13 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"lastOffset\";\n" +
 	"\n" +
 	"RecordList\x12-\n" +
-	"\arecords\x18\x01 \x03(\v2\x13.barnabas.v1.RecordR\arecords\"\x8b\x01\n" +
+	"\arecords\x18\x01 \x03(\v2\x13.barnabas.v1.RecordR\arecords\"\xca\x01\n" +
 	"\x0fProduceResponse\x124\n" +
 	"\aresults\x18\x01 \x03(\v2\x1a.barnabas.v1.ProduceResultR\aresults\x12-\n" +
-	"\x10throttle_time_ms\x18\x02 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01B\x13\n" +
-	"\x11_throttle_time_ms\"\xa2\x02\n" +
+	"\x10throttle_time_ms\x18\x02 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12*\n" +
+	"\x0eaccepts_series\x18\x03 \x01(\bH\x01R\racceptsSeries\x88\x01\x01B\x13\n" +
+	"\x11_throttle_time_msB\x11\n" +
+	"\x0f_accepts_series\"\xa2\x02\n" +
 	"\rProduceResult\x12\x14\n" +
 	"\x05entry\x18\x01 \x01(\x05R\x05entry\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -3391,112 +3473,114 @@ func file_barnabas_v1_log_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_log_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(Acks)(0),                      // 0: barnabas.v1.Acks
 	(*ProduceRequest)(nil),         // 1: barnabas.v1.ProduceRequest
-	(*ProduceEntry)(nil),           // 2: barnabas.v1.ProduceEntry
-	(*ConditionalAppend)(nil),      // 3: barnabas.v1.ConditionalAppend
-	(*ExpectedKey)(nil),            // 4: barnabas.v1.ExpectedKey
-	(*RecordList)(nil),             // 5: barnabas.v1.RecordList
-	(*ProduceResponse)(nil),        // 6: barnabas.v1.ProduceResponse
-	(*ProduceResult)(nil),          // 7: barnabas.v1.ProduceResult
-	(*ProduceStreamRequest)(nil),   // 8: barnabas.v1.ProduceStreamRequest
-	(*ProduceStreamResponse)(nil),  // 9: barnabas.v1.ProduceStreamResponse
-	(*FetchRequest)(nil),           // 10: barnabas.v1.FetchRequest
-	(*FetchSubscribe)(nil),         // 11: barnabas.v1.FetchSubscribe
-	(*FetchUnsubscribe)(nil),       // 12: barnabas.v1.FetchUnsubscribe
-	(*FetchCredit)(nil),            // 13: barnabas.v1.FetchCredit
-	(*FetchResponse)(nil),          // 14: barnabas.v1.FetchResponse
-	(*FetchResponseList)(nil),      // 15: barnabas.v1.FetchResponseList
-	(*DivergingLog)(nil),           // 16: barnabas.v1.DivergingLog
-	(*StartPosition)(nil),          // 17: barnabas.v1.StartPosition
-	(*ConsumeRequest)(nil),         // 18: barnabas.v1.ConsumeRequest
-	(*ConsumeResponse)(nil),        // 19: barnabas.v1.ConsumeResponse
-	(*ConsumePositions)(nil),       // 20: barnabas.v1.ConsumePositions
-	(*ConsumePosition)(nil),        // 21: barnabas.v1.ConsumePosition
-	(*ConsumedPartition)(nil),      // 22: barnabas.v1.ConsumedPartition
-	(*ListOffsetsRequest)(nil),     // 23: barnabas.v1.ListOffsetsRequest
-	(*ListOffsetsEntry)(nil),       // 24: barnabas.v1.ListOffsetsEntry
-	(*ListOffsetsResponse)(nil),    // 25: barnabas.v1.ListOffsetsResponse
-	(*ListOffsetsResult)(nil),      // 26: barnabas.v1.ListOffsetsResult
-	(*InitProducerIdRequest)(nil),  // 27: barnabas.v1.InitProducerIdRequest
-	(*InitProducerIdResponse)(nil), // 28: barnabas.v1.InitProducerIdResponse
-	(*DeleteRecordsRequest)(nil),   // 29: barnabas.v1.DeleteRecordsRequest
-	(*DeleteRecordsEntry)(nil),     // 30: barnabas.v1.DeleteRecordsEntry
-	(*DeleteRecordsResponse)(nil),  // 31: barnabas.v1.DeleteRecordsResponse
-	(*DeleteRecordsResult)(nil),    // 32: barnabas.v1.DeleteRecordsResult
-	(*ReadKeyRequest)(nil),         // 33: barnabas.v1.ReadKeyRequest
-	(*ReadKeyResponse)(nil),        // 34: barnabas.v1.ReadKeyResponse
-	(*Record)(nil),                 // 35: barnabas.v1.Record
-	(*Error)(nil),                  // 36: barnabas.v1.Error
-	(IsolationLevel)(0),            // 37: barnabas.v1.IsolationLevel
-	(*RecordFilter)(nil),           // 38: barnabas.v1.RecordFilter
-	(*ConsumedRecord)(nil),         // 39: barnabas.v1.ConsumedRecord
+	(*RequestSeries)(nil),          // 2: barnabas.v1.RequestSeries
+	(*ProduceEntry)(nil),           // 3: barnabas.v1.ProduceEntry
+	(*ConditionalAppend)(nil),      // 4: barnabas.v1.ConditionalAppend
+	(*ExpectedKey)(nil),            // 5: barnabas.v1.ExpectedKey
+	(*RecordList)(nil),             // 6: barnabas.v1.RecordList
+	(*ProduceResponse)(nil),        // 7: barnabas.v1.ProduceResponse
+	(*ProduceResult)(nil),          // 8: barnabas.v1.ProduceResult
+	(*ProduceStreamRequest)(nil),   // 9: barnabas.v1.ProduceStreamRequest
+	(*ProduceStreamResponse)(nil),  // 10: barnabas.v1.ProduceStreamResponse
+	(*FetchRequest)(nil),           // 11: barnabas.v1.FetchRequest
+	(*FetchSubscribe)(nil),         // 12: barnabas.v1.FetchSubscribe
+	(*FetchUnsubscribe)(nil),       // 13: barnabas.v1.FetchUnsubscribe
+	(*FetchCredit)(nil),            // 14: barnabas.v1.FetchCredit
+	(*FetchResponse)(nil),          // 15: barnabas.v1.FetchResponse
+	(*FetchResponseList)(nil),      // 16: barnabas.v1.FetchResponseList
+	(*DivergingLog)(nil),           // 17: barnabas.v1.DivergingLog
+	(*StartPosition)(nil),          // 18: barnabas.v1.StartPosition
+	(*ConsumeRequest)(nil),         // 19: barnabas.v1.ConsumeRequest
+	(*ConsumeResponse)(nil),        // 20: barnabas.v1.ConsumeResponse
+	(*ConsumePositions)(nil),       // 21: barnabas.v1.ConsumePositions
+	(*ConsumePosition)(nil),        // 22: barnabas.v1.ConsumePosition
+	(*ConsumedPartition)(nil),      // 23: barnabas.v1.ConsumedPartition
+	(*ListOffsetsRequest)(nil),     // 24: barnabas.v1.ListOffsetsRequest
+	(*ListOffsetsEntry)(nil),       // 25: barnabas.v1.ListOffsetsEntry
+	(*ListOffsetsResponse)(nil),    // 26: barnabas.v1.ListOffsetsResponse
+	(*ListOffsetsResult)(nil),      // 27: barnabas.v1.ListOffsetsResult
+	(*InitProducerIdRequest)(nil),  // 28: barnabas.v1.InitProducerIdRequest
+	(*InitProducerIdResponse)(nil), // 29: barnabas.v1.InitProducerIdResponse
+	(*DeleteRecordsRequest)(nil),   // 30: barnabas.v1.DeleteRecordsRequest
+	(*DeleteRecordsEntry)(nil),     // 31: barnabas.v1.DeleteRecordsEntry
+	(*DeleteRecordsResponse)(nil),  // 32: barnabas.v1.DeleteRecordsResponse
+	(*DeleteRecordsResult)(nil),    // 33: barnabas.v1.DeleteRecordsResult
+	(*ReadKeyRequest)(nil),         // 34: barnabas.v1.ReadKeyRequest
+	(*ReadKeyResponse)(nil),        // 35: barnabas.v1.ReadKeyResponse
+	(*Record)(nil),                 // 36: barnabas.v1.Record
+	(*Error)(nil),                  // 37: barnabas.v1.Error
+	(IsolationLevel)(0),            // 38: barnabas.v1.IsolationLevel
+	(*RecordFilter)(nil),           // 39: barnabas.v1.RecordFilter
+	(*ConsumedRecord)(nil),         // 40: barnabas.v1.ConsumedRecord
 }
 var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	0,  // 0: barnabas.v1.ProduceRequest.acks:type_name -> barnabas.v1.Acks
-	2,  // 1: barnabas.v1.ProduceRequest.entries:type_name -> barnabas.v1.ProduceEntry
-	5,  // 2: barnabas.v1.ProduceEntry.records:type_name -> barnabas.v1.RecordList
-	3,  // 3: barnabas.v1.ProduceEntry.conditional:type_name -> barnabas.v1.ConditionalAppend
-	5,  // 4: barnabas.v1.ConditionalAppend.records:type_name -> barnabas.v1.RecordList
-	4,  // 5: barnabas.v1.ConditionalAppend.keys:type_name -> barnabas.v1.ExpectedKey
-	35, // 6: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
-	7,  // 7: barnabas.v1.ProduceResponse.results:type_name -> barnabas.v1.ProduceResult
-	36, // 8: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
-	1,  // 9: barnabas.v1.ProduceStreamRequest.request:type_name -> barnabas.v1.ProduceRequest
-	6,  // 10: barnabas.v1.ProduceStreamResponse.response:type_name -> barnabas.v1.ProduceResponse
-	36, // 11: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
-	11, // 12: barnabas.v1.FetchRequest.subscribe:type_name -> barnabas.v1.FetchSubscribe
-	12, // 13: barnabas.v1.FetchRequest.unsubscribe:type_name -> barnabas.v1.FetchUnsubscribe
-	13, // 14: barnabas.v1.FetchRequest.credit:type_name -> barnabas.v1.FetchCredit
-	37, // 15: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	38, // 16: barnabas.v1.FetchSubscribe.filter:type_name -> barnabas.v1.RecordFilter
-	36, // 17: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
-	16, // 18: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
-	15, // 19: barnabas.v1.FetchResponse.more:type_name -> barnabas.v1.FetchResponseList
-	14, // 20: barnabas.v1.FetchResponseList.responses:type_name -> barnabas.v1.FetchResponse
-	17, // 21: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
-	37, // 22: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	20, // 23: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
-	38, // 24: barnabas.v1.ConsumeRequest.filter:type_name -> barnabas.v1.RecordFilter
-	39, // 25: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	22, // 26: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
-	20, // 27: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
-	21, // 28: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
-	17, // 29: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
-	36, // 30: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
-	24, // 31: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
-	37, // 32: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	26, // 33: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
-	36, // 34: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
-	30, // 35: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
-	32, // 36: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
-	36, // 37: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
-	37, // 38: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	39, // 39: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	36, // 40: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
-	1,  // 41: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
-	8,  // 42: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
-	10, // 43: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
-	18, // 44: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
-	23, // 45: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
-	27, // 46: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
-	29, // 47: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
-	33, // 48: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
-	6,  // 49: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
-	9,  // 50: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
-	14, // 51: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
-	19, // 52: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
-	25, // 53: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
-	28, // 54: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
-	31, // 55: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
-	34, // 56: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
-	49, // [49:57] is the sub-list for method output_type
-	41, // [41:49] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	3,  // 1: barnabas.v1.ProduceRequest.entries:type_name -> barnabas.v1.ProduceEntry
+	2,  // 2: barnabas.v1.ProduceRequest.series:type_name -> barnabas.v1.RequestSeries
+	6,  // 3: barnabas.v1.ProduceEntry.records:type_name -> barnabas.v1.RecordList
+	4,  // 4: barnabas.v1.ProduceEntry.conditional:type_name -> barnabas.v1.ConditionalAppend
+	6,  // 5: barnabas.v1.ConditionalAppend.records:type_name -> barnabas.v1.RecordList
+	5,  // 6: barnabas.v1.ConditionalAppend.keys:type_name -> barnabas.v1.ExpectedKey
+	36, // 7: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
+	8,  // 8: barnabas.v1.ProduceResponse.results:type_name -> barnabas.v1.ProduceResult
+	37, // 9: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
+	1,  // 10: barnabas.v1.ProduceStreamRequest.request:type_name -> barnabas.v1.ProduceRequest
+	7,  // 11: barnabas.v1.ProduceStreamResponse.response:type_name -> barnabas.v1.ProduceResponse
+	37, // 12: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
+	12, // 13: barnabas.v1.FetchRequest.subscribe:type_name -> barnabas.v1.FetchSubscribe
+	13, // 14: barnabas.v1.FetchRequest.unsubscribe:type_name -> barnabas.v1.FetchUnsubscribe
+	14, // 15: barnabas.v1.FetchRequest.credit:type_name -> barnabas.v1.FetchCredit
+	38, // 16: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	39, // 17: barnabas.v1.FetchSubscribe.filter:type_name -> barnabas.v1.RecordFilter
+	37, // 18: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
+	17, // 19: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
+	16, // 20: barnabas.v1.FetchResponse.more:type_name -> barnabas.v1.FetchResponseList
+	15, // 21: barnabas.v1.FetchResponseList.responses:type_name -> barnabas.v1.FetchResponse
+	18, // 22: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
+	38, // 23: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	21, // 24: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
+	39, // 25: barnabas.v1.ConsumeRequest.filter:type_name -> barnabas.v1.RecordFilter
+	40, // 26: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	23, // 27: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
+	21, // 28: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
+	22, // 29: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
+	18, // 30: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
+	37, // 31: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
+	25, // 32: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
+	38, // 33: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	27, // 34: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
+	37, // 35: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
+	31, // 36: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
+	33, // 37: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
+	37, // 38: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
+	38, // 39: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	40, // 40: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	37, // 41: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
+	1,  // 42: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
+	9,  // 43: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
+	11, // 44: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
+	19, // 45: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
+	24, // 46: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
+	28, // 47: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
+	30, // 48: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
+	34, // 49: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
+	7,  // 50: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
+	10, // 51: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
+	15, // 52: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
+	20, // 53: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
+	26, // 54: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
+	29, // 55: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
+	32, // 56: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
+	35, // 57: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
+	50, // [50:58] is the sub-list for method output_type
+	42, // [42:50] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_log_service_proto_init() }
@@ -3507,35 +3591,35 @@ func file_barnabas_v1_log_service_proto_init() {
 	file_barnabas_v1_error_proto_init()
 	file_barnabas_v1_record_proto_init()
 	file_barnabas_v1_log_service_proto_msgTypes[0].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[1].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[2].OneofWrappers = []any{
 		(*ProduceEntry_Batch)(nil),
 		(*ProduceEntry_Records)(nil),
 		(*ProduceEntry_Conditional)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[2].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[3].OneofWrappers = []any{
 		(*ConditionalAppend_Batch)(nil),
 		(*ConditionalAppend_Records)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[5].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[7].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[6].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[8].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[9].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[9].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[10].OneofWrappers = []any{
 		(*FetchRequest_Subscribe)(nil),
 		(*FetchRequest_Unsubscribe)(nil),
 		(*FetchRequest_Credit)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[10].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[12].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[11].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[13].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[16].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[14].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[17].OneofWrappers = []any{
 		(*StartPosition_Earliest)(nil),
 		(*StartPosition_Latest)(nil),
 		(*StartPosition_Offset)(nil),
 		(*StartPosition_TimestampMs)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[17].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[18].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[23].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[19].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[24].OneofWrappers = []any{
 		(*ListOffsetsEntry_Earliest)(nil),
 		(*ListOffsetsEntry_Latest)(nil),
 		(*ListOffsetsEntry_TimestampMs)(nil),
@@ -3546,16 +3630,16 @@ func file_barnabas_v1_log_service_proto_init() {
 		(*ListOffsetsEntry_EarliestPendingUpload)(nil),
 		(*ListOffsetsEntry_EndOfEpoch)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[25].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[31].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[26].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[32].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_log_service_proto_rawDesc), len(file_barnabas_v1_log_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

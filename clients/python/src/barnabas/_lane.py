@@ -22,7 +22,13 @@ from ._status import from_proto, in_context, is_from_proxy, make_error
 from .errors import BarnabasError
 from .records import RecordMetadata
 from .v1 import record_pb2
-from .v1.log_service_pb2 import ProduceRequest, ProduceResponse, ProduceStreamRequest, ProduceStreamResponse
+from .v1.log_service_pb2 import (
+    ProduceRequest,
+    ProduceResponse,
+    ProduceStreamRequest,
+    ProduceStreamResponse,
+    RequestSeries,
+)
 
 if TYPE_CHECKING:
     from opentelemetry.trace import Span
@@ -35,6 +41,7 @@ _PRODUCE = Method("LogService/Produce", ProduceResponse)
 LARGE_BATCH_BYTES = 128 * 1024
 _MIN_PIPELINE_DELAY = 0.01
 _MAX_IN_FLIGHT = 4
+_MAX_SERIES_NUMBER = 32767
 # Limits the wait for the callers that a response has woken, whose event loop may be blocked.
 _MAX_REJOIN_SECONDS = 0.005
 _IDLE_SECONDS = 5.0
@@ -80,6 +87,7 @@ class Batch:
 class _Request:
     def __init__(self, batch: Batch, indexes: Sequence[int]) -> None:
         self.id = uuid.uuid4().hex
+        self.series: RequestSeries | None = None
         self.batch = batch
         self.indexes = indexes
         """The records without an outcome. A partition's records fail together, so a retry makes the same batch."""
@@ -105,6 +113,8 @@ class Lane:
         self._in_flight: deque[_Request] = deque()
         self._write_time = 0.0
         self._has_written = False
+        self._accepts_series = False
+        self._free_series: list[RequestSeries] = []
 
     def run(self) -> None:
         while True:
@@ -145,6 +155,8 @@ class Lane:
                 batch = self.batches.popleft()
                 batch.outcomes = [None] * len(batch.records)
                 request = _Request(batch, range(len(batch.records)))
+                if self._accepts_series:
+                    request.series = self._free_series.pop() if self._free_series else RequestSeries(id=request.id)
                 self._in_flight.append(request)
         if request is None:
             self._poll_stream()
@@ -185,7 +197,10 @@ class Lane:
         self._complete_oldest()
 
     def _complete_oldest(self) -> None:
-        batch = self._in_flight.popleft().batch
+        request = self._in_flight.popleft()
+        batch, series = request.batch, request.series
+        if series is not None and series.number < _MAX_SERIES_NUMBER:
+            self._free_series.append(RequestSeries(id=series.id, number=series.number + 1))
         has_many_waiters = batch.waiters > 1
         self._producer.complete(batch)
         if has_many_waiters and len(self.batches) < 2:  # The callers that one response has woken join one request.
@@ -290,12 +305,15 @@ class Lane:
 
     def _encode(self, request: _Request, message: ProduceRequest) -> None:
         message.request_id, message.timeout_ms = request.id, int(self._timeout(request) * 800)
+        if request.series is not None:
+            message.series.CopyFrom(request.series)
         entry, records = message.entries.add(topic=self.topic, partition=self.partition), request.batch.records
         entry.records.records.extend([records[index] for index in request.indexes])
 
     def _apply(self, request: _Request, response: ProduceResponse) -> _Failures:
         """Stores the successes of a response, and returns the failures."""
         failures, indexes, outcomes = [], request.indexes, request.batch.outcomes
+        self._accepts_series = response.accepts_series
         for result in response.results:
             covered = [indexes[at] for at in result.record_indexes] or indexes
             if result.HasField("error"):

@@ -83,6 +83,8 @@ export const IDENTITY_METADATA_VERSION = 9;
 export const SCRUB_METADATA_VERSION = 10;
 /** The level at which brokers record which batches they have truncated. */
 export const TRUNCATIONS_METADATA_VERSION = 11;
+/** The level at which produce requests can form a series. */
+export const REQUEST_SERIES_METADATA_VERSION = 11;
 
 /** The level that this release uses for a new cluster, and the highest that it supports. */
 export const SUPPORTED_METADATA_VERSION = 11;

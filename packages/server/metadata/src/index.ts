@@ -25,5 +25,5 @@ export * from './topic-name.js';
 export * from './uuid.js';
 export { isWanted, mergeSubscriptions } from './client-metrics-config.js';
 export type { QuotaKey } from './quota-config.js';
-export { requestScope } from './request-scope.js';
+export { acceptsRequestSeries, requestScope } from './request-scope.js';
 export { MAX_SCRUB_PROBLEMS, reportedScrub, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics, scrubKeys } from './scrub.js';

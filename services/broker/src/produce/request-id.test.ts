@@ -34,3 +34,16 @@ test('rejects a request id that is reused for other records, or sent without ack
   const request = { ...produceRequest([recordsEntry('orders', ['a'])], v1.Acks.LEADER), requestId: 'two' };
   await expect(broker.log.produce(request)).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
 });
+
+test('a request replaces the previous one of its series, and fences a late copy of it', async () => {
+  const sendNumbered = async (number: number, value: string, id = 'series') => {
+    const request = produceRequest([recordsEntry('orders', [value])]);
+    const { results } = await broker.log.produce({ ...request, requestId: `${id}-${number}`, series: { id, number } });
+    return errorCodeOf(results[0]?.error) ?? results[0]?.baseOffset;
+  };
+  expect([await sendNumbered(0, 'a'), await sendNumbered(3, 'a'), await sendNumbered(3, 'a')]).toEqual([0, 1, 1]);
+  expect(await sendNumbered(0, 'a')).toBe('INVALID_REQUEST');
+  expect(await sendNumbered(3, 'b')).toBe('INVALID_REQUEST');
+  expect(await sendNumbered(0, 'a', 'other')).toBe(2);
+  await expect(sendNumbered(32_768, 'a')).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
+});

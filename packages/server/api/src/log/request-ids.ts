@@ -8,6 +8,8 @@
  *
  * The producer id also depends on the principal, so users cannot collide. The sequence number is a checksum of the
  * records, so the partition rejects different records under a used id instead of taking them for a retry.
+ *
+ * The requests of a series share a producer id, and their number is the epoch, so each replaces the previous one.
  */
 import { createHash } from 'node:crypto';
 import { partitionForKey } from '@barnabas/client';
@@ -39,6 +41,8 @@ export interface RequestIdPorts {
    * derives the batch from the request id alone.
    */
   readonly principal?: string | undefined;
+  /** Announced to clients. A series is honored regardless, because this node's metadata may lag. */
+  readonly acceptsSeries?: boolean;
 }
 
 /** Records of an entry that go to one partition. */
@@ -54,6 +58,8 @@ const MAX_BATCH_BYTES = 15 * 1024 * 1024;
 /** A request may yield once it has this many batches or bytes. */
 const SHORT = { parts: 200, bytes: 128 * 1024 };
 const EPOCHS = 32_768;
+/** Enough for the framing of usual records. The builder grows its buffer for headers. */
+const SPARE_BYTES = { batch: 64, record: 16 };
 
 /** Requests without an id are passed through unchanged. */
 export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPorts): Promise<v1.ProduceResponse> {
@@ -68,19 +74,29 @@ export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPo
   );
   const built = runSliced(ports.timers ?? {}, batchEntries(request, counts, requestId, ports));
   const { parts, entries } = built instanceof Promise ? await built : built;
-  const { results } = await ports.produce({ ...request, entries, requestId: undefined });
+  const { results } = await ports.produce({ ...request, entries, requestId: undefined, series: undefined });
   return {
+    acceptsSeries: ports.acceptsSeries === true || undefined,
     results: results.map((result) => {
       const part = parts[result.entry];
       const all = request.entries[part?.entry ?? 0];
       const isWhole = all !== undefined && recordsOf(all).length === part?.indexes.length;
-      const recordIndexes = isWhole ? [] : [...(part?.indexes ?? [])];
+      const recordIndexes = isWhole ? [] : (part?.indexes ?? []);
       return { ...result, entry: part?.entry ?? 0, recordIndexes, error: explained(result.error, requestId) };
     }),
   };
 }
 
-function check({ entries, acks, transactionalId = '' }: v1.ProduceRequest, requestId: string): void {
+function check({ entries, acks, transactionalId = '', series }: v1.ProduceRequest, requestId: string): void {
+  if (
+    series !== undefined &&
+    (series.id === '' || series.id.length > MAX_ID_LENGTH || series.number < 0 || series.number >= EPOCHS)
+  ) {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `A request series needs an id of 1 to ${MAX_ID_LENGTH} characters and a number from 0 to ${EPOCHS - 1}`,
+    );
+  }
   const problem =
     requestId.length > MAX_ID_LENGTH
       ? `A request id can have at most ${MAX_ID_LENGTH} characters`
@@ -103,12 +119,17 @@ function* batchEntries(
 ): Steps<{ parts: Part[]; entries: v1.ProduceEntry[] }> {
   const parts: Part[] = [];
   const entries: v1.ProduceEntry[] = [];
+  const hasChecksum = ports.principal !== undefined || request.series !== undefined;
   let bytes = 0;
   for (const [index, entry] of request.entries.entries()) {
     const { topic, currentLeaderEpoch, traceparent, payload: asked } = entry;
+    const producer = producerFor(request, index, ports.principal);
     for (const part of yield* split(entry, index, requestId, counts[index] ?? 0)) {
       if (parts.length >= SHORT.parts || bytes >= SHORT.bytes) yield;
-      const batch = { $case: 'batch', batch: yield* batchOf(part, requestId, ports) } as const;
+      const batch = {
+        $case: 'batch',
+        batch: yield* batchOf(part.records, producer, ports.now(), hasChecksum),
+      } as const;
       const payload: v1.ProduceEntry['payload'] =
         asked?.$case === 'conditional'
           ? { $case: 'conditional', conditional: { ...asked.conditional, payload: batch } }
@@ -130,22 +151,28 @@ function* split(asked: v1.ProduceEntry, entry: number, requestId: string, count:
     const at = partition ?? partitionForKey(placeOf(payload.conditional, records) ?? Buffer.from(requestId), count);
     return [{ entry, partition: at, indexes: [...records.keys()], records: [...records] }];
   }
-  const defaultKey = Buffer.from(requestId);
+  let defaultKey: Buffer | undefined;
   yield* visitInSteps(records, (record, index) => {
-    const key = record.key ?? defaultKey;
+    const key = record.key ?? (defaultKey ??= Buffer.from(requestId));
     const at = partition ?? partitionForKey(key, count);
-    const part = parts.get(at) ?? { entry, partition: at, indexes: [], records: [] };
-    parts.set(at, part);
+    let part = parts.get(at);
+    if (part === undefined) parts.set(at, (part = { entry, partition: at, indexes: [], records: [] }));
     part.indexes.push(index);
     part.records.push(record);
   });
   return [...parts.values()];
 }
 
-function* batchOf({ entry, records }: Part, requestId: string, ports: RequestIdPorts): Steps<Buffer> {
-  const { principal } = ports;
-  const now = ports.now();
-  const builder = new BatchBuilder({ maxBytes: MAX_BATCH_BYTES, maxBatchBytes: MAX_BATCH_BYTES });
+function* batchOf(
+  records: readonly v1.Record[],
+  producer: ProducerState,
+  now: number,
+  hasChecksum: boolean,
+): Steps<Buffer> {
+  let bytes = SPARE_BYTES.batch;
+  for (const { key, value } of records) bytes += SPARE_BYTES.record + (key?.length ?? 0) + (value?.length ?? 0);
+  const buffer = Buffer.allocUnsafe(Math.min(bytes, MAX_BATCH_BYTES));
+  const builder = new BatchBuilder({ maxBytes: MAX_BATCH_BYTES, maxBatchBytes: MAX_BATCH_BYTES, buffer });
   yield* visitInSteps(records, (record) => {
     if (builder.tryAppend(toBatchRecord(record, now))) return;
     throw new BarnabasError(
@@ -153,9 +180,9 @@ function* batchOf({ entry, records }: Part, requestId: string, ports: RequestIdP
       'The records of a request with an id must fit in one batch. Send fewer records.',
     );
   });
-  if (principal === undefined) return builder.build(producerOf(`${entry}/${requestId}`));
+  if (!hasChecksum) return builder.build(producer);
   const baseSequence = FIRST_CONTENT_SEQUENCE + ((yield* checksumOf(records)) >>> 3);
-  return builder.build({ ...producerOf(JSON.stringify([principal, requestId, entry])), baseSequence });
+  return builder.build({ producerId: producer.producerId, producerEpoch: producer.producerEpoch, baseSequence });
 }
 
 /** Covers keys, values and headers. Timestamps and trace contexts are left out: a retry may renew them. */
@@ -178,6 +205,23 @@ function* checksumOf(records: readonly v1.Record[]): Steps<number> {
   return crc;
 }
 
+/** The hash takes 2 % of the time of a lone record. */
+let lastSeries = { name: '', producerId: 0 };
+
+function producerFor(
+  { requestId, series }: v1.ProduceRequest,
+  entry: number,
+  principal: string | undefined,
+): ProducerState {
+  if (series === undefined)
+    return producerOf(
+      principal === undefined ? `${entry}/${requestId}` : JSON.stringify([principal, requestId, entry]),
+    );
+  const name = `series/${entry}/${series.id.length}/${series.id}/${principal}`;
+  if (lastSeries.name !== name) lastSeries = { name, producerId: producerOf(name).producerId };
+  return { producerId: lastSeries.producerId, producerEpoch: series.number, baseSequence: 0 };
+}
+
 /** 52 bits form the producer id and 15 the epoch, so a collision of both is practically impossible. */
 function producerOf(name: string): ProducerState {
   const hash = createHash('sha256').update(name).digest();
@@ -196,7 +240,7 @@ function explained(error: v1.Error | undefined, requestId: string): v1.Error | u
   return errorToProto(
     new BarnabasError(
       'INVALID_REQUEST',
-      `A different request with id ${requestId} has already been written. Use a unique id for each request.`,
+      `A different request with id ${requestId}, or a later one of its series, has already been written. Use a unique id for each request.`,
     ),
   );
 }

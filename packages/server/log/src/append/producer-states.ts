@@ -201,7 +201,7 @@ function entryAfter(entry: ProducerEntry | undefined, header: BatchHeader, now: 
     timestamp: header.maxTimestamp,
   };
   // Unlike push, concat allocates no spare slots, which would add a third to the entry's memory.
-  const batches = before.slice(1 - NUM_BATCHES_TO_RETAIN).concat(batch);
+  const batches = before.length === 0 ? [batch] : before.slice(1 - NUM_BATCHES_TO_RETAIN).concat(batch);
   return { producerId, producerEpoch, lastSeenMs: now, batches };
 }
 
@@ -242,13 +242,19 @@ function findDuplicate(entry: ProducerEntry, header: BatchHeader): ProducedBatch
 //   1. A producer pipelines batches 0 and 1. Batch 0 arrives while there is no leader and is rejected.
 //   2. The election ends. Batch 1 arrives and becomes this producer's first.
 //   3. Batch 0 is retried, and is either rejected permanently or stored after batch 1 under another epoch.
-function checkFirst({ producerId, baseSequence }: BatchHeader): void {
-  if (baseSequence === 0 || (isRequestProducer(producerId) && baseSequence >= FIRST_CONTENT_SEQUENCE)) return;
+function checkFirst(header: BatchHeader): void {
+  const { producerId, baseSequence } = header;
+  if (baseSequence === 0 || hasContentSequence(header)) return;
   throw new BarnabasError(
     'UNKNOWN_PRODUCER_ID',
     `Producer ${producerId} is unknown to this partition and sent sequence ${baseSequence} instead of 0. Retry after the preceding batch, or start over with a new epoch.`,
     { producerId, baseSequence },
   );
+}
+
+/** The batch of a request id is the only one of its epoch, and its sequence number is a checksum. */
+function hasContentSequence({ producerId, baseSequence }: BatchHeader): boolean {
+  return isRequestProducer(producerId) && baseSequence >= FIRST_CONTENT_SEQUENCE;
 }
 
 function checkEpoch(entry: ProducerEntry, header: BatchHeader): void {
@@ -266,6 +272,7 @@ function nextSequence({ batches }: ProducerEntry): number {
 }
 
 function checkSequence(entry: ProducerEntry, header: BatchHeader): void {
+  if (header.producerEpoch > entry.producerEpoch && hasContentSequence(header)) return;
   const expected = header.producerEpoch === entry.producerEpoch ? nextSequence(entry) : 0;
   if (header.baseSequence !== expected) throw outOfOrder(header, expected);
 }

@@ -57,7 +57,25 @@ export interface ProduceRequest {
    * producer can then write to them without contacting the coordinator until its epoch is bumped. See leader_commits in
    * InitTransactionsResponse.
    */
-  registersPartitions?: boolean | undefined;
+  registersPartitions?:
+    | boolean
+    | undefined;
+  /**
+   * With `request_id`: lets partitions forget the earlier requests of the series, instead of keeping each id for 10
+   * minutes. Use it only after a response with `accepts_series`, and keep it unchanged in retries.
+   */
+  series?: RequestSeries | undefined;
+}
+
+/** Requests of one client, each of which is sent only when the previous one will no longer be retried. */
+export interface RequestSeries {
+  /** A unique id of 1 to 255 characters, such as a UUID. */
+  id: string;
+  /**
+   * From 0 to 32,767, and higher than that of the previous request. A partition that has a later request of the series
+   * rejects this one with INVALID_REQUEST.
+   */
+  number: number;
 }
 
 /** The data for one partition or, in the case of records, for one topic. */
@@ -137,7 +155,11 @@ export interface ProduceResponse {
    * Set if the caller has exceeded its quota: the milliseconds for which the call was delayed, or for which the server
    * stops reading the stream.
    */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /** For a request with `request_id`: all nodes understand `series`, which requires metadata.version 11. */
+  acceptsSeries?: boolean | undefined;
 }
 
 /** The result of one entry. */
@@ -727,6 +749,7 @@ function createBaseProduceRequest(): ProduceRequest {
     transactionalId: undefined,
     requestId: undefined,
     registersPartitions: undefined,
+    series: undefined,
   };
 }
 
@@ -749,6 +772,9 @@ export const ProduceRequest = {
     }
     if (message.registersPartitions !== undefined) {
       writer.uint32(48).bool(message.registersPartitions);
+    }
+    if (message.series !== undefined) {
+      RequestSeries.encode(message.series, writer.uint32(58).fork()).ldelim();
     }
     return writer;
   },
@@ -802,6 +828,13 @@ export const ProduceRequest = {
 
           message.registersPartitions = reader.bool();
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.series = RequestSeries.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -822,6 +855,65 @@ export const ProduceRequest = {
     message.transactionalId = object.transactionalId ?? undefined;
     message.requestId = object.requestId ?? undefined;
     message.registersPartitions = object.registersPartitions ?? undefined;
+    message.series = (object.series !== undefined && object.series !== null)
+      ? RequestSeries.fromPartial(object.series)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRequestSeries(): RequestSeries {
+  return { id: "", number: 0 };
+}
+
+export const RequestSeries = {
+  encode(message: RequestSeries, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.number !== 0) {
+      writer.uint32(16).int32(message.number);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RequestSeries {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRequestSeries();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.number = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RequestSeries>): RequestSeries {
+    return RequestSeries.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RequestSeries>): RequestSeries {
+    const message = createBaseRequestSeries();
+    message.id = object.id ?? "";
+    message.number = object.number ?? 0;
     return message;
   },
 };
@@ -1142,7 +1234,7 @@ export const RecordList = {
 };
 
 function createBaseProduceResponse(): ProduceResponse {
-  return { results: [], throttleTimeMs: undefined };
+  return { results: [], throttleTimeMs: undefined, acceptsSeries: undefined };
 }
 
 export const ProduceResponse = {
@@ -1152,6 +1244,9 @@ export const ProduceResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(16).int32(message.throttleTimeMs);
+    }
+    if (message.acceptsSeries !== undefined) {
+      writer.uint32(24).bool(message.acceptsSeries);
     }
     return writer;
   },
@@ -1177,6 +1272,13 @@ export const ProduceResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.acceptsSeries = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1193,6 +1295,7 @@ export const ProduceResponse = {
     const message = createBaseProduceResponse();
     message.results = object.results?.map((e) => ProduceResult.fromPartial(e)) || [];
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.acceptsSeries = object.acceptsSeries ?? undefined;
     return message;
   },
 };
