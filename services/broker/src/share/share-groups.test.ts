@@ -506,3 +506,15 @@ test('a partition whose records nobody takes does not stop the others, and is la
   await consumer.got(51 + count);
   expect(consumer.records.slice(50).map(({ record }) => record?.offset)).toEqual([...Array(count + 1).keys()]);
 });
+
+test('an acknowledgement for a missing topic does not discard the others in its message', async () => {
+  await send('a');
+  const consumer = new WireConsumer();
+  await consumer.got(1);
+  const valid = v1.ShareAcknowledge.create({ correlationId: 2, topic: 'orders', offsets: [0], type: ACCEPT });
+  const acknowledge = { ...valid, correlationId: 1, topic: 'deleted', more: { acknowledgements: [valid] } };
+  consumer.recorded.stream.write({ request: { $case: 'acknowledge', acknowledge } });
+  expect(await consumer.recorded.end()).toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
+  await send('b');
+  expect(await new WireConsumer().got(1)).toEqual(['b/1']);
+});

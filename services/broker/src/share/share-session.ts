@@ -158,8 +158,16 @@ export class ShareSession implements ShareConsumer {
     });
   }
 
-  async #acknowledge(request: v1.ShareAcknowledge, { groupId, runner, member }: Running): Promise<void> {
+  async #acknowledge(request: v1.ShareAcknowledge, running: Running): Promise<void> {
     const requests = acknowledgementsIn(request);
+    const { image } = this.parts.coordinator;
+    const known = requests.filter(({ topic }) => image.topics.named(topic) !== undefined);
+    if (known.length > 0) await this.#apply(known, running);
+    // A deleted topic ends the stream only now, or the finished jobs of other topics would be delivered again.
+    if (known.length < requests.length) for (const { topic } of requests) topicIdOf(topic, image);
+  }
+
+  async #apply(requests: readonly v1.ShareAcknowledge[], { groupId, runner, member }: Running): Promise<void> {
     const { image } = this.parts.coordinator;
     const refused = await runner.acknowledge(
       groupId,
