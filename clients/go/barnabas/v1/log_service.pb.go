@@ -1314,7 +1314,9 @@ type FetchCredit struct {
 	Bytes uint32 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// The client reads `more` of FetchResponse, so the server may send the data of many subscriptions in one message.
 	// It applies from this message to the end of the stream. Recommended with many partitions.
-	AcceptsMore   *bool `protobuf:"varint,2,opt,name=accepts_more,json=acceptsMore,proto3,oneof" json:"accepts_more,omitempty"`
+	AcceptsMore *bool `protobuf:"varint,2,opt,name=accepts_more,json=acceptsMore,proto3,oneof" json:"accepts_more,omitempty"`
+	// Set by gateways. It is ignored unless the caller is a node of the cluster.
+	Readers       *FetchReaders `protobuf:"bytes,3,opt,name=readers,proto3,oneof" json:"readers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1363,6 +1365,68 @@ func (x *FetchCredit) GetAcceptsMore() bool {
 	return false
 }
 
+func (x *FetchCredit) GetReaders() *FetchReaders {
+	if x != nil {
+		return x.Readers
+	}
+	return nil
+}
+
+// The clients that share a gateway's subscription. From now on, traffic metrics count its data once for each of them.
+type FetchReaders struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The subscription.
+	SubscriptionId uint32 `protobuf:"varint,1,opt,name=subscription_id,json=subscriptionId,proto3" json:"subscription_id,omitempty"`
+	// The number of clients.
+	Count         uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FetchReaders) Reset() {
+	*x = FetchReaders{}
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FetchReaders) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FetchReaders) ProtoMessage() {}
+
+func (x *FetchReaders) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FetchReaders.ProtoReflect.Descriptor instead.
+func (*FetchReaders) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *FetchReaders) GetSubscriptionId() uint32 {
+	if x != nil {
+		return x.SubscriptionId
+	}
+	return 0
+}
+
+func (x *FetchReaders) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // A server message on a Fetch stream.
 type FetchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1409,7 +1473,7 @@ type FetchResponse struct {
 
 func (x *FetchResponse) Reset() {
 	*x = FetchResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1485,7 @@ func (x *FetchResponse) String() string {
 func (*FetchResponse) ProtoMessage() {}
 
 func (x *FetchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1498,7 @@ func (x *FetchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResponse.ProtoReflect.Descriptor instead.
 func (*FetchResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{14}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FetchResponse) GetSubscriptionId() uint32 {
@@ -1553,7 +1617,7 @@ type FetchResponseList struct {
 
 func (x *FetchResponseList) Reset() {
 	*x = FetchResponseList{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1629,7 @@ func (x *FetchResponseList) String() string {
 func (*FetchResponseList) ProtoMessage() {}
 
 func (x *FetchResponseList) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1642,7 @@ func (x *FetchResponseList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResponseList.ProtoReflect.Descriptor instead.
 func (*FetchResponseList) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{15}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FetchResponseList) GetResponses() []*FetchResponse {
@@ -1601,7 +1665,7 @@ type DivergingLog struct {
 
 func (x *DivergingLog) Reset() {
 	*x = DivergingLog{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1677,7 @@ func (x *DivergingLog) String() string {
 func (*DivergingLog) ProtoMessage() {}
 
 func (x *DivergingLog) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1690,7 @@ func (x *DivergingLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DivergingLog.ProtoReflect.Descriptor instead.
 func (*DivergingLog) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{16}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DivergingLog) GetLeaderEpoch() int32 {
@@ -1661,7 +1725,7 @@ type StartPosition struct {
 
 func (x *StartPosition) Reset() {
 	*x = StartPosition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1737,7 @@ func (x *StartPosition) String() string {
 func (*StartPosition) ProtoMessage() {}
 
 func (x *StartPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1750,7 @@ func (x *StartPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartPosition.ProtoReflect.Descriptor instead.
 func (*StartPosition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{17}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StartPosition) GetPosition() isStartPosition_Position {
@@ -1800,7 +1864,7 @@ type ConsumeRequest struct {
 
 func (x *ConsumeRequest) Reset() {
 	*x = ConsumeRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1876,7 @@ func (x *ConsumeRequest) String() string {
 func (*ConsumeRequest) ProtoMessage() {}
 
 func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1889,7 @@ func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeRequest.ProtoReflect.Descriptor instead.
 func (*ConsumeRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ConsumeRequest) GetTopic() string {
@@ -1924,7 +1988,7 @@ type ConsumeResponse struct {
 
 func (x *ConsumeResponse) Reset() {
 	*x = ConsumeResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2000,7 @@ func (x *ConsumeResponse) String() string {
 func (*ConsumeResponse) ProtoMessage() {}
 
 func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2013,7 @@ func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeResponse.ProtoReflect.Descriptor instead.
 func (*ConsumeResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{19}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ConsumeResponse) GetRecords() []*ConsumedRecord {
@@ -2012,7 +2076,7 @@ type ConsumePositions struct {
 
 func (x *ConsumePositions) Reset() {
 	*x = ConsumePositions{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2024,7 +2088,7 @@ func (x *ConsumePositions) String() string {
 func (*ConsumePositions) ProtoMessage() {}
 
 func (x *ConsumePositions) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2037,7 +2101,7 @@ func (x *ConsumePositions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumePositions.ProtoReflect.Descriptor instead.
 func (*ConsumePositions) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{20}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ConsumePositions) GetPartitions() []*ConsumePosition {
@@ -2074,7 +2138,7 @@ type ConsumePosition struct {
 
 func (x *ConsumePosition) Reset() {
 	*x = ConsumePosition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2150,7 @@ func (x *ConsumePosition) String() string {
 func (*ConsumePosition) ProtoMessage() {}
 
 func (x *ConsumePosition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2163,7 @@ func (x *ConsumePosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumePosition.ProtoReflect.Descriptor instead.
 func (*ConsumePosition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ConsumePosition) GetPartition() int32 {
@@ -2130,7 +2194,7 @@ type ConsumedPartition struct {
 
 func (x *ConsumedPartition) Reset() {
 	*x = ConsumedPartition{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2206,7 @@ func (x *ConsumedPartition) String() string {
 func (*ConsumedPartition) ProtoMessage() {}
 
 func (x *ConsumedPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2219,7 @@ func (x *ConsumedPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumedPartition.ProtoReflect.Descriptor instead.
 func (*ConsumedPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ConsumedPartition) GetPartition() int32 {
@@ -2185,7 +2249,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2261,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2274,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListOffsetsRequest) GetEntries() []*ListOffsetsEntry {
@@ -2267,7 +2331,7 @@ type ListOffsetsEntry struct {
 
 func (x *ListOffsetsEntry) Reset() {
 	*x = ListOffsetsEntry{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2279,7 +2343,7 @@ func (x *ListOffsetsEntry) String() string {
 func (*ListOffsetsEntry) ProtoMessage() {}
 
 func (x *ListOffsetsEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2292,7 +2356,7 @@ func (x *ListOffsetsEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsEntry.ProtoReflect.Descriptor instead.
 func (*ListOffsetsEntry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListOffsetsEntry) GetTopic() string {
@@ -2515,7 +2579,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2527,7 +2591,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2540,7 +2604,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{25}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListOffsetsResponse) GetResults() []*ListOffsetsResult {
@@ -2575,7 +2639,7 @@ type ListOffsetsResult struct {
 
 func (x *ListOffsetsResult) Reset() {
 	*x = ListOffsetsResult{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2651,7 @@ func (x *ListOffsetsResult) String() string {
 func (*ListOffsetsResult) ProtoMessage() {}
 
 func (x *ListOffsetsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2664,7 @@ func (x *ListOffsetsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResult.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{26}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListOffsetsResult) GetTopic() string {
@@ -2661,7 +2725,7 @@ type InitProducerIdRequest struct {
 
 func (x *InitProducerIdRequest) Reset() {
 	*x = InitProducerIdRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2673,7 +2737,7 @@ func (x *InitProducerIdRequest) String() string {
 func (*InitProducerIdRequest) ProtoMessage() {}
 
 func (x *InitProducerIdRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2686,7 +2750,7 @@ func (x *InitProducerIdRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerIdRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerIdRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{27}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{28}
 }
 
 // A producer id that is unique in the cluster.
@@ -2702,7 +2766,7 @@ type InitProducerIdResponse struct {
 
 func (x *InitProducerIdResponse) Reset() {
 	*x = InitProducerIdResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2778,7 @@ func (x *InitProducerIdResponse) String() string {
 func (*InitProducerIdResponse) ProtoMessage() {}
 
 func (x *InitProducerIdResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2791,7 @@ func (x *InitProducerIdResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerIdResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerIdResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{28}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *InitProducerIdResponse) GetProducerId() int64 {
@@ -2755,7 +2819,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2831,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2844,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{29}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteRecordsRequest) GetEntries() []*DeleteRecordsEntry {
@@ -2806,7 +2870,7 @@ type DeleteRecordsEntry struct {
 
 func (x *DeleteRecordsEntry) Reset() {
 	*x = DeleteRecordsEntry{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2818,7 +2882,7 @@ func (x *DeleteRecordsEntry) String() string {
 func (*DeleteRecordsEntry) ProtoMessage() {}
 
 func (x *DeleteRecordsEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2831,7 +2895,7 @@ func (x *DeleteRecordsEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsEntry.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsEntry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{30}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteRecordsEntry) GetTopic() string {
@@ -2866,7 +2930,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +2942,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +2955,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{31}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DeleteRecordsResponse) GetResults() []*DeleteRecordsResult {
@@ -2921,7 +2985,7 @@ type DeleteRecordsResult struct {
 
 func (x *DeleteRecordsResult) Reset() {
 	*x = DeleteRecordsResult{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2933,7 +2997,7 @@ func (x *DeleteRecordsResult) String() string {
 func (*DeleteRecordsResult) ProtoMessage() {}
 
 func (x *DeleteRecordsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2946,7 +3010,7 @@ func (x *DeleteRecordsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResult.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{32}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DeleteRecordsResult) GetTopic() string {
@@ -3006,7 +3070,7 @@ type ReadKeyRequest struct {
 
 func (x *ReadKeyRequest) Reset() {
 	*x = ReadKeyRequest{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3082,7 @@ func (x *ReadKeyRequest) String() string {
 func (*ReadKeyRequest) ProtoMessage() {}
 
 func (x *ReadKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3095,7 @@ func (x *ReadKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadKeyRequest.ProtoReflect.Descriptor instead.
 func (*ReadKeyRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{33}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReadKeyRequest) GetTopic() string {
@@ -3096,7 +3160,7 @@ type ReadKeyResponse struct {
 
 func (x *ReadKeyResponse) Reset() {
 	*x = ReadKeyResponse{}
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3108,7 +3172,7 @@ func (x *ReadKeyResponse) String() string {
 func (*ReadKeyResponse) ProtoMessage() {}
 
 func (x *ReadKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_log_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3121,7 +3185,7 @@ func (x *ReadKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadKeyResponse.ProtoReflect.Descriptor instead.
 func (*ReadKeyResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{34}
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReadKeyResponse) GetRecords() []*ConsumedRecord {
@@ -3277,11 +3341,17 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\t_topic_idB\t\n" +
 	"\a_filter\";\n" +
 	"\x10FetchUnsubscribe\x12'\n" +
-	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\"\\\n" +
+	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\"\xa2\x01\n" +
 	"\vFetchCredit\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\rR\x05bytes\x12&\n" +
-	"\faccepts_more\x18\x02 \x01(\bH\x00R\vacceptsMore\x88\x01\x01B\x0f\n" +
-	"\r_accepts_more\"\xc9\x05\n" +
+	"\faccepts_more\x18\x02 \x01(\bH\x00R\vacceptsMore\x88\x01\x01\x128\n" +
+	"\areaders\x18\x03 \x01(\v2\x19.barnabas.v1.FetchReadersH\x01R\areaders\x88\x01\x01B\x0f\n" +
+	"\r_accepts_moreB\n" +
+	"\n" +
+	"\b_readers\"M\n" +
+	"\fFetchReaders\x12'\n" +
+	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\xc9\x05\n" +
 	"\rFetchResponse\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x18\n" +
 	"\abatches\x18\x02 \x01(\fR\abatches\x12%\n" +
@@ -3473,7 +3543,7 @@ func file_barnabas_v1_log_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_log_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(Acks)(0),                      // 0: barnabas.v1.Acks
 	(*ProduceRequest)(nil),         // 1: barnabas.v1.ProduceRequest
@@ -3490,32 +3560,33 @@ var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(*FetchSubscribe)(nil),         // 12: barnabas.v1.FetchSubscribe
 	(*FetchUnsubscribe)(nil),       // 13: barnabas.v1.FetchUnsubscribe
 	(*FetchCredit)(nil),            // 14: barnabas.v1.FetchCredit
-	(*FetchResponse)(nil),          // 15: barnabas.v1.FetchResponse
-	(*FetchResponseList)(nil),      // 16: barnabas.v1.FetchResponseList
-	(*DivergingLog)(nil),           // 17: barnabas.v1.DivergingLog
-	(*StartPosition)(nil),          // 18: barnabas.v1.StartPosition
-	(*ConsumeRequest)(nil),         // 19: barnabas.v1.ConsumeRequest
-	(*ConsumeResponse)(nil),        // 20: barnabas.v1.ConsumeResponse
-	(*ConsumePositions)(nil),       // 21: barnabas.v1.ConsumePositions
-	(*ConsumePosition)(nil),        // 22: barnabas.v1.ConsumePosition
-	(*ConsumedPartition)(nil),      // 23: barnabas.v1.ConsumedPartition
-	(*ListOffsetsRequest)(nil),     // 24: barnabas.v1.ListOffsetsRequest
-	(*ListOffsetsEntry)(nil),       // 25: barnabas.v1.ListOffsetsEntry
-	(*ListOffsetsResponse)(nil),    // 26: barnabas.v1.ListOffsetsResponse
-	(*ListOffsetsResult)(nil),      // 27: barnabas.v1.ListOffsetsResult
-	(*InitProducerIdRequest)(nil),  // 28: barnabas.v1.InitProducerIdRequest
-	(*InitProducerIdResponse)(nil), // 29: barnabas.v1.InitProducerIdResponse
-	(*DeleteRecordsRequest)(nil),   // 30: barnabas.v1.DeleteRecordsRequest
-	(*DeleteRecordsEntry)(nil),     // 31: barnabas.v1.DeleteRecordsEntry
-	(*DeleteRecordsResponse)(nil),  // 32: barnabas.v1.DeleteRecordsResponse
-	(*DeleteRecordsResult)(nil),    // 33: barnabas.v1.DeleteRecordsResult
-	(*ReadKeyRequest)(nil),         // 34: barnabas.v1.ReadKeyRequest
-	(*ReadKeyResponse)(nil),        // 35: barnabas.v1.ReadKeyResponse
-	(*Record)(nil),                 // 36: barnabas.v1.Record
-	(*Error)(nil),                  // 37: barnabas.v1.Error
-	(IsolationLevel)(0),            // 38: barnabas.v1.IsolationLevel
-	(*RecordFilter)(nil),           // 39: barnabas.v1.RecordFilter
-	(*ConsumedRecord)(nil),         // 40: barnabas.v1.ConsumedRecord
+	(*FetchReaders)(nil),           // 15: barnabas.v1.FetchReaders
+	(*FetchResponse)(nil),          // 16: barnabas.v1.FetchResponse
+	(*FetchResponseList)(nil),      // 17: barnabas.v1.FetchResponseList
+	(*DivergingLog)(nil),           // 18: barnabas.v1.DivergingLog
+	(*StartPosition)(nil),          // 19: barnabas.v1.StartPosition
+	(*ConsumeRequest)(nil),         // 20: barnabas.v1.ConsumeRequest
+	(*ConsumeResponse)(nil),        // 21: barnabas.v1.ConsumeResponse
+	(*ConsumePositions)(nil),       // 22: barnabas.v1.ConsumePositions
+	(*ConsumePosition)(nil),        // 23: barnabas.v1.ConsumePosition
+	(*ConsumedPartition)(nil),      // 24: barnabas.v1.ConsumedPartition
+	(*ListOffsetsRequest)(nil),     // 25: barnabas.v1.ListOffsetsRequest
+	(*ListOffsetsEntry)(nil),       // 26: barnabas.v1.ListOffsetsEntry
+	(*ListOffsetsResponse)(nil),    // 27: barnabas.v1.ListOffsetsResponse
+	(*ListOffsetsResult)(nil),      // 28: barnabas.v1.ListOffsetsResult
+	(*InitProducerIdRequest)(nil),  // 29: barnabas.v1.InitProducerIdRequest
+	(*InitProducerIdResponse)(nil), // 30: barnabas.v1.InitProducerIdResponse
+	(*DeleteRecordsRequest)(nil),   // 31: barnabas.v1.DeleteRecordsRequest
+	(*DeleteRecordsEntry)(nil),     // 32: barnabas.v1.DeleteRecordsEntry
+	(*DeleteRecordsResponse)(nil),  // 33: barnabas.v1.DeleteRecordsResponse
+	(*DeleteRecordsResult)(nil),    // 34: barnabas.v1.DeleteRecordsResult
+	(*ReadKeyRequest)(nil),         // 35: barnabas.v1.ReadKeyRequest
+	(*ReadKeyResponse)(nil),        // 36: barnabas.v1.ReadKeyResponse
+	(*Record)(nil),                 // 37: barnabas.v1.Record
+	(*Error)(nil),                  // 38: barnabas.v1.Error
+	(IsolationLevel)(0),            // 39: barnabas.v1.IsolationLevel
+	(*RecordFilter)(nil),           // 40: barnabas.v1.RecordFilter
+	(*ConsumedRecord)(nil),         // 41: barnabas.v1.ConsumedRecord
 }
 var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	0,  // 0: barnabas.v1.ProduceRequest.acks:type_name -> barnabas.v1.Acks
@@ -3525,62 +3596,63 @@ var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	4,  // 4: barnabas.v1.ProduceEntry.conditional:type_name -> barnabas.v1.ConditionalAppend
 	6,  // 5: barnabas.v1.ConditionalAppend.records:type_name -> barnabas.v1.RecordList
 	5,  // 6: barnabas.v1.ConditionalAppend.keys:type_name -> barnabas.v1.ExpectedKey
-	36, // 7: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
+	37, // 7: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
 	8,  // 8: barnabas.v1.ProduceResponse.results:type_name -> barnabas.v1.ProduceResult
-	37, // 9: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
+	38, // 9: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
 	1,  // 10: barnabas.v1.ProduceStreamRequest.request:type_name -> barnabas.v1.ProduceRequest
 	7,  // 11: barnabas.v1.ProduceStreamResponse.response:type_name -> barnabas.v1.ProduceResponse
-	37, // 12: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
+	38, // 12: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
 	12, // 13: barnabas.v1.FetchRequest.subscribe:type_name -> barnabas.v1.FetchSubscribe
 	13, // 14: barnabas.v1.FetchRequest.unsubscribe:type_name -> barnabas.v1.FetchUnsubscribe
 	14, // 15: barnabas.v1.FetchRequest.credit:type_name -> barnabas.v1.FetchCredit
-	38, // 16: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	39, // 17: barnabas.v1.FetchSubscribe.filter:type_name -> barnabas.v1.RecordFilter
-	37, // 18: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
-	17, // 19: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
-	16, // 20: barnabas.v1.FetchResponse.more:type_name -> barnabas.v1.FetchResponseList
-	15, // 21: barnabas.v1.FetchResponseList.responses:type_name -> barnabas.v1.FetchResponse
-	18, // 22: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
-	38, // 23: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	21, // 24: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
-	39, // 25: barnabas.v1.ConsumeRequest.filter:type_name -> barnabas.v1.RecordFilter
-	40, // 26: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	23, // 27: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
-	21, // 28: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
-	22, // 29: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
-	18, // 30: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
-	37, // 31: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
-	25, // 32: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
-	38, // 33: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	27, // 34: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
-	37, // 35: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
-	31, // 36: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
-	33, // 37: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
-	37, // 38: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
-	38, // 39: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	40, // 40: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	37, // 41: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
-	1,  // 42: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
-	9,  // 43: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
-	11, // 44: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
-	19, // 45: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
-	24, // 46: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
-	28, // 47: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
-	30, // 48: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
-	34, // 49: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
-	7,  // 50: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
-	10, // 51: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
-	15, // 52: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
-	20, // 53: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
-	26, // 54: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
-	29, // 55: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
-	32, // 56: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
-	35, // 57: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
-	50, // [50:58] is the sub-list for method output_type
-	42, // [42:50] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	39, // 16: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	40, // 17: barnabas.v1.FetchSubscribe.filter:type_name -> barnabas.v1.RecordFilter
+	15, // 18: barnabas.v1.FetchCredit.readers:type_name -> barnabas.v1.FetchReaders
+	38, // 19: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
+	18, // 20: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
+	17, // 21: barnabas.v1.FetchResponse.more:type_name -> barnabas.v1.FetchResponseList
+	16, // 22: barnabas.v1.FetchResponseList.responses:type_name -> barnabas.v1.FetchResponse
+	19, // 23: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
+	39, // 24: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	22, // 25: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
+	40, // 26: barnabas.v1.ConsumeRequest.filter:type_name -> barnabas.v1.RecordFilter
+	41, // 27: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	24, // 28: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
+	22, // 29: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
+	23, // 30: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
+	19, // 31: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
+	38, // 32: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
+	26, // 33: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
+	39, // 34: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	28, // 35: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
+	38, // 36: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
+	32, // 37: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
+	34, // 38: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
+	38, // 39: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
+	39, // 40: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	41, // 41: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	38, // 42: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
+	1,  // 43: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
+	9,  // 44: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
+	11, // 45: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
+	20, // 46: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
+	25, // 47: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
+	29, // 48: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
+	31, // 49: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
+	35, // 50: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
+	7,  // 51: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
+	10, // 52: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
+	16, // 53: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
+	21, // 54: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
+	27, // 55: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
+	30, // 56: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
+	33, // 57: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
+	36, // 58: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
+	51, // [51:59] is the sub-list for method output_type
+	43, // [43:51] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_log_service_proto_init() }
@@ -3610,16 +3682,16 @@ func file_barnabas_v1_log_service_proto_init() {
 	}
 	file_barnabas_v1_log_service_proto_msgTypes[11].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[13].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[14].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[17].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[15].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[18].OneofWrappers = []any{
 		(*StartPosition_Earliest)(nil),
 		(*StartPosition_Latest)(nil),
 		(*StartPosition_Offset)(nil),
 		(*StartPosition_TimestampMs)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[18].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[19].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[24].OneofWrappers = []any{
+	file_barnabas_v1_log_service_proto_msgTypes[20].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[25].OneofWrappers = []any{
 		(*ListOffsetsEntry_Earliest)(nil),
 		(*ListOffsetsEntry_Latest)(nil),
 		(*ListOffsetsEntry_TimestampMs)(nil),
@@ -3630,16 +3702,16 @@ func file_barnabas_v1_log_service_proto_init() {
 		(*ListOffsetsEntry_EarliestPendingUpload)(nil),
 		(*ListOffsetsEntry_EndOfEpoch)(nil),
 	}
-	file_barnabas_v1_log_service_proto_msgTypes[26].OneofWrappers = []any{}
-	file_barnabas_v1_log_service_proto_msgTypes[32].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[27].OneofWrappers = []any{}
 	file_barnabas_v1_log_service_proto_msgTypes[33].OneofWrappers = []any{}
+	file_barnabas_v1_log_service_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_log_service_proto_rawDesc), len(file_barnabas_v1_log_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

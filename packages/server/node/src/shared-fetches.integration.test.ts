@@ -125,20 +125,19 @@ describe.each([
     return reader;
   }
 
-  async function brokerBytes(direction: 'in' | 'out'): Promise<number> {
-    const line = new RegExp(`^barnabas_bytes_${direction}_total\\{topic="${topic}"\\} (\\d+)`, 'm');
-    return Number(line.exec(await metrics.expose())?.[1]);
+  async function metric(name: string, label = `topic="${topic}"`): Promise<number> {
+    return Number(new RegExp(`^${name}\\{${label}\\} (\\d+)`, 'm').exec(await metrics.expose())?.[1]);
   }
 
   /** Writes records until the broker sends one only once for all the readers. */
   async function sharing(...readers: Reader[]): Promise<void> {
-    const extraBytes = async () => (await brokerBytes('out')) - (await brokerBytes('in'));
+    const messages = () => metric('barnabas_fetch_requests_total');
     let count = 0;
     await until(async () => {
-      const [before, value] = [await extraBytes(), `probe-${count++}`];
+      const [before, value] = [await messages(), `probe-${count++}`];
       await producer.send({ topic, value });
       await received(value, ...readers);
-      return (await extraBytes()) === before;
+      return (await messages()) === before + 1;
     });
   }
 
@@ -157,6 +156,29 @@ describe.each([
     await received('secret', ...others);
     expect(await until(() => again.error)).toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
     expect([...revoked.values, ...again.values]).not.toContain('secret');
+  });
+
+  test('the traffic of a tenant includes every reader, as readers join and leave', async () => {
+    const ops = [{ key: 'prefix', value: topic }];
+    await admin.admin().incrementalAlterConfigs([{ resource: { type: 'tenant', name: 'shop' }, ops }]);
+    const bytes = (direction: string) => metric(`barnabas_tenant_bytes_${direction}_total`, 'tenant="shop"');
+    let count = 0;
+    const countsEach = (...readers: Reader[]) =>
+      until(async () => {
+        const [written, read, value] = [await bytes('in'), await bytes('out'), `counted-${count++}`];
+        await producer.send({ topic, value });
+        await received(value, ...readers);
+        return ((await bytes('out')) - read) / ((await bytes('in')) - written) === readers.length;
+      });
+    const [leaving, staying] = [consume(ann), [consume(bob), subscribe('counted')]];
+    await sharing(leaving, ...staying);
+    await countsEach(leaving, ...staying);
+    await admin
+      .admin()
+      .acls()
+      .delete([mayRead('ann')]);
+    await until(() => leaving.error);
+    await countsEach(...staying);
   });
 
   test('a filter or an isolation level affects only its reader', async () => {

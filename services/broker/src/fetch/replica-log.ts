@@ -15,6 +15,7 @@ import type { PartitionLog, TimestampAndOffset } from '@barnabas/log';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
 import { NO_LEADER } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { LOCAL_PEER } from '@barnabas/rpc';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
 import { replicaErrors } from '../core/index.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
@@ -57,8 +58,9 @@ export class ReplicaLog implements LogReads {
     this.onFault = parts.onFault;
   }
 
-  open(sink: ReadSink, _caller?: Caller, memory?: StreamMemory): PartitionReads {
-    return new ReplicaReads(this.parts, sink, memory);
+  open(sink: ReadSink, caller?: Caller, memory?: StreamMemory): PartitionReads {
+    const isFromNode = caller?.isNode === true || (caller?.address === LOCAL_PEER && caller.gateway === undefined);
+    return new ReplicaReads(this.parts, sink, memory, isFromNode);
   }
 
   async findOffsets(

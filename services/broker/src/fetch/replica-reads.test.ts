@@ -1,3 +1,4 @@
+import { VirtualTime } from '@barnabas/common';
 import { BatchBuilder, forEachBatch, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import fc from 'fast-check';
 import {
@@ -192,4 +193,75 @@ test('a fetch that is closed after its first message sends no further messages',
   reads.grant(MiB);
   for (let round = 0; round < 5; round++) await new Promise((resolve) => setImmediate(resolve));
   expect(next).toEqual([1]);
+});
+
+describe('a stream that a node shares between its clients', () => {
+  const settled = () => new Promise((resolve) => setImmediate(resolve));
+  const batch = batchOf(['a']);
+
+  /** Reads of the topic "slow" wait until they are finished by hand. */
+  function open(isFromNode: boolean) {
+    const timers = new VirtualTime();
+    const state = { leaderEpoch: 0, logStartOffset: 0, logEndOffset: 1, highWatermark: 1, lastStableOffset: 1 };
+    const result = { batches: [batch], nextOffset: 1 };
+    const pending: (() => void)[] = [];
+    const slow = () => new Promise((resolve) => pending.push(() => resolve(result)));
+    const counted: (string | number)[][] = [];
+    const parts = {
+      lookup: {
+        partition: ({ topic }: v1.FetchSubscribe) => ({
+          topic,
+          isLeader: true,
+          appends: { committedBytes: 0 },
+          ...state,
+        }),
+      },
+      driver: {
+        listen: () => () => undefined,
+        openForReading: async ({ topic }: { topic: string }) => ({
+          read: topic === 'slow' ? slow : async () => result,
+        }),
+      },
+      metrics: { fetched: (...values: (string | number)[]) => counted.push(values) },
+      maxMessageBytes: MiB,
+      timers,
+    } as unknown as ReplicaReadParts;
+    const reads = new ReplicaReads(parts, () => true, undefined, isFromNode);
+    const read = (topic: string) => reads.read(v1.FetchSubscribe.create({ topic }));
+    return { timers, pending, counted, reads, read };
+  }
+
+  test.each([
+    ['credit', 1, MiB],
+    ['read slots', 4, ALL],
+  ])('continues while a slow disk holds all its %s', async (_name, slowReads, bytes) => {
+    const { timers, pending, counted, reads, read } = open(true);
+    for (let count = 0; count < slowReads; count++) read('slow');
+    read('healthy');
+    reads.grant(bytes);
+    await settled();
+    timers.advance(1_000);
+    await settled();
+    expect(counted).toEqual([['healthy', 1, batch.length]]);
+    for (const finish of pending.splice(0)) finish();
+    await settled();
+    expect(counted).toHaveLength(1 + slowReads);
+
+    for (let count = 0; count < 100; count++) read('slow');
+    await settled();
+    expect(pending).toHaveLength(slowReads);
+    timers.advance(60_000);
+    expect(pending).toHaveLength(16 + slowReads);
+  });
+
+  test.each([
+    [true, 3],
+    [false, 1],
+  ])('counts traffic for each reader only if the caller is a node (%s)', async (isFromNode, readers) => {
+    const { counted, reads, read } = open(isFromNode);
+    read('healthy').setReaders?.(3);
+    reads.grant(MiB);
+    await settled();
+    expect(counted).toEqual([['healthy', readers, readers * batch.length]]);
+  });
 });

@@ -12,11 +12,13 @@
  *   F3  batches are sent only while credit is positive, so credit is overdrawn by at most one message
  *   F4  read-ahead is limited to MAX_READS reads for a client that stops reading or granting credit
  *   F5  reads from tiered storage have their own MAX_READS slots and reserve no credit, so they never delay local reads
+ *   F6  a node's stream serves unrelated readers. Up to MAX_SLOW_READS reads that have blocked it for SLOW_READ_MS
+ *       give up their slots and their reserved credit, so a slow disk does not stop the partitions of other disks
  * Fairness: subscriptions with data to send are served round-robin, one read each.
  * Protocol: docs/protocols/fetch.md.
  */
 import { InvariantError, assert } from '@barnabas/common';
-import type { Timers } from '@barnabas/common';
+import type { Timer, Timers } from '@barnabas/common';
 import type { ReadResult } from '@barnabas/log';
 import { endedMessage } from '@barnabas/api/log';
 import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/api/log';
@@ -37,6 +39,8 @@ import { Subscription } from './subscription.js';
 
 /** Maximum reads in flight per stream: enough to keep a disk busy while messages are being sent. */
 const MAX_READS = 4;
+const SLOW_READ_MS = 100;
+const MAX_SLOW_READS = 16;
 /** Larger batches are sent in their own message, because copying them would cost more than an extra message. */
 const LARGE_BATCH_BYTES = 64 * 1024;
 
@@ -81,6 +85,11 @@ export class ReplicaReads implements PartitionReads {
   #reserved = 0;
   #reads = 0;
   #remoteReads = 0;
+  /** Local reads are numbered from 1. Those up to `#lastSlowRead` count in `#slowReads` only (F6). */
+  #lastRead = 0;
+  #lastSlowRead = 0;
+  #slowReads = 0;
+  #slowTimer: Timer | undefined;
   #blocked = false;
   #closed = false;
   #isWaitingForMemory = false;
@@ -89,6 +98,7 @@ export class ReplicaReads implements PartitionReads {
     private readonly parts: ReplicaReadParts,
     private readonly sink: ReadSink,
     private readonly memory?: StreamMemory,
+    private readonly isFromNode = false,
   ) {}
 
   get credit(): number {
@@ -98,6 +108,9 @@ export class ReplicaReads implements PartitionReads {
   read(request: v1.FetchSubscribe): PartitionRead {
     const subscription = this.#start(request);
     return {
+      setReaders: (count) => {
+        if (this.isFromNode && subscription !== undefined) subscription.readers = Math.max(1, count);
+      },
       close: () => {
         if (subscription === undefined) return;
         subscription.end();
@@ -119,6 +132,7 @@ export class ReplicaReads implements PartitionReads {
 
   close(): void {
     this.#closed = true;
+    this.#slowTimer?.cancel();
     for (const subscription of this.#subscriptions) subscription.end();
     this.#subscriptions.clear();
     this.#ready.drain();
@@ -240,6 +254,27 @@ export class ReplicaReads implements PartitionReads {
       else if (this.#mayRead(this.#remoteReads)) this.#read(subscription, true);
       else this.#readyRemote.push(subscription);
     }
+    if (this.isFromNode && this.#slowTimer === undefined && this.#isBlockedByReads) this.#watchReads();
+  }
+
+  get #isBlockedByReads(): boolean {
+    return this.#reads > 0 && this.#ready.length > 0 && this.#credit > 0 && !this.#blocked;
+  }
+
+  #watchReads(): void {
+    if (this.#slowReads >= MAX_SLOW_READS) return;
+    const lastRead = this.#lastRead;
+    this.#slowTimer = this.parts.timers.after(SLOW_READ_MS, () => {
+      this.#slowTimer = undefined;
+      const fits = this.#slowReads + this.#reads <= MAX_SLOW_READS;
+      if (this.#lastRead === lastRead && this.#isBlockedByReads && fits) {
+        this.#lastSlowRead = lastRead;
+        this.#slowReads += this.#reads;
+        this.#reads = 0;
+        this.#reserved = 0;
+      }
+      this.#continueReading();
+    });
   }
 
   #mayRead(inFlight: number): boolean {
@@ -252,6 +287,7 @@ export class ReplicaReads implements PartitionReads {
     assert(log !== undefined, 'the log of a ready subscription is open');
     const maxBytes = Math.min(subscription.maxBytes, this.#credit - this.#reserved);
     subscription.state = 'reading';
+    const number = isRemote ? 0 : ++this.#lastRead;
     const reserved = isRemote ? undefined : maxBytes;
     if (isRemote) this.#remoteReads += 1;
     else this.#reads += 1;
@@ -261,7 +297,7 @@ export class ReplicaReads implements PartitionReads {
     const source: Pick<typeof log, 'read'> = hungDisks ? { read: (part) => hungDisks.read(log, part) } : log;
     (admission?.read(source, request, isRemote) ?? source.read(request)).then(
       (result) => {
-        this.#releaseRead(reserved);
+        this.#releaseRead(number, reserved);
         try {
           assert(result.nextOffset <= maxOffset, 'F1: nothing at or above the high watermark is read', {
             nextOffset: result.nextOffset,
@@ -274,17 +310,20 @@ export class ReplicaReads implements PartitionReads {
         }
       },
       (error: unknown) => {
-        this.#releaseRead(reserved);
+        this.#releaseRead(number, reserved);
         this.#readFailed(subscription, error);
       },
     );
   }
 
   /** `reserved` is undefined for a read from tiered storage. */
-  #releaseRead(reserved: number | undefined): void {
+  #releaseRead(number: number, reserved: number | undefined): void {
     if (reserved === undefined) this.#remoteReads -= 1;
-    else this.#reads -= 1;
-    this.#reserved -= reserved ?? 0;
+    else if (number <= this.#lastSlowRead) this.#slowReads -= 1;
+    else {
+      this.#reads -= 1;
+      this.#reserved -= reserved;
+    }
   }
 
   #readFailed(subscription: Subscription, error: unknown): void {
@@ -363,7 +402,8 @@ export class ReplicaReads implements PartitionReads {
     subscription.sent(nextOffset);
     let records = 0;
     for (const batch of batches) records += countRecords(batch);
-    this.parts.metrics.fetched(subscription.partition.topic, records, bytes);
+    const { partition, readers } = subscription;
+    this.parts.metrics.fetched(partition.topic, records * readers, bytes * readers);
     if (isLast) {
       subscription.state = 'waiting';
       // Requeue at the back for fairness. The next read starts while this message is being sent.

@@ -30,6 +30,8 @@ export class Subscription {
   readonly #maxWaitMs: number;
   state: SubscriptionState = 'opening';
   log: PartitionLog | undefined;
+  /** The clients for which a gateway fetches. Traffic is counted for each of them. */
+  readers = 1;
   /** Removes the partition listener. */
   unlisten: () => void = () => {};
   #position: number;

@@ -21,7 +21,12 @@ export class GroupFetch {
 
   newSession(): FetchSession {
     const isolationLevel = v1.IsolationLevel.READ_COMMITTED;
-    return new FetchSession(this.router, { ...SHARE_FETCH_LIMITS, isolationLevel, windowBytes: WINDOW_BYTES });
+    return new FetchSession(this.router, {
+      ...SHARE_FETCH_LIMITS,
+      isolationLevel,
+      windowBytes: WINDOW_BYTES,
+      isWindowPerNode: true,
+    });
   }
 
   join(): FetchSession {

@@ -7,7 +7,8 @@
  *
  * Invariants:
  *   RRE1  queued data, plus data that the reader has taken but not released, is at most
- *         barnabas.fetch.stream.buffer.bytes plus one message per leader, for shared and for own fetches each
+ *         barnabas.fetch.stream.buffer.bytes plus one message per leader, for shared and for own fetches each. A
+ *         leader may also use the credit that it had when the stream began to share (credit-window.ts)
  *   RRE2  a message with batches is sent only while the client's credit is above 0, so the credit is
  *         overdrawn by at most one message
  *   RRE3  a subscription's data is sent in offset order, and nothing follows its `ended`

@@ -127,3 +127,34 @@ test.each([1, 2, 3])('every reader gets each record once through stalls and disc
     expect([offsetsOf(reader), offsetsOf(reader, 1)]).toEqual(expected);
   }
 });
+
+test('an idle topic on one leader does not slow down the shared fetches from another', async () => {
+  for (const _ of upTo(2)) consume();
+  await append(batchOf('idle from now on'));
+  const leader = cluster.addBroker(2);
+  cluster.controller.createTopic('busy', [2]);
+  await settled();
+  const readers = upTo(20).map(() => consume({ topic: 'busy' }));
+  for (const _ of upTo(30)) {
+    await settled();
+    leader.append('busy', 0, batchOf('a'));
+  }
+  await settled();
+  time.advance(25);
+  await settled();
+  for (const reader of readers) expect(offsetsOf(reader)).toEqual(upTo(30));
+});
+
+test('the unused credit for a shared partition does not slow down the reader’s other partitions', async () => {
+  const other = cluster.addBroker(2);
+  cluster.controller.createTopic('wide', [1, 2]);
+  await settled();
+  consume({ topic: 'wide', partitions: [0] });
+  consume({ topic: 'wide' });
+  const batch = batchOf('a');
+  await settled();
+  other.append('wide', 1, batch);
+  await settled();
+  for (const _ of upTo(30)) other.append('wide', 1, batch);
+  expect(other.bytesSent / batch.length).toBe(31);
+});

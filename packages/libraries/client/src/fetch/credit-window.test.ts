@@ -88,3 +88,16 @@ test('fetch streams exceed the flow-control window by at most one message each, 
     }),
   );
 });
+
+test('with a window for each stream, only the unreleased bytes of a stream limit its credit', () => {
+  const window = new CreditWindow<Stream>(1_000, true);
+  const [idle, busy] = [new Stream(), new Stream()];
+  window.add(idle);
+  window.add(busy);
+  busy.outstanding -= 1_100;
+  window.received(busy, 1_100);
+  window.distribute();
+  expect([idle.outstanding, busy.outstanding]).toEqual([1_000, -100]);
+  window.release(busy, 800);
+  expect(busy.outstanding).toBe(700);
+});

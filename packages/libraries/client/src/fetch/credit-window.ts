@@ -12,6 +12,8 @@
 export interface CreditedStream {
   /** Unused credit; negative after an overdraft. */
   readonly outstanding: number;
+  /** Its data may arrive by another route, so it may never spend its credit. Only its share counts in CW1. */
+  readonly hasParked?: boolean;
   grant(bytes: number): void;
 }
 
@@ -25,7 +27,11 @@ export class CreditWindow<S extends CreditedStream> {
   readonly #streams = new Set<S>();
   #totalUnreleased = 0;
 
-  constructor(windowBytes: number) {
+  /** With `isPerStream`, each stream has a window of its own, to which the invariants apply. */
+  constructor(
+    windowBytes: number,
+    private readonly isPerStream = false,
+  ) {
     this.#windowBytes = windowBytes;
   }
 
@@ -59,12 +65,13 @@ export class CreditWindow<S extends CreditedStream> {
 
   /** Grants the available credit, starting with the streams that have the least. */
   distribute(): void {
+    if (this.isPerStream) return this.#topUpEach();
     if (this.#streams.size === 0) return;
     const share = Math.max(1, Math.min(MAX_SHARE_BYTES, Math.floor(this.#windowBytes / this.#streams.size)));
     let free = this.#windowBytes - this.#totalUnreleased;
     let isNeeded = false;
-    for (const { outstanding } of this.#streams) {
-      free -= Math.max(0, outstanding);
+    for (const { outstanding, hasParked } of this.#streams) {
+      free -= Math.max(0, hasParked === true ? Math.min(share, outstanding) : outstanding);
       isNeeded ||= outstanding <= share / 2;
     }
     // This runs twice for every response, and usually ends here.
@@ -75,6 +82,14 @@ export class CreditWindow<S extends CreditedStream> {
       const before = Math.max(0, stream.outstanding);
       this.#topUp(stream, share, free);
       free -= Math.max(0, stream.outstanding) - before;
+    }
+  }
+
+  #topUpEach(): void {
+    for (const stream of this.#streams) {
+      if (stream.outstanding > this.#windowBytes / 2) continue;
+      const free = this.#windowBytes - (this.#unreleased.get(stream) ?? 0) - Math.max(0, stream.outstanding);
+      this.#topUp(stream, this.#windowBytes, free);
     }
   }
 

@@ -22,6 +22,8 @@ import type { FetchLimits, FetchListener, FetchPosition, PartitionToRead } from 
 export interface FetchSessionOptions extends FetchLimits {
   /** The limit on unreleased bytes plus unused credit. Each node may exceed it by one message. */
   readonly windowBytes: number;
+  /** Applies `windowBytes` to each node separately, so that an idle node cannot keep the credit that the others need. */
+  readonly isWindowPerNode?: boolean;
   /** The caller on whose behalf a node reads. */
   readonly onBehalfOf?: Caller | undefined;
   /** On a node: charged for unreleased data. Data that does not fit is discarded, and fetched again when it does. */
@@ -43,6 +45,8 @@ export interface FetchSubscription {
    * caller has lost a permission. Does nothing and returns undefined unless a node has accepted the subscription.
    */
   park?(onLost: () => void): ParkedSubscription | undefined;
+  /** On a node: the number of clients that receive the data, for the broker's traffic metrics. */
+  setReaders?(count: number): void;
 }
 
 export interface ParkedSubscription {
@@ -80,7 +84,7 @@ export class FetchSession {
     this.#router = router;
     this.#options = options;
     this.#credit = options.memory === undefined ? 'granted' : 'withheld';
-    this.#window = new CreditWindow(options.windowBytes);
+    this.#window = new CreditWindow(options.windowBytes, options.isWindowPerNode);
     this.#stopListening = router.onChange(() => this.#requestPass());
   }
 
@@ -110,6 +114,7 @@ export class FetchSession {
         return fetcher.isServed;
       },
       close: () => this.#closeFetcher(fetcher),
+      setReaders: (count) => fetcher.setReaders(count),
       park: (onLost) => this.#park(fetcher, onLost),
     };
   }
@@ -310,6 +315,7 @@ export class FetchSession {
     const attached = stream && this.#streams.get(stream.address);
     if (attached === undefined || attached.stream !== stream) return undefined;
     attached.parked.add(onLost);
+    attached.stream.hasParked = true;
     this.#closeFetcher(fetcher);
     const close = (): void => {
       attached.parked.delete(onLost);

@@ -29,6 +29,8 @@ export interface LeaderFetchStreamParts {
 
 export class LeaderFetchStream {
   readonly address: string;
+  /** Whether a subscription has been parked, so that the credit may never be spent. */
+  hasParked = false;
   readonly #parts: LeaderFetchStreamParts;
   readonly #stream: MessageStream<v1.FetchResponse, v1.FetchRequest>;
   readonly #subscribers = new Map<number, StreamSubscriber>();
@@ -74,6 +76,11 @@ export class LeaderFetchStream {
   grant(bytes: number): void {
     this.#outstanding += bytes;
     this.#stream.write({ request: { $case: 'credit', credit: { bytes, acceptsMore: true } } });
+  }
+
+  /** Sent as credit, because an older node would reject a new kind of request. */
+  setReaders(subscriptionId: number, count: number): void {
+    this.#stream.write({ request: { $case: 'credit', credit: { bytes: 0, readers: { subscriptionId, count } } } });
   }
 
   /** Cancels the stream without notifying subscribers. */

@@ -116,6 +116,7 @@ export class PartitionFetcher {
   #attached: { readonly stream: LeaderFetchStream; readonly id: number } | undefined;
   /** Whether the current attachment has received a response. */
   #isAccepted = false;
+  #readers = 1;
   #failures = 0;
   readonly #reports = new ReportLimit();
   #retryAtMs = 0;
@@ -216,6 +217,12 @@ export class PartitionFetcher {
     });
     this.#attached = { stream, id };
     this.#isAccepted = false;
+    if (this.#readers > 1) stream.setReaders(id, this.#readers);
+  }
+
+  setReaders(count: number): void {
+    if (count !== this.#readers) this.#attached?.stream.setReaders(this.#attached.id, count);
+    this.#readers = count;
   }
 
   /** Detaches from the current stream, if any. */

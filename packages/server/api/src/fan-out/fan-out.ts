@@ -11,8 +11,8 @@ import type { BarnabasError } from '@barnabas/protocol';
 import { DeliveryRounds } from './delivery-rounds.js';
 import { SharedTail } from './shared-tail.js';
 
-/** The limit on data that has been fetched for all tails and not delivered. */
-const WINDOW_BYTES = 8 * 1024 * 1024;
+/** The limit on data that has been fetched from one leader and not delivered. */
+const WINDOW_BYTES = 4 * 1024 * 1024;
 /** After a shared fetch has failed, no new one starts for the topic for this long. */
 const RETRY_MS = 30_000;
 
@@ -67,6 +67,7 @@ export class FanOut {
     this.#memory = budget?.holder('responses');
     this.#session = new FetchSession(router, {
       windowBytes: WINDOW_BYTES,
+      isWindowPerNode: true,
       maxBytes: 0,
       minBytes: 0,
       maxWaitMs: 0,

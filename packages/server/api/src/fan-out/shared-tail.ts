@@ -77,15 +77,26 @@ export class SharedTail {
     return chunks;
   }
 
+  join(reader: TailReader): void {
+    this.readers.add(reader);
+    this.#reportReaders();
+  }
+
   /** The fetch ends with its last reader. */
   remove(reader: TailReader): void {
-    if (!this.readers.delete(reader) || this.readers.size > 0) return;
+    if (!this.readers.delete(reader)) return;
+    if (this.readers.size > 0) return this.#reportReaders();
     this.source?.close();
     this.#release(this.#pending.splice(0));
   }
 
   dissolve(): void {
     for (const reader of [...this.readers]) reader.fallBack();
+  }
+
+  /** Deferred, so that readers that join or leave together cause one message. */
+  #reportReaders(): void {
+    queueMicrotask(() => this.source?.setReaders?.(this.readers.size));
   }
 
   #merge(parts: readonly FetchedData[], last: FetchedData, bytes: number): TailChunk {

@@ -157,7 +157,7 @@ class Reader implements Candidate, TailReader {
     this.#lastEpoch = parked.lastEpoch;
     this.#unpark = parked.close;
     this.#tail = tail;
-    tail.readers.add(this);
+    tail.join(this);
   }
 
   deliver(tail: SharedTail, chunk: TailChunk): void {

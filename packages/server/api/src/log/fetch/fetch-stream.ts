@@ -74,6 +74,10 @@ export class FetchStream {
         if (request.credit.acceptsMore === true) {
           this.#bundle ??= new TurnBuffer(this.#log.timers, (responses) => this.#write(bundled(responses)));
         }
+        if (request.credit.readers !== undefined) {
+          const { subscriptionId, count } = request.credit.readers;
+          this.#subscriptions.get(subscriptionId)?.read?.setReaders?.(count);
+        }
         return this.#reads.grant(request.credit.bytes);
       case undefined:
         throw invalid('A fetch stream message must subscribe, unsubscribe or grant credit');

@@ -80,5 +80,7 @@ export interface PartitionReads {
 }
 
 export interface PartitionRead {
+  /** See FetchReaders in log_service.proto. */
+  setReaders?(count: number): void;
   close(): void;
 }

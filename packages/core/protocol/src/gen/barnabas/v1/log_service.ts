@@ -351,7 +351,19 @@ export interface FetchCredit {
    * The client reads `more` of FetchResponse, so the server may send the data of many subscriptions in one message.
    * It applies from this message to the end of the stream. Recommended with many partitions.
    */
-  acceptsMore?: boolean | undefined;
+  acceptsMore?:
+    | boolean
+    | undefined;
+  /** Set by gateways. It is ignored unless the caller is a node of the cluster. */
+  readers?: FetchReaders | undefined;
+}
+
+/** The clients that share a gateway's subscription. From now on, traffic metrics count its data once for each of them. */
+export interface FetchReaders {
+  /** The subscription. */
+  subscriptionId: number;
+  /** The number of clients. */
+  count: number;
 }
 
 /** A server message on a Fetch stream. */
@@ -2006,7 +2018,7 @@ export const FetchUnsubscribe = {
 };
 
 function createBaseFetchCredit(): FetchCredit {
-  return { bytes: 0, acceptsMore: undefined };
+  return { bytes: 0, acceptsMore: undefined, readers: undefined };
 }
 
 export const FetchCredit = {
@@ -2016,6 +2028,9 @@ export const FetchCredit = {
     }
     if (message.acceptsMore !== undefined) {
       writer.uint32(16).bool(message.acceptsMore);
+    }
+    if (message.readers !== undefined) {
+      FetchReaders.encode(message.readers, writer.uint32(26).fork()).ldelim();
     }
     return writer;
   },
@@ -2041,6 +2056,13 @@ export const FetchCredit = {
 
           message.acceptsMore = reader.bool();
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.readers = FetchReaders.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2057,6 +2079,65 @@ export const FetchCredit = {
     const message = createBaseFetchCredit();
     message.bytes = object.bytes ?? 0;
     message.acceptsMore = object.acceptsMore ?? undefined;
+    message.readers = (object.readers !== undefined && object.readers !== null)
+      ? FetchReaders.fromPartial(object.readers)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseFetchReaders(): FetchReaders {
+  return { subscriptionId: 0, count: 0 };
+}
+
+export const FetchReaders = {
+  encode(message: FetchReaders, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.subscriptionId !== 0) {
+      writer.uint32(8).uint32(message.subscriptionId);
+    }
+    if (message.count !== 0) {
+      writer.uint32(16).uint32(message.count);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): FetchReaders {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseFetchReaders();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.subscriptionId = reader.uint32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.count = reader.uint32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<FetchReaders>): FetchReaders {
+    return FetchReaders.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FetchReaders>): FetchReaders {
+    const message = createBaseFetchReaders();
+    message.subscriptionId = object.subscriptionId ?? 0;
+    message.count = object.count ?? 0;
     return message;
   },
 };
