@@ -109,7 +109,7 @@ func (s *produceStream) read(ctx context.Context) error {
 	s.client.mu.Lock()
 	s.renewAt = s.client.renewAt
 	s.client.mu.Unlock()
-	call, err := pb.NewLogServiceClient(s.gateway.conn).ProduceStream(ctx)
+	call, err := pb.NewLogServiceClient(s.gateway.conn).ProduceStream(ctx, withStreamCodec)
 	if err != nil {
 		return err
 	}
