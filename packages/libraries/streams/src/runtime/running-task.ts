@@ -23,6 +23,9 @@ import { REFRESH_MS, restore } from './restore.js';
 import type { Changelogs } from './restore.js';
 import type { SourceStores } from './source-stores.js';
 
+/** Sequential tasks yield to the event loop after this long, because those of SQL queries share it with a node. */
+const SLICE_MS = 20;
+
 export interface RunningTaskParts {
   readonly subTopology: SubTopology;
   readonly partition: number;
@@ -152,12 +155,18 @@ export class RunningTask {
    * Processes up to `limit` buffered records, stopping early if `isPaused`, and returns the count. For `isExhausted`,
    * see PartitionGroup.
    */
-  process(limit: number, isExhausted: (topic: string) => boolean, isPaused = (): boolean => false): number {
+  process(
+    limit: number,
+    isExhausted: (topic: string) => boolean,
+    isPaused = (): boolean => false,
+    startedMs = performance.now(),
+  ): number {
     const task = this.#task;
     if (task === undefined) return 0;
     let count = 0;
     for (; count < limit && !isPaused(); count++) {
       if (task.pending > 0 && this.#parts.isSequential === true) break;
+      if (count > 0 && this.isSliceOver(startedMs)) break;
       const record = this.#waiting.next(isExhausted);
       if (record === undefined) break;
       task.process(record);
@@ -165,6 +174,24 @@ export class RunningTask {
       task.punctuate('stream-time');
     }
     return count;
+  }
+
+  isSliceOver(startedMs: number): boolean {
+    return this.#parts.isSequential === true && performance.now() - startedMs >= SLICE_MS;
+  }
+
+  /** Flushed records may start asynchronous steps, or reach other processors that buffer them. */
+  async flush(): Promise<void> {
+    const task = this.#task;
+    if (task === undefined) return;
+    let startedMs = performance.now();
+    const isOver = (): boolean => this.isSliceOver(startedMs);
+    do {
+      await task.settled();
+      if (!isOver()) continue;
+      await new Promise(setImmediate);
+      startedMs = performance.now();
+    } while (task.flush(isOver));
   }
 
   /** Returns a promise if the task cannot start its next record yet. */
@@ -184,9 +211,7 @@ export class RunningTask {
   async prepareCommit(): Promise<ReadonlyMap<string, number>> {
     const task = this.#task;
     if (task === undefined) return new Map();
-    // Flushed records may start asynchronous steps, or reach other processors that buffer them.
-    do await task.settled();
-    while (task.flush());
+    await this.flush();
     const { outputs, changelogOf, partition, subTopology } = this.#parts;
     this.#prepared = task.changes().map((change) => {
       const state = this.#states.get(change.store);

@@ -77,6 +77,7 @@ test('a streams instance does not commit a transaction for tasks assigned before
     makeTask: () => ({
       isReady: true,
       start: async () => {},
+      flush: () => Promise.resolve(),
       prepareCommit: async () => new Map([['clicks', 7]]),
       store: async () => {},
       committed: async () => {},

@@ -39,6 +39,8 @@ export class TaskSet {
   readonly #firstRead = new Map<string, number>();
   /** The member incarnation that the tasks belong to. */
   #membership: string | undefined;
+  /** The index of the task with which the next round starts. */
+  #nextTask = 0;
   #queueTail: Promise<unknown> = Promise.resolve();
 
   constructor(parts: TaskSetParts) {
@@ -92,14 +94,19 @@ export class TaskSet {
   async process(isPaused: () => boolean): Promise<number> {
     const { outputs, idleInputs, names } = this.#parts;
     let processed = 0;
-    for (const task of this.all) {
+    const [all, startedMs] = [this.all, performance.now()];
+    for (const task of [...all.slice(this.#nextTask), ...all.slice(0, this.#nextTask)]) {
       const isExhausted = (topic: string) =>
         idleInputs.has({ topic: names.onCluster(topic), partition: task.partition });
-      processed += task.process(RECORDS_PER_ITERATION, isExhausted, isPaused);
+      processed += task.process(RECORDS_PER_ITERATION, isExhausted, isPaused, startedMs);
       const busy = task.whenFree();
       if (busy !== undefined) await busy;
       if (isPaused()) break;
       task.punctuateWallClock();
+      if (processed === 0 || !task.isSliceOver(startedMs)) continue;
+      // Commits occur between rounds, so one slow record of each task could otherwise outlast the transaction.
+      this.#nextTask = all.indexOf(task) + 1;
+      break;
     }
     if (!outputs.writable) await outputs.drained();
     this.#resume();
@@ -110,6 +117,8 @@ export class TaskSet {
   async commit(): Promise<void> {
     const { outputs, consumer, names, purge } = this.#parts;
     const ready = this.all.filter(({ isReady }) => isReady);
+    // One at a time, so that their time slices do not add up.
+    for (const task of ready) await task.flush();
     const positions = await Promise.all(ready.map(async (task) => [task, await task.prepareCommit()] as const));
     const offsets = positions.flatMap(([task, of]) =>
       [...of].map(([topic, offset]) => ({ topic: names.onCluster(topic), partition: task.partition, offset })),

@@ -193,11 +193,13 @@ export class StreamTask {
     this.#throwFailure();
   }
 
-  /** Makes processors forward their buffered records before a commit. Returns whether there were any. */
-  flush(): boolean {
+  /** Makes processors forward their buffered records before a commit, until `isOver`. Returns whether there were any. */
+  flush(isOver?: () => boolean): boolean {
     let hasAny = false;
-    for (const running of this.#running.values())
-      if (running instanceof RunningProcessor && running.flush()) hasAny = true;
+    for (const running of this.#running.values()) {
+      if (running instanceof RunningProcessor && running.flush(isOver)) hasAny = true;
+      if (hasAny && isOver?.() === true) break;
+    }
     this.#throwFailure();
     return hasAny;
   }
@@ -415,10 +417,10 @@ class RunningProcessor implements Running {
     this.processor.init?.(this.context(this));
   }
 
-  flush(): boolean {
+  flush(isOver?: () => boolean): boolean {
     try {
       const hasAny = this.processor.flush?.() ?? false;
-      return this.#cache?.flush() === true || hasAny;
+      return this.#cache?.flush(isOver) === true || hasAny;
     } catch (error) {
       this.events.failed(error, undefined);
       return false;

@@ -42,10 +42,10 @@ export class UpdateCache {
     while (this.memory.usedBytes > this.memory.maxBytes && this.#sendFirst());
   }
 
-  /** Emits all cached updates. Returns whether there were any. */
-  flush(): boolean {
+  /** Emits cached updates until none remain or `isOver`. Returns whether there were any. */
+  flush(isOver?: () => boolean): boolean {
     if (this.#waiting.size === 0) return false;
-    while (this.#sendFirst());
+    while (this.#sendFirst() && isOver?.() !== true);
     return true;
   }
 
