@@ -78,16 +78,13 @@ const logParts = {
     'packages/core/protocol',
     'packages/libraries/client/src/group',
   ],
-  'packages/server/api/src/large-batches': ['packages/core/common', 'packages/core/protocol'],
   'packages/server/api/src/fan-out': [
-    'packages/server/api/src/large-batches',
     'packages/core/common',
     'packages/core/protocol',
     'packages/core/rpc',
     'packages/libraries/client',
   ],
   'packages/server/api/src/subscribe': [
-    'packages/server/api/src/large-batches',
     'packages/server/api/src/fan-out',
     'packages/server/api/src/subscribe/core',
     'packages/core/common',
@@ -98,7 +95,6 @@ const logParts = {
     'packages/server/api',
   ],
   'packages/server/api/src/log': [
-    'packages/server/api/src/large-batches',
     'packages/server/api/src/fan-out',
     'packages/core/common',
     'packages/core/protocol',

@@ -226,6 +226,10 @@ export const LARGE_CASES: Readonly<Record<string, LargeCase>> = {
     ...produce('broker', 'c5', 1, batchOf('zstd', 60, MiB)),
     consume('c5', NO_MATCH),
   ],
+  'index the keys of a large batch': () => [
+    ...produce('broker', 'k', 1, batchOf('zstd', 60, MiB), { 'key.index.enable': 'true' }),
+    consume('k', NO_MATCH),
+  ],
   'http consume': () => [
     ...produce('broker', 'c4', 1, batchOf('gzip', 300_000)),
     { port: 'http', name: 'GET /v1/topics/c4/records', body: '' },

@@ -94,11 +94,13 @@ export class LogParts {
       config: () => this.config,
       flush: () => this.writer.flush(),
       read: (request: ReadRequest) => this.reader.read(request),
+      timers: environment.timers,
       abortedIn: (from: number, to: number) => this.reader.abortedIn(from, to),
       runSerialized: <T>(job: () => Promise<T>) => this.maintain(job),
     };
     this.keys = new KeyIndexSwitch(owner.topic, {
       store: environment.keyIndex,
+      timers: environment.timers,
       log: shared.state,
       read: shared.read,
       onFailure: (error) => {
@@ -134,7 +136,6 @@ export class LogParts {
     });
     this.reader = new LogReader({
       ...shared,
-      timers: environment.timers,
       health: this.health,
       repair: () => this.repair,
       tier: () => this.tier,

@@ -13,6 +13,7 @@ import { MemoryStoreFactory, StoreError } from '@barnabas/store';
 import type { MemoryStore, ObjectStore, Disk } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG, openLogManager, RemoteStore } from './index.js';
 import type { LogConfig, LogLimits, LogManager, LogManagerOptions, PartitionLog, TopicPartition } from './index.js';
+import type { Slicing } from './read/sliced-decoding.js';
 
 export const TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAA';
 export const ORDERS: TopicPartition = { topic: 'orders', topicId: TOPIC_ID, partition: 3 };
@@ -67,6 +68,7 @@ export async function readAll(
 
 export interface WorldOptions {
   readonly factory?: Disk;
+  readonly slicing?: Slicing;
   readonly encrypt?: LogManagerOptions['encrypt'];
   readonly mayUseStateCheckpoints?: () => boolean;
   readonly directory?: string;
@@ -99,7 +101,10 @@ export class World {
     this.#manager ??= await openLogManager({
       clock: this.time,
       // The timers of a crashed broker never fire.
-      timers: { after: (delayMs, run) => this.time.after(delayMs, () => generation === this.#generation && run()) },
+      timers: {
+        ...this.options.slicing,
+        after: (delayMs, run) => this.time.after(delayMs, () => generation === this.#generation && run()),
+      },
       logger: this.options.logger ?? logger,
       metrics: noMetrics,
       memory: this.options.budget,

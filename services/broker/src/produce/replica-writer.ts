@@ -9,8 +9,9 @@
  */
 import { deferred, runToEnd, waitFor } from '@barnabas/common';
 import type { Clock, MemoryBudget, Steps } from '@barnabas/common';
-import { decompressInWorker, endOfStep, toBatchRecord } from '@barnabas/api/log';
+import { endOfStep, toBatchRecord } from '@barnabas/api/log';
 import type { Receipt, WritePort, Writer, WriteTerms } from '@barnabas/api/log';
+import { decompressInWorker } from '@barnabas/protocol/large-batches';
 import { recompressAhead } from '@barnabas/log';
 import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import type { TopicConfig } from '@barnabas/metadata';

@@ -2,7 +2,7 @@
  * Reads ahead in one partition for a share group. Records are offered to the shard while it has capacity, and cached
  * until they are sent. Long runs of finished records are not read again.
  */
-import { decompressUnlessClosed } from '@barnabas/api/log';
+import { decompressUnlessClosed } from '@barnabas/protocol/large-batches';
 import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { runSliced } from '@barnabas/common';
 import type { ReadAheadMemory, Steps } from '@barnabas/common';

@@ -2,7 +2,7 @@
  * Rereads individual records for redelivery, delayed delivery or dead-lettering. Nearby offsets are fetched in a single
  * read.
  */
-import { decompressUnlessClosed } from '@barnabas/api/log';
+import { decompressUnlessClosed } from '@barnabas/protocol/large-batches';
 import { FetchSession } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/client/internals';
 import { deferred, KEEP_TURN, runSliced } from '@barnabas/common';

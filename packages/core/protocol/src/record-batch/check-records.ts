@@ -14,6 +14,8 @@ export interface RecordsSummary {
   readonly latestMs: number;
   /** The value that belongs in the header: `latestMs`, or the time until which a delayed record is retained. */
   readonly maxTimestamp: number;
+  /** The latest time until which a delayed record is retained. Absent if no record is delayed. */
+  readonly keptUntilMs?: number;
   readonly hasNullKey: boolean;
 }
 
@@ -46,7 +48,7 @@ export function checkNextRecords(
   maxBytes: number,
   visit?: RecordVisitor,
 ): RecordsSummary {
-  let { earliestMs, latestMs, maxTimestamp: keptUntil, hasNullKey } = before;
+  let { earliestMs, latestMs, keptUntilMs: keptUntil = -1, hasNullKey } = before;
   try {
     const reader = open();
     const end = reader.position + maxBytes;
@@ -67,5 +69,6 @@ export function checkNextRecords(
   } finally {
     if (span.headers.length > 0) span.headers = [];
   }
-  return { earliestMs, latestMs, maxTimestamp: Math.max(latestMs, keptUntil), hasNullKey };
+  const summary = { earliestMs, latestMs, maxTimestamp: Math.max(latestMs, keptUntil), hasNullKey };
+  return keptUntil === -1 ? summary : { ...summary, keptUntilMs: keptUntil };
 }

@@ -6,7 +6,9 @@
  * A batch that keeps all its records is left untouched. Otherwise, it keeps its compression, its producer fields, and
  * the exact bytes of the remaining records, whose deltas are relative to the unchanged base offset and timestamp.
  */
-import { assert } from '@barnabas/common';
+import { assert, KEEP_TURN, runToEnd, waitFor } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
+import type { CompressionType } from '../compression/index.js';
 import { compress } from '../compression/index.js';
 import { computeCrc, patchBatch, writeProducerState } from './header.js';
 import * as layout from './layout.js';
@@ -16,31 +18,60 @@ import { NO_PRODUCER } from './types.js';
 import type { BatchHeader, StoredRecord } from './types.js';
 import { keptUntilMs } from './delayed-records.js';
 
+const STEP_BYTES = 64 * 1024;
+/** Compressing this much takes at most about 50 ms. */
+const MAX_SHORT_BYTES = 1024 * 1024;
+
 /** Returns a batch with only the retained records: the same batch if all are retained, or undefined if none is. */
 export function retainRecords(
   batch: Buffer,
   isRetained: (record: StoredRecord) => boolean,
   options: DecodeOptions = {},
 ): Buffer | undefined {
-  const reader = new RecordReader(batch, 0, options);
-  const { header } = reader;
-  const kept: Buffer[] = [];
-  let maxTimestamp = -1;
-  while (reader.remaining > 0) {
+  return runToEnd(retainRecordsInSteps(batch, new RecordReader(batch, 0, options), isRetained));
+}
+
+/** Like `retainRecords`, for `runSliced`. `reader` is a new reader of the batch. */
+export function* retainRecordsInSteps(
+  batch: Buffer,
+  reader: RecordReader,
+  isRetained: (record: StoredRecord) => boolean,
+  compressLarge?: (type: CompressionType, data: Uint8Array) => Promise<Uint8Array>,
+): Steps<Buffer | undefined> {
+  const { header, content, position: start } = reader;
+  /** Allocated when the first record is removed. */
+  let kept: Buffer | undefined;
+  let [count, bytes, maxTimestamp] = [0, 0, -1];
+  for (let stepEnd = STEP_BYTES; reader.remaining > 0; ) {
     const from = reader.position;
+    if (from >= stepEnd) {
+      stepEnd = from + STEP_BYTES;
+      yield KEEP_TURN;
+    }
     const record = reader.read();
-    if (!isRetained(record)) continue;
-    kept.push(reader.content.subarray(from, reader.position));
-    maxTimestamp = Math.max(maxTimestamp, record.timestamp, keptUntilMs(record));
+    if (isRetained(record)) {
+      if (kept !== undefined) content.copy(kept, bytes, from, reader.position);
+      bytes += reader.position - from;
+      count += 1;
+      maxTimestamp = Math.max(maxTimestamp, record.timestamp, keptUntilMs(record));
+    } else if (kept === undefined) {
+      kept = Buffer.allocUnsafe(bytes + content.length - reader.position);
+      content.copy(kept, 0, start, from);
+    }
   }
   reader.finish();
-  if (kept.length === header.recordCount) return batch;
-  if (kept.length === 0) return undefined;
-  const records = Buffer.concat(kept);
-  const stored = header.compression === 'none' ? records : compress(header.compression, records);
+  if (kept === undefined) return batch;
+  if (count === 0) return undefined;
+  let stored: Uint8Array = kept.subarray(0, bytes);
+  if (header.compression !== 'none') {
+    stored =
+      compressLarge !== undefined && bytes > MAX_SHORT_BYTES
+        ? yield* waitFor(compressLarge(header.compression, stored))
+        : compress(header.compression, stored);
+  }
   const rest = Buffer.concat([batch.subarray(0, layout.RECORDS_AT), stored]);
   layout.writeInt64(rest, maxTimestamp, layout.MAX_TIMESTAMP_AT);
-  rest.writeInt32BE(kept.length, layout.RECORD_COUNT_AT);
+  rest.writeInt32BE(count, layout.RECORD_COUNT_AT);
   return sealed(rest);
 }
 

@@ -1,6 +1,13 @@
 export { BatchBuilder, DEFAULT_MAX_BATCH_BYTES } from './builder.js';
 export type { BatchBuilderOptions, BatchFields } from './builder.js';
-export { MAX_OFFSET_DELTA, emptyBatch, fillerBatch, isFiller, retainRecords } from './compacted.js';
+export {
+  MAX_OFFSET_DELTA,
+  emptyBatch,
+  fillerBatch,
+  isFiller,
+  retainRecords,
+  retainRecordsInSteps,
+} from './compacted.js';
 export { consumedRecords, toConsumed } from './consumed-records.js';
 export type { ConsumedChunk, ConsumedRecordsOptions, WantedRecords } from './consumed-records.js';
 export { ConsumedRecordsEncoder, sizeOfUnsigned, writeUnsigned } from './consumed-records-encoder.js';

@@ -5,7 +5,7 @@ import { consumedRecords } from '@barnabas/protocol';
 import type { ConsumedChunk, WantedRecords, v1 } from '@barnabas/protocol';
 import { encodeOnce } from '@barnabas/rpc';
 import type { SharedResult } from './shared-work.js';
-import { decompressIfShort } from '../large-batches/large-batches.js';
+import { decompressIfShort } from '@barnabas/protocol/large-batches';
 
 /** Batches that expand to more than this are decoded by each stream, at the pace of its client. */
 const MAX_DECODED_BYTES = 4 * 1024 * 1024;

@@ -8,4 +8,3 @@ export type * from './fetch/port.js';
 export * from './produce/index.js';
 export { produceOnce } from './request-ids.js';
 export type { RequestIdPorts } from './request-ids.js';
-export { decompressInWorker, decompressUnlessClosed } from '../large-batches/large-batches.js';

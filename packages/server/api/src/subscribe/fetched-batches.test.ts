@@ -4,7 +4,7 @@ import { BatchBuilder, patchBatch, v1 } from '@barnabas/protocol';
 import { FetchedBatches, encodeHeader } from './fetched-batches.js';
 import type { EncodedResponse } from './wire.js';
 import { SharedWork } from '../fan-out/shared-work.js';
-import { decompressInWorker } from '../large-batches/large-batches.js';
+import { decompressInWorker } from '@barnabas/protocol/large-batches';
 
 const NO_LIMITS = { maxRecords: Infinity, maxBytes: Infinity };
 

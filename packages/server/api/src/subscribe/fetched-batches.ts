@@ -13,7 +13,7 @@ import type { StreamMemory } from '@barnabas/rpc';
 import type { SharedWork } from '../fan-out/shared-work.js';
 import type { FetchedRecords, IdentifiedPartition, RecordChunk, TakeLimits } from './core/index.js';
 import { EncodedResponse } from './wire.js';
-import { decompressIfShort } from '../large-batches/large-batches.js';
+import { decompressIfShort } from '@barnabas/protocol/large-batches';
 
 const LENGTH_DELIMITED = 2;
 /** SubscribeResponse.records. */

@@ -40,7 +40,7 @@ import { checkStart, checkSubscription } from './start-validation.js';
 import type { CheckedStart } from './start-validation.js';
 import { bundled } from './wire.js';
 import type { EncodedResponse, SubscribeOutput } from './wire.js';
-import { decompressUnlessClosed } from '../large-batches/large-batches.js';
+import { decompressUnlessClosed } from '@barnabas/protocol/large-batches';
 
 export interface SubscribeParts {
   readonly router: ClusterRouter;

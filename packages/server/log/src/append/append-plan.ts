@@ -11,8 +11,6 @@ import {
   BarnabasError,
   BatchBudget,
   isCoordinatorsMarker,
-  iterateRecords,
-  keptUntilMs,
   markWaiting,
   patchBatch,
   setLogAppendTime,
@@ -73,7 +71,7 @@ export function planLeaderAppend(
   }
   if (lastLossEpoch >= 0) checkLostMarkers(state, slicesOf(conforming, headers), lastLossEpoch);
   if (options.origin !== 'coordinator') for (const header of headers) checkTransaction(state, header, options);
-  if (config.cleanupPolicy.includes('compact')) checkDelays(headers, conforming, options.now);
+  if (config.cleanupPolicy.includes('compact')) checkDelays(headers, batches, isAppendTime, options);
   const duplicates = findDuplicates(state, headers, continuationOf(options, config));
   const [first, last] = [duplicates[0], duplicates.at(-1)];
   if (first !== undefined && last !== undefined) {
@@ -276,12 +274,22 @@ function checkMarkers({ transactions }: LogState, headers: readonly BatchHeader[
 const MAX_COMPACTED_DELAY_MS = 8 * 24 * 3_600_000;
 
 /** Limits delays in compacted topics. Compaction stops at a delayed record, so a long delay would stall it. */
-function checkDelays(headers: readonly BatchHeader[], batches: Buffer, now: number): void {
-  const latestMs = now + MAX_COMPACTED_DELAY_MS;
-  if (headers.every(({ maxTimestamp }) => maxTimestamp <= latestMs)) return;
-  const slices = [...splitBatches(batches)].filter(({ header }) => !header.isControl);
-  if (!slices.some(({ at }) => [...iterateRecords(batches, at)].some((record) => keptUntilMs(record) > latestMs)))
-    return;
+function checkDelays(
+  stored: readonly BatchHeader[],
+  produced: Buffer,
+  isStamped: boolean,
+  options: LeaderAppendOptions,
+): void {
+  const latestMs = options.now + MAX_COMPACTED_DELAY_MS;
+  if (stored.every(({ isControl, maxTimestamp }) => isControl || maxTimestamp <= latestMs)) return;
+  // Unless the broker has stamped the records, their own timestamps may be the cause.
+  const budget = options.budget ?? new BatchBudget();
+  const isDelayed =
+    isStamped ||
+    [...splitBatches(produced)].some(
+      ({ at, header }) => (budget.check(produced, at, header).keptUntilMs ?? -1) > latestMs,
+    );
+  if (!isDelayed) return;
   throw new BarnabasError(
     'INVALID_RECORD',
     'Delivery of a record in a compacted topic can be delayed by at most 7 days. For longer delays, use a topic with cleanup.policy=delete.',

@@ -16,7 +16,7 @@
  */
 import { isCoordinatorsMarker, keptUntilMs } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
-import { tryDecodeRecords } from '../read/safe-decoding.js';
+import { scanIfValid } from '../read/safe-decoding.js';
 import type { LogConfig } from '../log-config.js';
 import type { LogDestruction } from '../log-destruction.js';
 import type { LogState } from '../log-state.js';
@@ -36,8 +36,10 @@ import { SegmentMarkers, storeTransactionLists } from './transaction-markers.js'
 import type { MarkerExpiry } from './transaction-markers.js';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './types.js';
 import type { LogStorage } from '../storage/log-storage.js';
+import type { Slicing } from '../read/sliced-decoding.js';
 
 export interface CompactionParts {
+  readonly timers: Slicing;
   readonly destruction: LogDestruction;
   readonly storage: LogStorage;
   readonly state: () => LogState;
@@ -233,7 +235,7 @@ export class LogCompaction {
     while (at < range.to && !keys.isFull) {
       const read = await this.parts.runSerialized(async () => {
         if (!isPresent()) return undefined;
-        return readStep(this.parts.storage, { from: at, to: range.to, keys, isAborted });
+        return readStep(this.parts, { from: at, to: range.to, keys, isAborted });
       });
       if (read === undefined) return undefined;
       at = read.nextOffset;
@@ -404,7 +406,7 @@ export class LogCompaction {
       undecodable: ({ baseOffset }, error) => this.#reportUndecodable(baseOffset, error),
       beforeWrite: () => this.#beforeWrite(),
     };
-    const rewriter = new SegmentRewriter(segment, filter, markers);
+    const rewriter = new SegmentRewriter(segment, filter, markers, this.parts.timers);
     while (!rewriter.isDone) {
       const before = rewriter.bytesRead + rewriter.bytesWritten;
       const hasStepped = await this.parts.runSerialized(async () => {
@@ -477,9 +479,16 @@ interface ReadStep {
 
 /** Reads keys starting at the offset, for one chunk or until the map is full. */
 async function readStep(
-  storage: LogStorage,
+  { storage, timers }: CompactionParts,
   { from, to, keys, isAborted }: ReadStep,
 ): Promise<{ readonly nextOffset: number; readonly bytes: number }> {
+  const put = ({ key, offset }: StoredRecord): boolean => {
+    if (offset < from || offset >= to || key === null) return false;
+    // Stopping in the middle of a batch is safe: a pass acts only on the offsets that it has read.
+    if (keys.isFull && keys.get(key) === undefined) return true;
+    keys.put(key, offset);
+    return false;
+  };
   let bytes = 0;
   let nextOffset = await batchStart(storage, from);
   for (const entry of await storage.read({ from: nextOffset, to, chunkBytes: READ_STEP_BYTES })) {
@@ -490,12 +499,8 @@ async function readStep(
     const { header, bytes: batch } = batchOf(entry, at);
     bytes += batch.length;
     if (!header.isControl && !isAborted(header)) {
-      for (const { key, offset } of tryDecodeRecords(batch) ?? []) {
-        if (offset < from || offset >= to || key === null) continue;
-        // Stopping in the middle of a batch is safe: a pass acts only on the offsets that it has read.
-        if (keys.isFull && keys.get(key) === undefined) return { nextOffset: offset, bytes };
-        keys.put(key, offset);
-      }
+      const unread = await scanIfValid(timers, batch, put);
+      if (unread !== undefined) return { nextOffset: unread.offset, bytes };
     }
     nextOffset = header.lastOffset + 1;
     if (keys.isFull) break;

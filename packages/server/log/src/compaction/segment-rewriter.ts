@@ -7,6 +7,9 @@
  * is valid, because a record is removed only in favor of a later one that is left untouched.
  * For why this is done in place although keys are otherwise append-only, see docs/adr/0012-compaction-in-place.md.
  */
+import { mapInSteps } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
+import { compressInWorker } from '@barnabas/protocol/large-batches';
 import type { BatchHeader } from '@barnabas/protocol';
 import {
   MAX_OFFSET_DELTA,
@@ -14,7 +17,7 @@ import {
   fillerBatch,
   isFiller,
   readBatchHeader,
-  retainRecords,
+  retainRecordsInSteps,
 } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import { isDecodeError } from '../read/safe-decoding.js';
@@ -25,6 +28,8 @@ import { CorruptEntry, batchOf } from '../read/stored-batches.js';
 import type { SegmentMarkers } from './transaction-markers.js';
 import type { LogEntry, LogStorage } from '../storage/log-storage.js';
 import type { LogKey } from '../segments/keys.js';
+import { openInSteps, RECORDS_PER_STEP, runPaced } from '../read/sliced-decoding.js';
+import type { Slicing } from '../read/sliced-decoding.js';
 
 /** Decides which records to keep. */
 export interface RecordFilter {
@@ -70,6 +75,7 @@ export class SegmentRewriter {
     private readonly recordFilter: RecordFilter,
     /** Undefined if all markers stay. */
     readonly markers: SegmentMarkers | undefined,
+    private readonly timers: Slicing,
   ) {
     this.#after = new ActiveSegment(segment.baseOffset);
     this.#position = segment.baseOffset;
@@ -107,7 +113,7 @@ export class SegmentRewriter {
       const { header, bytes } = batchOf(entry, offset);
       this.bytesRead += bytes.length;
       this.#position = header.lastOffset + 1;
-      const rest = this.#restOf(header, bytes);
+      const rest = await runPaced(this.timers, this.#restOf(header, bytes));
       if (rest !== undefined) {
         await endRun();
         this.#count(rest);
@@ -133,35 +139,37 @@ export class SegmentRewriter {
   }
 
   /** Returns the remainder of a batch, or undefined if it can be merged into a filler batch. */
-  #restOf(header: BatchHeader, bytes: Buffer): Buffer | undefined {
+  *#restOf(header: BatchHeader, bytes: Buffer): Steps<Buffer | undefined> {
     if (header.isControl) {
       return this.markers?.retains(header, this.recordFilter.isProducersLastBatch(header)) === false
         ? undefined
         : bytes;
     }
-    const rest = this.#restOfRecords(header, bytes);
+    const rest = yield* this.#restOfRecords(header, bytes);
     this.markers?.batch(header, rest !== undefined);
     return rest;
   }
 
-  #restOfRecords(header: BatchHeader, bytes: Buffer): Buffer | undefined {
+  *#restOfRecords(header: BatchHeader, bytes: Buffer): Steps<Buffer | undefined> {
     const hasNone = header.recordCount === 0 || this.recordFilter.isAborted(header);
-    const rest = hasNone ? undefined : this.#retained(header, bytes);
+    const rest = hasNone ? undefined : yield* this.#retained(header, bytes);
     this.recordsRemoved += header.recordCount - (rest === undefined ? 0 : readBatchHeader(rest).recordCount);
     if (rest !== undefined) return rest;
     if (isFiller(header) || !this.recordFilter.isProducersLastBatch(header)) return undefined;
     return header.recordCount === 0 ? bytes : emptyBatch(bytes);
   }
 
-  #retained(header: BatchHeader, bytes: Buffer): Buffer | undefined {
+  *#retained(header: BatchHeader, bytes: Buffer): Steps<Buffer | undefined> {
     const removed: StoredRecord[] = [];
     try {
-      const rest = retainRecords(bytes, (record) => {
+      const isRetained = (record: StoredRecord): boolean => {
         const stays = this.recordFilter.retains(record);
         if (!stays) removed.push(record);
         return stays;
-      });
-      for (const record of removed) this.recordFilter.removed(record);
+      };
+      const reader = yield* openInSteps(this.timers, bytes);
+      const rest = yield* retainRecordsInSteps(bytes, reader, isRetained, this.timers.slicer && compressInWorker);
+      yield* mapInSteps(removed, RECORDS_PER_STEP, (record) => this.recordFilter.removed(record));
       return rest;
     } catch (error) {
       if (!isDecodeError(error)) throw error;

@@ -28,6 +28,7 @@ class Setup {
   newIndex(): KeyIndex {
     return new KeyIndex({
       store: this.store,
+      timers: {},
       log: () => ({ logStartOffset: 0, logEndOffset: this.logEndOffset }),
       read: async ({ offset }) => {
         if (this.readError !== undefined) throw this.readError;

@@ -11,7 +11,7 @@
  *     was written. It is lowered and synced before the log is truncated.
  *   - All entries below the mark are synced, because a machine crash can lose an older write and keep a newer one.
  */
-import { BarnabasError, RecordReader } from '@barnabas/protocol';
+import { BarnabasError } from '@barnabas/protocol';
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';
 import type { ReadRequest, ReadResult } from '../types.js';
 import {
@@ -27,6 +27,8 @@ import {
   offsetOf,
   bucketOf,
 } from './index-entries.js';
+import { openInSteps, RECORDS_PER_STEP, runPaced, WITHOUT_HEADERS } from '../read/sliced-decoding.js';
+import type { Slicing } from '../read/sliced-decoding.js';
 
 /** The database of an index. */
 export interface KeyIndexStore {
@@ -37,6 +39,7 @@ export interface KeyIndexStore {
 
 export interface KeyIndexParts {
   readonly store: KeyIndexStore;
+  readonly timers: Slicing;
   readonly log: () => { readonly logStartOffset: number; readonly logEndOffset: number };
   readonly read: (request: ReadRequest) => Promise<ReadResult>;
   /** Called when the index cannot be written. The index is then rebuilt. */
@@ -219,7 +222,7 @@ export class KeyIndex {
 
   async #step(): Promise<void> {
     const { logStartOffset, logEndOffset } = this.parts.log();
-    const removed = this.#removed.splice(0);
+    const removed = this.#removed.splice(0, CHANGES_PER_WRITE);
     const offset = Math.max(this.#indexedTo, logStartOffset);
     let changes: StoreOperation[] = [...removed];
     let nextOffset = offset;
@@ -230,8 +233,8 @@ export class KeyIndex {
         maxOffset: logEndOffset,
         minOneBatch: true,
       });
-      for (const entry of entriesIn(result.batches)) {
-        if (changes.push(entry) < CHANGES_PER_WRITE) continue;
+      for await (const entries of entriesIn(this.parts.timers, result.batches)) {
+        if (changes.push(...entries) < CHANGES_PER_WRITE) continue;
         await this.parts.store.use((store) => store.write(changesIn(store, changes), { sync: false }));
         changes = [];
       }
@@ -312,20 +315,26 @@ export class KeyIndex {
   }
 }
 
-function* entriesIn(batches: readonly Buffer[]): Generator<StoreOperation, void> {
+async function* entriesIn(timers: Slicing, batches: readonly Buffer[]): AsyncGenerator<StoreOperation[], void> {
+  const entries: StoreOperation[] = [];
+  let records = 0;
   for (const batch of batches) {
     try {
-      const reader = new RecordReader(batch, 0, { headerNames: [] });
+      const reader = await runPaced(timers, openInSteps(timers, batch, WITHOUT_HEADERS));
       if (reader.header.isControl) continue;
       while (reader.remaining > 0) {
         const { key, offset } = reader.read();
-        if (key !== null) yield { type: 'put', key: entryKey(hashOf(key), offset), value: NOTHING };
+        if (key !== null) entries.push({ type: 'put', key: entryKey(hashOf(key), offset), value: NOTHING });
+        if (++records % RECORDS_PER_STEP !== 0) continue;
+        yield entries.splice(0);
+        await timers.slicer?.pause();
       }
     } catch (error) {
       // The batch predates the index, so it was never validated. No reader can decode it either.
       if (!(error instanceof BarnabasError)) throw error;
     }
   }
+  yield entries;
 }
 
 const NOTHING = Buffer.alloc(0);

@@ -6,8 +6,9 @@
  * Records of open transactions count, and those of aborted transactions do not.
  */
 import { createHash } from 'node:crypto';
-import { RecordReader } from '@barnabas/protocol';
+import { RecordReader, SHORT_DECOMPRESSED_BYTES } from '@barnabas/protocol';
 import type { PlannedBatch } from '../append/append-plan.js';
+import { openWithin, WITHOUT_HEADERS } from '../read/sliced-decoding.js';
 
 /** The limit per log. An evicted key is looked up again. */
 const MAX_KEYS = 10_000;
@@ -18,7 +19,6 @@ const ENTRY_BYTES = 140;
 
 /** After an append of more records, looking the keys up again is cheaper than reading them all at once. */
 const MAX_SCANNED_RECORDS = 50_000;
-const WITHOUT_HEADERS = { headerNames: [] };
 
 /** A key lookup in progress, which tracks appends to that key in the meantime. */
 interface Search {
@@ -46,9 +46,15 @@ export class KnownKeys {
     const records = batches.reduce((sum, { header }) => sum + header.recordCount, 0);
     // A search must not be restarted, or a series of large appends would keep it from ending.
     if (records > MAX_SCANNED_RECORDS && this.#searches.size === 0) return this.clear();
+    let allowedBytes = SHORT_DECOMPRESSED_BYTES;
     for (const { header, bytes } of batches) {
       if (header.isControl) continue;
-      const reader = new RecordReader(bytes, 0, WITHOUT_HEADERS);
+      const reader =
+        this.#searches.size === 0
+          ? openWithin(bytes, Math.max(1, allowedBytes), WITHOUT_HEADERS)
+          : new RecordReader(bytes, 0, WITHOUT_HEADERS);
+      if (reader === undefined) return this.clear();
+      allowedBytes -= reader.content.length;
       while (reader.remaining > 0) {
         const { key, offset } = reader.read();
         if (key !== null) this.#note(idOf(key), offset);

@@ -2,13 +2,14 @@
  * Key lookups for a log whose topic has key.index.enable. Combines the index (key-index.ts) with the cache of last
  * offsets for conditions (known-keys.ts), and verifies the keys of the records that the index points to.
  */
-import { BarnabasError, decodeRecords } from '@barnabas/protocol';
+import { BarnabasError } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import type { PlannedBatch } from '../append/append-plan.js';
 import { KeyIndex } from './key-index.js';
 import type { KeyIndexParts } from './key-index.js';
 import { KnownKeys } from './known-keys.js';
 import type { KeyReadRequest, KeyReadResult } from './types.js';
+import { scanBatch } from '../read/sliced-decoding.js';
 
 /** The maximum number of attempts. Truncations and aborts restart a lookup, and a client's retry starts afresh. */
 const LOOKUPS = 10;
@@ -131,7 +132,12 @@ export class LogKeys {
     try {
       const request = { offset, maxBytes: 1, maxOffset, minOneBatch: true, committedOnly };
       const { batches, nextOffset } = await this.parts.read(request);
-      const records = batches.flatMap((batch) => decodeRecords(batch)).filter((record) => isKey(record, key));
+      const records: StoredRecord[] = [];
+      for (const batch of batches) {
+        await scanBatch(this.parts.timers, batch, (record) => {
+          if (isKey(record, key)) records.push(record);
+        });
+      }
       return { records, nextOffset: Math.max(nextOffset, offset + 1) };
     } catch (error) {
       const isRemoved = error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE';

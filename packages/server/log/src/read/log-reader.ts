@@ -238,7 +238,7 @@ export class LogReader {
       let reads = 0;
       const read = (request: ReadRequest): Promise<ReadResult> =>
         this.read({ ...request, committedOnly: committedOnly && reads++ < MAX_COMMITTED_LOOKUP_READS });
-      return await findAtOrAfter({ read }, from, Math.min(maxOffset, logEndOffset));
+      return await findAtOrAfter({ read, timers: this.options.timers }, from, Math.min(maxOffset, logEndOffset));
     } catch (error) {
       // The record was deleted in the meantime, so retry from the new log start.
       if (this.options.health.offline !== undefined || this.options.state().logStartOffset <= from) throw error;
@@ -313,6 +313,7 @@ export class LogReader {
     const { logStartOffset, segments } = this.options.state();
     return {
       logStartOffset,
+      timers: this.options.timers,
       segments: segments.all(),
       read: (request) => this.read(request),
       timeIndexOf: async (segment) => {

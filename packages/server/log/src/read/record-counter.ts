@@ -118,7 +118,7 @@ export class RecordCounter {
       }
       const budget = mayRead ? allowed : { all: 0, aborted: 0 };
       const aborted = mayRead ? await log.abortedIn(baseOffset, endOffset) : [];
-      const context = { read: log.read, endOffset, aborted, stableOffset, budget };
+      const context = { timers: this.timers, read: log.read, endOffset, aborted, stableOffset, budget };
       const { records, isExact } = await this.#countPart(log, { segment, from, to }, context);
       if (isWhole && isExact && mayRead && to <= stableOffset) this.#wholeSegments.set(segment, records);
       total += Math.max(isExact ? 0 : 1, records);

@@ -3,13 +3,15 @@
  * A scan for aborted records also reuses one that started lower, so a consumer's progress does not repeat the reading.
  */
 import { firstNotBefore } from '@barnabas/common';
-import { RecordReader, isGap, readBatchHeader } from '@barnabas/protocol';
-import type { BatchHeader } from '@barnabas/protocol';
+import { isGap, readBatchHeader } from '@barnabas/protocol';
+import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
 import { abortedBatches } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
 import { skipAbortedRun } from './aborted-runs.js';
 import type { ReadStored } from './aborted-runs.js';
-import { isDecodeError } from './safe-decoding.js';
+import { tryScanBatch } from './safe-decoding.js';
+import { WITHOUT_HEADERS } from './sliced-decoding.js';
+import type { Slicing } from './sliced-decoding.js';
 
 /** With `aborted`, only the offsets that aborted transactions span are read, so only their count is valid. */
 export type ScanKind = 'all' | 'aborted';
@@ -32,6 +34,7 @@ export interface Scan {
 
 /** Describes the segment that is scanned. */
 export interface ScanContext {
+  readonly timers: Slicing;
   readonly read: ReadStored;
   readonly endOffset: number;
   readonly aborted: readonly AbortedTransaction[];
@@ -116,7 +119,11 @@ async function extend(scan: Scan, to: number, context: ScanContext): Promise<voi
     for (const batch of batches) {
       budget[scan.kind] -= batch.length;
       scan.bytesSinceSubtotal += batch.length;
-      if (scan.to < to) add(scan, batch, to, isAborted);
+      if (scan.to >= to) continue;
+      const header = readBatchHeader(batch);
+      const end = Math.min(to, header.lastOffset + 1);
+      const records = recordsInBatch(context.timers, batch, header, scan.to, end);
+      add(scan, header, end, typeof records === 'number' ? records : await records, isAborted(header));
     }
     const runEnd = await skipAbortedRun(read, batches, aborted, to);
     if (runEnd === undefined) continue;
@@ -136,33 +143,30 @@ function nextInTransaction(transactions: readonly AbortedTransaction[]): (offset
   return (offset) => Math.max(offset, ranges[firstNotBefore(ranges, (range) => range.to <= offset)]?.from ?? Infinity);
 }
 
-function add(scan: Scan, batch: Buffer, limit: number, isAborted: (header: BatchHeader) => boolean): void {
-  const header = readBatchHeader(batch);
-  const to = Math.min(limit, header.lastOffset + 1);
-  const records = recordsInBatch(batch, header, scan.to, to);
+function add(scan: Scan, header: BatchHeader, to: number, records: number, isAborted: boolean): void {
   scan.records += records;
-  if (isAborted(header)) scan.aborted += records;
+  if (isAborted) scan.aborted += records;
   scan.lastGap = isGap(header) ? scan.lastGap + to - scan.to : 0;
   scan.longestGap = Math.max(scan.longestGap, scan.lastGap);
   scan.to = to;
 }
 
 /** Only a part of a compacted batch has to be decoded. */
-function recordsInBatch(batch: Buffer, header: BatchHeader, from: number, to: number): number {
+function recordsInBatch(
+  timers: Slicing,
+  batch: Buffer,
+  header: BatchHeader,
+  from: number,
+  to: number,
+): number | Promise<number> {
   if (header.isControl || isGap(header)) return 0;
   const offsets = header.lastOffsetDelta + 1;
   const atMost = Math.min(header.recordCount, to - from);
   if (header.recordCount === offsets || to - from === offsets) return atMost;
-  try {
-    let records = 0;
-    for (const reader = new RecordReader(batch, 0, { headerNames: [] }); reader.remaining > 0; ) {
-      const { offset } = reader.read();
-      if (offset >= from && offset < to) records++;
-    }
-    return records;
-  } catch (error) {
-    if (!isDecodeError(error)) throw error;
-    // The consumer that reaches this batch reports it.
-    return atMost;
-  }
+  let records = 0;
+  const count = ({ offset }: StoredRecord): void => {
+    if (offset >= from && offset < to) records++;
+  };
+  // The consumer that reaches a malformed batch reports it.
+  return tryScanBatch(timers, batch, count, WITHOUT_HEADERS).then((isValid) => (isValid ? records : atMost));
 }

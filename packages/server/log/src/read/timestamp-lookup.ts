@@ -3,14 +3,17 @@
  * the record by decoding that one batch. Also finds the record at an offset, or the next one if compaction removed it.
  * Control batches are skipped.
  */
-import { readBatchHeader, RecordReader } from '@barnabas/protocol';
+import { readBatchHeader } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import { searchFrom } from '../segments/segments.js';
 import type { SegmentSummary, TimeIndexEntry } from '../segments/segments.js';
 import type { ReadRequest, ReadResult, TimestampAndOffset } from '../types.js';
+import { scanBatch, WITHOUT_HEADERS } from './sliced-decoding.js';
+import type { Slicing } from './sliced-decoding.js';
 
 /** The parts of a log that a lookup uses. */
 export interface LookupSource {
+  readonly timers: Slicing;
   readonly logStartOffset: number;
   /** All segments, the active one last. */
   readonly segments: readonly SegmentSummary[];
@@ -40,7 +43,7 @@ export async function findTimestamp(
 
 /** The first record at or after the offset, which is not below the log start. */
 export function findAtOrAfter(
-  log: Pick<LookupSource, 'read'>,
+  log: Pick<LookupSource, 'read' | 'timers'>,
   offset: number,
   maxOffset: number,
 ): Promise<TimestampAndOffset | undefined> {
@@ -67,42 +70,46 @@ async function maxOfSegment(log: LookupSource, segment: SegmentSummary): Promise
     // The summary's timestamp is a delayed record's retention deadline, so scan the whole segment.
   }
   let best: TimestampAndOffset | undefined;
-  for (let from = Math.max(segment.baseOffset, log.logStartOffset); ; ) {
-    const next = await scan(log, from, segment.endOffset, best === undefined ? 0 : best.timestamp + 1);
-    if (next === undefined) return best;
-    best = next;
-    from = next.offset + 1;
+  const from = Math.max(segment.baseOffset, log.logStartOffset);
+  for await (const batch of batchesIn(log, from, segment.endOffset, READ_BYTES)) {
+    const { isControl, maxTimestamp, partitionLeaderEpoch: leaderEpoch } = readBatchHeader(batch);
+    const isLater = (timestamp: number): boolean => timestamp > (best?.timestamp ?? -1);
+    if (isControl || !isLater(maxTimestamp)) continue;
+    const visit = ({ offset, timestamp }: StoredRecord): void => {
+      if (offset >= from && isLater(timestamp)) best = { timestamp, offset, leaderEpoch };
+    };
+    await scanBatch(log.timers, batch, visit, WITHOUT_HEADERS);
   }
+  return best;
 }
 
 async function scan(
-  log: Pick<LookupSource, 'read'>,
+  log: Pick<LookupSource, 'read' | 'timers'>,
   from: number,
   maxOffset: number,
   timestamp: number,
   maxBytes = READ_BYTES,
 ): Promise<TimestampAndOffset | undefined> {
-  for (let offset = from; offset < maxOffset; ) {
-    const { batches, nextOffset } = await log.read({ offset, maxOffset, maxBytes, minOneBatch: true });
-    for (const batch of batches) {
-      const found = findInBatch(batch, from, timestamp);
-      if (found !== undefined) return found;
-    }
-    if (nextOffset === offset) return undefined;
-    offset = nextOffset;
+  const isWanted = (record: StoredRecord): boolean => record.offset >= from && record.timestamp >= timestamp;
+  for await (const batch of batchesIn(log, from, maxOffset, maxBytes)) {
+    const { isControl, maxTimestamp, partitionLeaderEpoch: leaderEpoch } = readBatchHeader(batch);
+    if (isControl || maxTimestamp < timestamp) continue;
+    const found = await scanBatch(log.timers, batch, isWanted, WITHOUT_HEADERS);
+    if (found !== undefined) return { timestamp: found.timestamp, offset: found.offset, leaderEpoch };
   }
   return undefined;
 }
 
-function findInBatch(batch: Buffer, from: number, timestamp: number): TimestampAndOffset | undefined {
-  const header = readBatchHeader(batch);
-  if (header.isControl || header.maxTimestamp < timestamp) return undefined;
-  const reader = new RecordReader(batch, 0, { headerNames: [] });
-  while (reader.remaining > 0) {
-    const record: StoredRecord = reader.read();
-    if (record.offset >= from && record.timestamp >= timestamp) {
-      return { timestamp: record.timestamp, offset: record.offset, leaderEpoch: header.partitionLeaderEpoch };
-    }
+async function* batchesIn(
+  log: Pick<LookupSource, 'read'>,
+  from: number,
+  maxOffset: number,
+  maxBytes: number,
+): AsyncGenerator<Buffer, void> {
+  for (let offset = from; offset < maxOffset; ) {
+    const { batches, nextOffset } = await log.read({ offset, maxOffset, maxBytes, minOneBatch: true });
+    yield* batches;
+    if (nextOffset === offset) return;
+    offset = nextOffset;
   }
-  return undefined;
 }

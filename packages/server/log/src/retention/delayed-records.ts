@@ -7,15 +7,17 @@
  */
 import { BarnabasError, DELIVER_AT_HEADER, keptUntilMs, readBatchHeader } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
-import { tryDecodeRecords } from '../read/safe-decoding.js';
+import { tryScanBatch } from '../read/safe-decoding.js';
 import type { LogConfig } from '../log-config.js';
 import type { LogState } from '../log-state.js';
 import { isEmptied, retainedFrom } from './retention.js';
 import type { RetentionInput, SegmentContent } from './retention.js';
 import type { SegmentSummary } from '../segments/segments.js';
 import type { ReadRequest, ReadResult } from '../types.js';
+import type { Slicing } from '../read/sliced-decoding.js';
 
 export interface DelayedRecordsParts {
+  readonly timers: Slicing;
   readonly state: () => LogState;
   readonly config: () => LogConfig;
   readonly read: (request: ReadRequest) => Promise<ReadResult>;
@@ -55,11 +57,14 @@ export class DelayedRecords {
     for (const segment of this.parts.state().segments.all()) {
       if (segment.baseOffset >= end) break;
       if (segment.maxTimestamp <= now) continue;
-      await this.#forEach({ ...segment, endOffset: Math.min(end, segment.endOffset) }, (batch) => {
+      await this.#forEach({ ...segment, endOffset: Math.min(end, segment.endOffset) }, async (batch) => {
         const { isControl, maxTimestamp } = readBatchHeader(batch);
         if (isControl || maxTimestamp <= now) return;
-        for (const record of tryDecodeRecords(batch) ?? [])
-          if (record.offset < end && isWaiting(record, now)) count += 1;
+        let waiting = 0;
+        const isValid = await tryScanBatch(this.parts.timers, batch, (record) => {
+          if (record.offset < end && isWaiting(record, now)) waiting += 1;
+        });
+        if (isValid) count += waiting;
       });
     }
     return count;
@@ -78,18 +83,18 @@ export class DelayedRecords {
   /** Returns undefined if the log was truncated in the meantime. */
   async #read(segment: SegmentSummary, now: number): Promise<SegmentContent | undefined> {
     const content = { latestMs: -1, keptUntilMs: -1 };
-    return (await this.#forEach(segment, (batch) => add(content, batch, now))) ? content : undefined;
+    return (await this.#forEach(segment, (batch) => add(this.parts.timers, content, batch, now))) ? content : undefined;
   }
 
   /** Returns false if the log was truncated in the meantime. */
-  async #forEach({ baseOffset, endOffset }: SegmentSummary, visit: (batch: Buffer) => void): Promise<boolean> {
+  async #forEach({ baseOffset, endOffset }: SegmentSummary, visit: (batch: Buffer) => Promise<void>): Promise<boolean> {
     let offset = Math.max(baseOffset, this.parts.state().logStartOffset);
     try {
       while (offset < endOffset) {
         // The last batch may extend past the end offset. The visitor must skip the excess records.
         const request = { offset, maxBytes: READ_BYTES, maxOffset: this.parts.state().logEndOffset, minOneBatch: true };
         const { batches, nextOffset } = await this.parts.read(request);
-        for (const batch of batches) if (readBatchHeader(batch).baseOffset < endOffset) visit(batch);
+        for (const batch of batches) if (readBatchHeader(batch).baseOffset < endOffset) await visit(batch);
         if (nextOffset === offset) return false;
         offset = nextOffset;
       }
@@ -106,15 +111,22 @@ function isWaiting(record: StoredRecord, now: number): boolean {
   return header !== undefined && header.value !== null && Number(Buffer.from(header.value).toString()) > now;
 }
 
-function add(content: { latestMs: number; keptUntilMs: number }, batch: Buffer, now: number): void {
+async function add(
+  timers: Slicing,
+  content: { latestMs: number; keptUntilMs: number },
+  batch: Buffer,
+  now: number,
+): Promise<void> {
   const { isControl, maxTimestamp, timestampType, recordCount } = readBatchHeader(batch);
   if (isControl || recordCount === 0) return;
   if (timestampType === 'LogAppendTime' || maxTimestamp <= now) {
     content.latestMs = Math.max(content.latestMs, maxTimestamp);
     return;
   }
-  for (const record of tryDecodeRecords(batch) ?? []) {
-    content.latestMs = Math.max(content.latestMs, record.timestamp);
-    content.keptUntilMs = Math.max(content.keptUntilMs, keptUntilMs(record));
-  }
+  const found = { ...content };
+  const isValid = await tryScanBatch(timers, batch, (record) => {
+    found.latestMs = Math.max(found.latestMs, record.timestamp);
+    found.keptUntilMs = Math.max(found.keptUntilMs, keptUntilMs(record));
+  });
+  if (isValid) Object.assign(content, found);
 }

@@ -38,7 +38,7 @@ import { checkConsume, findExtents } from './consume-start.js';
 import type { Extent } from './consume-start.js';
 import { FilteredReads } from './filtered-reads.js';
 import type { LogReads, PartitionRead, PartitionReads } from './port.js';
-import { decompressUnlessClosed } from '../../large-batches/large-batches.js';
+import { decompressUnlessClosed } from '@barnabas/protocol/large-batches';
 
 /** Transient errors, which a new leader or a later retry may resolve. */
 const PASSING = new Set([

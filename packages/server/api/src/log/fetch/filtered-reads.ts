@@ -15,7 +15,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
 import type { SharedWork } from '../../fan-out/shared-work.js';
 import type { LogReads, PartitionRead, PartitionReads, ReadSink } from './port.js';
-import { filterInWorker } from '../../large-batches/large-batches.js';
+import { filterInWorker } from '@barnabas/protocol/large-batches';
 
 const TURN_BYTES = 256 * 1024;
 const HOLD_MS = 500;

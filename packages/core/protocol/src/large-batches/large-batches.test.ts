@@ -11,9 +11,9 @@ import {
   patchBatch,
   SHORT_DECOMPRESSED_BYTES,
   v1,
-} from '@barnabas/protocol';
-import type { CompressionType } from '@barnabas/protocol';
-import { decompressInWorker, decompressUnlessClosed, filterInWorker } from './large-batches.js';
+} from '../index.js';
+import type { CompressionType } from '../index.js';
+import { decompressInWorker, decompressUnlessClosed, filterInWorker } from './index.js';
 
 const inThread = jest.spyOn(TaskThread.prototype, 'run');
 const taskResults = () => Promise.all(inThread.mock.results.map(({ value }) => value));

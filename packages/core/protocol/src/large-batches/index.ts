@@ -1,5 +1,5 @@
 /**
- * Decompresses and filters large batches in the worker thread. If the thread fails or has no memory, the work is done on
+ * Decompresses, compresses and filters large batches in the worker thread. If the thread fails or has no memory, the work is done on
  * the event loop, because a reader would take an error for a damaged batch.
  *
  * Invariant: a decompression starts only when the slicer has served the reader of the previous one, so results do not
@@ -18,8 +18,8 @@ import {
   DEFAULT_MAX_DECOMPRESSED_BYTES,
   errorFromProto,
   SHORT_DECOMPRESSED_BYTES,
-} from '@barnabas/protocol';
-import type { CompressionType, Decompress, v1 } from '@barnabas/protocol';
+} from '../index.js';
+import type { CompressionType, Decompress, v1 } from '../index.js';
 import * as tasks from './large-batch-tasks.js';
 
 /** The codec's output, and one copy of it. */
@@ -101,4 +101,9 @@ export async function filterInWorker(
   const input = { batch: new Uint8Array(batch), filter };
   const result = await thread.run('filterBatch', input, { bytes: TASK_BYTES }).catch(() => tasks.filterBatch(input));
   return { ...result, batches: Buffer.from(result.batches) };
+}
+
+export function compressInWorker(type: CompressionType, data: Uint8Array): Promise<Uint8Array> {
+  const input = { type, data };
+  return thread.run('compressRecords', input, { bytes: 3 * data.length }).catch(() => tasks.compressRecords(input));
 }

@@ -1,6 +1,6 @@
-/** The worker thread's part of large-batches.ts. */
-import { BarnabasError, decompress, errorToProto, filterBatches } from '@barnabas/protocol';
-import type { CompressionType, v1 } from '@barnabas/protocol';
+/** The worker thread's part of index.ts. */
+import { BarnabasError, compress, decompress, errorToProto, filterBatches } from '../index.js';
+import type { CompressionType, v1 } from '../index.js';
 
 export interface Decompression {
   readonly type: CompressionType;
@@ -23,4 +23,8 @@ export function filterBatch(input: { batch: Uint8Array; filter: v1.RecordFilter 
   // Buffers arrive as plain byte arrays.
   const headers = input.filter.headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) }));
   return filterBatches(Buffer.from(input.batch), { ...input.filter, headers }, false);
+}
+
+export function compressRecords({ type, data }: { type: CompressionType; data: Uint8Array }): Uint8Array {
+  return new Uint8Array(compress(type, Buffer.from(data.buffer, data.byteOffset, data.length)));
 }
