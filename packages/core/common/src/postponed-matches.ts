@@ -3,12 +3,12 @@
  * that needs a long match is abandoned, and repeated once the worker thread has the result. Work with many short matches
  * is repeated in the next turn.
  *
- * Invariant: work keeps the outcomes of its matches, so each runs once and every attempt gets further.
+ * Invariant: work keeps the outcomes of its matches, so each runs once and every attempt gets further. The work must
+ * therefore match the same texts in each attempt.
  */
+import { CPU_LIMIT_REASON, hasCpuLimit, SHORT_MATCH_MS, withinCpuLimit } from './match-limits.js';
 import { TaskThread } from './node/task-thread.js';
 
-/** The time for which a match, or the matches of one attempt, may run on the event loop. */
-export const SHORT_MATCH_MS = 20;
 /** Work that has kept this much text finishes on the event loop. */
 const MAX_KEPT_CHARACTERS = 64 * 1024 * 1024;
 const BYTES_PER_CHARACTER = 8;
@@ -27,7 +27,28 @@ export interface MatchTask<Input extends MatchInput, Outcome> {
   readonly file: string;
   readonly name: string;
   readonly run: (input: Input, isShort?: boolean) => Outcome;
+  /** The outcome of a match that exceeds the CPU limit. */
+  readonly tooExpensive: (reason: string) => Outcome;
 }
+
+function runOnEventLoop<Input extends MatchInput, Outcome>(task: MatchTask<Input, Outcome>, input: Input): Outcome {
+  const outcome = withinCpuLimit(() => task.run(input));
+  return outcome === undefined ? task.tooExpensive(CPU_LIMIT_REASON) : outcome.result;
+}
+
+/** Most matches are short, and take less time than starting the watchdog of the CPU limit. */
+function runAtOnce<Input extends MatchInput, Outcome>(task: MatchTask<Input, Outcome>, input: Input): Outcome {
+  if (!hasCpuLimit()) return task.run(input);
+  try {
+    return task.run(input, true);
+  } catch (error) {
+    if (!(error instanceof MatchTooLong)) throw error;
+    return runOnEventLoop(task, input);
+  }
+}
+
+const isSame = (one: MatchInput, other: MatchInput): boolean =>
+  one.length === other.length && one.every((part, at) => part === other[at]);
 
 interface KeptMatch {
   readonly name: string;
@@ -64,12 +85,11 @@ class MatchLog {
     if (this.ready !== undefined) this.#postpone(this.ready);
     for (let index = this.#next; index < this.#kept.length; index++) {
       const kept = this.#kept[index] as KeptMatch;
-      if (kept.name !== task.name || kept.input.length !== input.length) continue;
-      if (input.some((part, at) => part !== kept.input[at])) continue;
+      if (kept.name !== task.name || !isSame(input, kept.input)) continue;
       this.#next = index + 1;
       return kept.outcome as Outcome;
     }
-    if (this.#characters > MAX_KEPT_CHARACTERS) return task.run(input);
+    if (this.#characters > MAX_KEPT_CHARACTERS) return runAtOnce(task, input);
     const startedMs = performance.now();
     const isTurnOver = this.#isFirstMatch && (turnMs ?? 0) > SHORT_MATCH_MS;
     this.#isFirstMatch = false;
@@ -96,7 +116,7 @@ class MatchLog {
     const outcome = await thread.run(task.name, input, options).catch(() => {
       beforeStart();
       // The thread has failed or has no memory. After an error, a streaming query would skip the record.
-      return task.run(input);
+      return runOnEventLoop(task, input);
     });
     this.#keep(task, input, outcome);
   }
@@ -126,9 +146,12 @@ const current: { isRunning: boolean; signal: AbortSignal | undefined; log: Match
   log: undefined,
 };
 
-/** Outside `withMatches`, the match runs at once, however long it takes. */
-export function runMatch<Input extends MatchInput, Outcome>(task: MatchTask<Input, Outcome>, input: Input): Outcome {
-  return current.isRunning ? (current.log ??= new MatchLog(current.signal)).match(task, input) : task.run(input);
+/** Outside `withMatches`, the match runs at once, within the CPU limit if there is one. */
+export function runMatchTask<Input extends MatchInput, Outcome>(
+  task: MatchTask<Input, Outcome>,
+  input: Input,
+): Outcome {
+  return current.isRunning ? (current.log ??= new MatchLog(current.signal)).match(task, input) : runAtOnce(task, input);
 }
 
 /**

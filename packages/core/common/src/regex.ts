@@ -2,12 +2,13 @@
  * Regular expressions that come from users, matched by re2js in time linear in the text. JavaScript's own engine
  * backtracks, so one pattern could block the event loop for hours. The library is loaded on first use.
  */
-import { createContext, Script } from 'node:vm';
 import path from 'node:path';
 import type { RE2JS } from 're2js';
-import { MatchTooLong, runMatch, SHORT_MATCH_MS } from './postponed-matches.js';
+import { CPU_LIMIT_REASON, hasCpuLimit, SHORT_MATCH_MS, withinCpuLimit, withinTimeout } from './match-limits.js';
+import { MatchTooLong, runMatchTask } from './postponed-matches.js';
 
-export { MatchPostponed, MatchTooLong, runMatch, SHORT_MATCH_MS, withMatches } from './postponed-matches.js';
+export { limitMatchCpu, SHORT_MATCH_MS } from './match-limits.js';
+export { MatchPostponed, MatchTooLong, withMatches } from './postponed-matches.js';
 
 export type Re2 = RE2JS;
 
@@ -15,13 +16,20 @@ export type Re2 = RE2JS;
 const MAX_EXPANDED_SIZE = 100_000;
 const MAX_CACHED = 32;
 
-const library = (): typeof RE2JS => (require('re2js') as { readonly RE2JS: typeof RE2JS }).RE2JS;
+let loaded: typeof RE2JS | undefined;
+const library = (): typeof RE2JS => (loaded ??= (require('re2js') as { readonly RE2JS: typeof RE2JS }).RE2JS);
+
+/** Like `runMatchTask`, but loads the library before anything can be interrupted. */
+export const runMatch: typeof runMatchTask = (task, input) => {
+  library();
+  return runMatchTask(task, input);
+};
 
 /** An escape, a character class, a counted repetition, or one character. */
 const TOKEN = /\\[^]|\[\^?\]?(?:\[:\w+:\]|\\[^]|[^\]\\])*\]|\{\d+(?:,\d*)?\}|[^]/g;
 
 /** Estimates the size of the compiled program without compiling it. */
-function expandedSize(source: string): number {
+export function expandedSize(source: string): number {
   const outer: number[] = [];
   let [size, last] = [0, 0];
   for (const [token] of source.matchAll(TOKEN)) {
@@ -43,12 +51,37 @@ function expandedSize(source: string): number {
   return outer.reduce((sum, one) => sum + one, size);
 }
 
-/** The size of a pattern times the length of a text, for at most about 0.4 ms and 40 ms. */
-export const MATCH_STEPS = { trivial: 10_000, short: 1_000_000 };
+/** The size of a pattern times the length of a text. A million steps take up to 250 ms, but usually far less. */
+export const MATCH_STEPS = { trivial: 10_000, unwatched: 100_000, short: 1_000_000 };
 
 /** Whether compiling the pattern may take more than about 25 ms. */
 export const compilesSlowly = (source: string): boolean =>
   source.length > MAX_EXPANDED_SIZE / 10 || expandedSize(source) > MAX_EXPANDED_SIZE / 10;
+
+/** Returns undefined at the CPU limit. Even a short pattern can compile slowly, for example with wide case-insensitive ranges. */
+export function compileWithinLimit<Compiled>(compile: () => Compiled): Compiled | undefined {
+  // A module whose loading is interrupted stays incomplete.
+  library();
+  return withinCpuLimit(compile)?.result;
+}
+
+/** Engines whose last match did not finish. Their lazily built automaton may be inconsistent. */
+const interrupted = new WeakSet<object>();
+
+/** Returns a cached engine unless it has to be compiled again. */
+export const ifIntact = <Engine extends object>(engine: Engine | undefined): Engine | undefined =>
+  engine !== undefined && interrupted.has(engine) ? undefined : engine;
+
+/** Runs a match of RE2 that may be interrupted. With `isShort`, throws MatchTooLong if it is not short. */
+export function runRe2<Result>(engine: Re2, text: string, isShort: boolean, match: () => Result): Result {
+  const steps = isShort ? engine.programSize() * text.length : 0;
+  if (steps > MATCH_STEPS.short) throw new MatchTooLong();
+  interrupted.add(engine);
+  const outcome = steps > MATCH_STEPS.unwatched ? withinTimeout(match, SHORT_MATCH_MS) : { result: match() };
+  if (outcome === undefined) throw new MatchTooLong();
+  interrupted.delete(engine);
+  return outcome.result;
+}
 
 /** Compiles RE2 syntax. `flags` may contain i, m and s. Throws an Error if the pattern is not valid or too large. */
 export function compileRe2(source: string, flags = ''): Re2 {
@@ -86,7 +119,7 @@ export interface Matcher {
 }
 
 const MAX_BACKTRACKING_MS = 2_000;
-let watchdog: { readonly script: Script; readonly context: { match?: (() => unknown) | undefined } } | undefined;
+const tooExpensiveMessage = (reason: string): string => `The regular expression is too expensive ${reason}`;
 
 /**
  * Runs a match on JavaScript's engine, which only a script's timeout can interrupt. Throws if it takes too long: with
@@ -94,35 +127,33 @@ let watchdog: { readonly script: Script; readonly context: { match?: (() => unkn
  */
 export function withBacktrackingLimit<Result>(
   match: () => Result,
-  tooExpensive: (reason: string) => Error = (reason) => new Error(`The regular expression is too expensive ${reason}`),
+  tooExpensive: (reason: string) => Error = (reason) => new Error(tooExpensiveMessage(reason)),
   isShort = false,
 ): Result {
-  watchdog ??= { script: new Script('match()'), context: createContext() };
-  const { script, context } = watchdog;
-  context.match = match;
-  try {
-    return script.runInContext(context, { timeout: isShort ? SHORT_MATCH_MS : MAX_BACKTRACKING_MS }) as Result;
-  } catch (error) {
-    if ((error as { readonly code?: unknown }).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
-    if (isShort) throw new MatchTooLong();
-    throw tooExpensive(
-      `to match within ${MAX_BACKTRACKING_MS} ms. Shorten it, or remove its lookarounds and backreferences.`,
-    );
-  } finally {
-    context.match = undefined;
-  }
+  const isLimited = !isShort && hasCpuLimit();
+  const outcome = isLimited
+    ? withinCpuLimit(match)
+    : withinTimeout(match, isShort ? SHORT_MATCH_MS : MAX_BACKTRACKING_MS);
+  if (outcome !== undefined) return outcome.result;
+  if (isShort) throw new MatchTooLong();
+  throw tooExpensive(
+    isLimited
+      ? CPU_LIMIT_REASON
+      : `to match within ${MAX_BACKTRACKING_MS} ms. Shorten it, or remove its lookarounds and backreferences.`,
+  );
 }
 
 const cache = new Map<string, Re2 | RegExp>();
 
 function engineFor(source: string, flags: string): Re2 | RegExp {
   const id = `/${source}/${flags}`;
-  const existing = cache.get(id);
+  const existing = ifIntact(cache.get(id));
   if (existing !== undefined) return existing;
   let engine: Re2 | RegExp = new RegExp(source, flags);
   try {
     // RE2 reads `[]` and `[^]` as the start of a class that contains a bracket.
-    if (!/\[\^?\]/.test(source)) engine = compileRe2(fromJavaScriptSyntax(source, flags), flags);
+    if (!/\[\^?\]/.test(source))
+      engine = compileWithinLimit(() => compileRe2(fromJavaScriptSyntax(source, flags), flags)) ?? engine;
   } catch {
     // The pattern is valid, but needs backtracking.
   }
@@ -139,10 +170,7 @@ export function testPattern(
   isShort = false,
   engine: Re2 | RegExp = engineFor(source, flags),
 ): boolean | string {
-  if (!(engine instanceof RegExp)) {
-    if (isShort && engine.programSize() * text.length > MATCH_STEPS.short) throw new MatchTooLong();
-    return engine.test(text);
-  }
+  if (!(engine instanceof RegExp)) return runRe2(engine, text, isShort, () => engine.test(text));
   try {
     return withBacktrackingLimit(() => engine.test(text), undefined, isShort);
   } catch (error) {
@@ -151,7 +179,11 @@ export function testPattern(
   }
 }
 
-const TEST_PATTERN = { file: path.join(__dirname, '../dist/regex.js'), name: 'testPattern' };
+const TEST_PATTERN = {
+  file: path.join(__dirname, '../dist/regex.js'),
+  name: 'testPattern',
+  tooExpensive: tooExpensiveMessage,
+};
 
 /**
  * Like `new RegExp(source, flags)` for the flags i, m, s and u, but linear in time. A pattern that RE2 cannot express, such
@@ -159,16 +191,31 @@ const TEST_PATTERN = { file: path.join(__dirname, '../dist/regex.js'), name: 'te
  * by `withMatches`.
  */
 export function linearRegExp(source: string, flags = ''): Matcher {
-  const engine = engineFor(source, flags);
-  const task = { ...TEST_PATTERN, run: (input: TestInput, isShort?: boolean) => testPattern(input, isShort, engine) };
-  const trivialLength = engine instanceof RegExp ? -1 : MATCH_STEPS.trivial / engine.programSize();
+  // Only the syntax is checked now, because one schema can have thousands of patterns.
+  new RegExp(source, flags);
+  let compiled: Re2 | RegExp | undefined;
+  const current = (): Re2 | RegExp => (compiled = ifIntact(compiled) ?? engineFor(source, flags));
+  const task = {
+    ...TEST_PATTERN,
+    run: (input: TestInput, isShort?: boolean) => testPattern(input, isShort, current()),
+  };
   return {
     test(text) {
-      const outcome = text.length <= trivialLength ? engine.test(text) : runMatch(task, [text, source, flags] as const);
+      const engine = ifIntact(compiled);
+      if (
+        engine !== undefined &&
+        !(engine instanceof RegExp) &&
+        engine.programSize() * text.length <= MATCH_STEPS.trivial
+      )
+        return engine.test(text);
+      const outcome = runMatch<TestInput, boolean | string>(task, [text, source, flags]);
       if (typeof outcome === 'string') throw new Error(outcome);
       return outcome;
     },
-    exec: (text) => (engine instanceof RegExp ? withBacktrackingLimit(() => engine.exec(text)) : engine.exec(text)),
+    exec(text) {
+      const engine = current();
+      return engine instanceof RegExp ? withBacktrackingLimit(() => engine.exec(text)) : engine.exec(text);
+    },
     toString: () => `/${source}/${flags}`,
   };
 }

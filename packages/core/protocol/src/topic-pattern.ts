@@ -5,7 +5,7 @@
  * `.*[a-e].{200}x|(?:.?){500}[a-e].{20}`, and a pattern is matched against every topic. The complete automaton is
  * therefore built up front, within a budget. A match then costs one table lookup per character.
  */
-import { compileRe2 } from '@barnabas/common/regex';
+import { compileRe2, compileWithinLimit, expandedSize } from '@barnabas/common/regex';
 import type { Re2 } from '@barnabas/common/regex';
 import { BarnabasError } from './errors.js';
 
@@ -33,6 +33,19 @@ export class TopicPattern {
         `The pattern ${JSON.stringify(source.slice(0, 200))} is not valid: ${reason}. Use RE2 syntax, which has no lookaround or backreferences.`,
       );
     }
+  }
+
+  /** Like the constructor, within a node's CPU limit. Not for stored patterns, which every node must accept alike. */
+  static fromRequest(source: string): TopicPattern {
+    // MAX_WORK suffices without large repetitions and Unicode classes. A long list of names must work on slow machines too.
+    const isPlain = (): boolean => expandedSize(source) <= 2 * MAX_PATTERN_LENGTH && !/\\[pPx]|[^ -~]/.test(source);
+    if (source.length > MAX_PATTERN_LENGTH || isPlain()) return new TopicPattern(source);
+    const pattern = compileWithinLimit(() => new TopicPattern(source));
+    if (pattern !== undefined) return pattern;
+    throw new BarnabasError(
+      'INVALID_REGULAR_EXPRESSION',
+      `The pattern ${JSON.stringify(source.slice(0, 200))} is too expensive to match: compiling it takes too much CPU time. Simplify it.`,
+    );
   }
 
   /** Whether the whole name matches. */

@@ -34,6 +34,7 @@ import { openLogDisks } from '@barnabas/log';
 import { checkDatabaseFiles } from '@barnabas/store';
 import type { ObjectStore } from '@barnabas/store';
 import { CliError } from '@barnabas/common/exit';
+import { limitMatchCpu } from '@barnabas/common/regex';
 import { setTaskMemory } from '@barnabas/common/task-thread';
 import type { MachineBrokers, RunningBroker } from './machine/brokers.js';
 import { brokersOfMachine, processCountOf } from './machine/broker-settings.js';
@@ -161,6 +162,7 @@ async function startRoles(
   const budgetBytes = config.node['barnabas.memory.budget.bytes'] ?? defaultBudgetBytes(processCountOf(config));
   const memory = new MemoryBudget(budgetBytes, systemTimers);
   setTaskMemory(memory);
+  limitMatchCpu();
   sampleMemory(ownMetrics, memory);
   const shared: Environment = { ...createEnvironment(options.logger, ownMetrics), tracer, memory };
   const logLevel = options.logLevel?.now ?? 'info';

@@ -22,7 +22,7 @@ export const listTransactions: RequestHandler<typeof KEYS.listTransactions> = as
   const unknownStateFilters = stateFilters.filter((name) => ![...STATES.values()].includes(name));
   if (stateFilters.length > 0 && states.length === 0) return { unknownStateFilters };
   try {
-    const pattern = transactionalIdPattern ? new TopicPattern(transactionalIdPattern) : undefined;
+    const pattern = transactionalIdPattern ? TopicPattern.fromRequest(transactionalIdPattern) : undefined;
     const { transactions, errors } = await channel.client(v1.TransactionServiceDefinition).listTransactions({
       states,
       producerIds: [...producerIdFilters],

@@ -28,7 +28,7 @@ export class PatternTable {
 
   /** Throws INVALID_REGULAR_EXPRESSION. */
   check(source: string): void {
-    if (!(this.#patterns.get(source)?.pattern instanceof TopicPattern)) new TopicPattern(source);
+    if (!(this.#patterns.get(source)?.pattern instanceof TopicPattern)) TopicPattern.fromRequest(source);
   }
 
   /** The result changes with the next call for another image. */

@@ -7,10 +7,13 @@ import path from 'node:path';
 import {
   compileRe2,
   compilesSlowly,
+  compileWithinLimit,
   fromJavaScriptSyntax,
+  ifIntact,
   MATCH_STEPS,
   MatchTooLong,
   runMatch,
+  runRe2,
   SHORT_MATCH_MS,
   withBacktrackingLimit,
 } from '@barnabas/common/regex';
@@ -53,14 +56,16 @@ function patternFor(text: string, source: string, flags: string, isShort: boolea
     throw new BarnabasError('INVALID_REQUEST', `The regular expression flag ${other} is not supported. Use c, g or i.`);
   const own = flags.lastIndexOf('i') > flags.lastIndexOf('c') ? 'is' : 's';
   const id = `${flags}/${source}`;
-  if (isShort && !cache.has(id) && compilesSlowly(source)) throw new MatchTooLong();
-  const pattern = cache.get(id) ?? compile(source, own);
+  const cached = ifIntact(cache.get(id));
+  if (isShort && cached === undefined && compilesSlowly(source)) throw new MatchTooLong();
+  const pattern = cached ?? (isShort ? compileWithinLimit(() => compile(source, own)) : compile(source, own));
+  if (pattern === undefined) throw new MatchTooLong();
   if (!cache.has(id) && cache.size >= MAX_CACHED) cache.clear();
   cache.set(id, pattern);
   if (pattern instanceof RegExp) checkBacktracking(text, source);
   else if (pattern.programSize() * text.length > MAX_STEPS) {
     throw tooExpensive(`for a string of ${text.length} characters. Use a simpler pattern or LIKE.`);
-  } else if (isShort && pattern.programSize() * text.length > MATCH_STEPS.short) throw new MatchTooLong();
+  }
   return pattern;
 }
 
@@ -93,7 +98,7 @@ export function replacedByPattern(text: string, source: string, by: string, flag
 
 /** Returns the pattern if it has been compiled, and scans this many characters in negligible time. */
 function trivialPattern(characters: number, source: string, flags: string): Re2 | undefined {
-  const pattern = cache.get(`${flags}/${source}`);
+  const pattern = ifIntact(cache.get(`${flags}/${source}`));
   if (pattern === undefined || pattern instanceof RegExp || flags.includes('/')) return undefined;
   return pattern.programSize() * characters <= MATCH_STEPS.trivial ? pattern : undefined;
 }
@@ -104,10 +109,12 @@ type MatchInput = readonly [text: string, source: string, flags: string, ...by: 
 export function matchOrReplace([text, source, flags, by]: MatchInput, isShort = false): boolean | string | v1.Error {
   try {
     const pattern = patternFor(text, source, flags, isShort);
+    if (!(pattern instanceof RegExp))
+      return runRe2(pattern, text, isShort, () =>
+        by === undefined ? pattern.test(text) : replace(text, pattern, by, flags, isShort),
+      );
     if (by !== undefined) return replace(text, pattern, by, flags, isShort);
-    return pattern instanceof RegExp
-      ? withBacktrackingLimit(() => text.search(pattern) >= 0, tooExpensive, isShort)
-      : pattern.test(text);
+    return withBacktrackingLimit(() => text.search(pattern) >= 0, tooExpensive, isShort);
   } catch (error) {
     if (error instanceof BarnabasError) return errorToProto(error);
     throw error;
@@ -118,6 +125,7 @@ const TASK = {
   file: path.join(__dirname, '../../../dist/expressions/functions/regular-expressions.js'),
   name: 'matchOrReplace',
   run: matchOrReplace,
+  tooExpensive: (reason: string): ReturnType<typeof matchOrReplace> => errorToProto(tooExpensive(reason)),
 };
 
 function resultOf(input: MatchInput): boolean | string {
