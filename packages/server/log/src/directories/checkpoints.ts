@@ -358,10 +358,12 @@ export class Checkpoints {
   }
 
   async forget(log: LogId): Promise<void> {
+    // If a power cut brought the list back, it could name batches of a new copy of the log.
+    const sync = (await this.database.get(keyOf('truncated', log))) !== undefined;
     this.#written.delete(partitionDataId(log));
     await this.database.write(
       LOG_GROUPS.map((group) => changeOf(keyOf(group, log), undefined)),
-      { sync: false },
+      { sync },
     );
   }
 

@@ -266,3 +266,18 @@ test('the source of a move is kept if it received records while the disk of the 
   expect(await directoryOf(logs)).toEqual(['/a']);
   await logs.close();
 });
+
+test('batches that were truncated before a move can be appended again after it', async () => {
+  const logs = await open(memory);
+  const log = await written(logs, 'a', 'b');
+  await log.truncateTo(1);
+  for (const directory of ['/b', '/a']) {
+    logs.moveLog(LOG, directory);
+    await until(isIn(logs, directory));
+    await append(log, directory);
+  }
+  await logs.close();
+  const again = await open(memory);
+  expect(await readAll(await written(again))).toEqual(['a', '/b', '/a']);
+  await again.close();
+});
