@@ -114,3 +114,12 @@ it('a controller that restarts daily scrubs weekly, and sooner if its progress i
   }
   expect(days).toEqual([7, 9]);
 });
+
+it('reported damage is verified again after a restart, because it may have been repaired', async () => {
+  const key = Buffer.from('e\0\0\0\0\0\0\0\x01');
+  await store.write([{ type: 'put', key, value: Buffer.alloc(40) }], { sync: true });
+  await scrub();
+  expect((await stopWhen(await begin(new VirtualTime()))).problems).toHaveLength(1);
+  await store.write([{ type: 'del', key }], { sync: true });
+  expect((await stopWhen(await begin(new VirtualTime()))).problems).toEqual([]);
+});

@@ -55,13 +55,15 @@ export class MetadataScrubber {
     this.#status = v1.DiskScrub.create({ ...stored.status, path: this.options.directory });
     this.#startedAtMs = stored.startedAtMs;
     this.#position = stored.position;
+    // The log may have been repaired while the controller was stopped.
+    this.#isRequested = this.#status.problems.length > 0;
   }
 
   begin(store: KeyValueStore): void {
     this.#store = store;
     this.#metrics.show(this.#status);
     this.#schedule();
-    if (this.#status.isRunning) void this.#run(store);
+    if (this.#isRequested || this.#status.isRunning) void this.#run(store);
   }
 
   /** ControllerService/ScrubMetadataLog. */
