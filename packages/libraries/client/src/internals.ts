@@ -56,5 +56,5 @@ export { MemberOffsets, NOBODYS_MEMBER } from './group/member-offsets.js';
 export type { CommitOptions, MemberPorts, PartitionToFetch } from './group/member-offsets.js';
 export { isSupportTopic, listUserTopics, supportTopicsAmong } from './admin/component-topics.js';
 export { countRecordsFrom, endOfRecords, startOfNewestRecords, totalRecords } from './admin/offset-gaps.js';
-export { MAX_UNCOUNTED_OFFSETS, countQuery, recordsFound } from './consumer/record-counts.js';
+export { MAX_UNCOUNTED_OFFSETS, countPassedRecords, countQuery, recordsFound } from './consumer/record-counts.js';
 export type { CountedRange } from './consumer/record-counts.js';

@@ -8,7 +8,7 @@ import { runSliced } from '@barnabas/common';
 import type { Metrics, Sample, Steps } from '@barnabas/common';
 import { listEachOffset } from '@barnabas/client';
 import type { FoundOffset, OffsetQuery } from '@barnabas/client';
-import { countQuery, recordsFound } from '@barnabas/client/internals';
+import { countPassedRecords } from '@barnabas/client/internals';
 import type { ClusterRouter, CountedRange } from '@barnabas/client/internals';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { GroupCoordinator } from './group-coordinator.js';
@@ -134,13 +134,13 @@ export async function groupProgress(
   const passed = new Map<string, PassedRange>();
   await runSliced(parts.router.environment.timers, sumCommits(await commitsOf(parts, query), previous, all, passed));
   const ranges = [...passed.values()];
-  const results = await query(parts.router, ranges.map(countQuery));
+  const counts = await countPassedRecords((queries) => query(parts.router, queries), ranges);
   for (const [index, range] of ranges.entries()) {
-    const found = results[index];
+    const records = counts[index];
     for (const { progress, partition } of range.readers) {
       // The next sample counts the range instead.
-      if (found === undefined || found instanceof BarnabasError) progress.offsets.set(partition, range.offset);
-      else progress.consumed += recordsFound(range, found);
+      if (records === undefined) progress.offsets.set(partition, range.offset);
+      else progress.consumed += records;
     }
   }
   return all;
@@ -148,6 +148,7 @@ export async function groupProgress(
 
 /** Offsets that groups have committed since the previous sample. */
 interface PassedRange extends CountedRange {
+  readonly to: number;
   readonly readers: { readonly progress: GroupProgress; readonly partition: string }[];
 }
 

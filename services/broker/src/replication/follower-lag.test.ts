@@ -48,3 +48,9 @@ test('a leader counts the records that a follower lacks, but does not wait for a
   timeouts.at(-1)?.();
   expect(await hung).toBe(END - 4);
 });
+
+test('a backlog that is smaller than any offset skip shows in the first sample', () => {
+  const replica = { ...PARTITION, logEndOffset: 0, following: { leaderLogEndOffset: 20_000_000 } };
+  const sample = maxFollowerLag(() => [replica], jest.fn().mockResolvedValue([]));
+  expect(sample()).toBe(20_000_000);
+});

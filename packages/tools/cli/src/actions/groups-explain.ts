@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { explainLag } from '@barnabas/client';
 import type { Admin, GroupLag, GroupPace, PartitionLag } from '@barnabas/client';
-import { totalRecords } from '@barnabas/client/internals';
+import { countPassedRecords } from '@barnabas/client/internals';
 import type { Action } from '../command-context.js';
 import { totalsOf } from '../groups/lag-table.js';
 import { namedGroups } from './groups.js';
@@ -52,11 +52,12 @@ async function paceOf(admin: Admin, before: GroupLag, after: GroupLag, seconds: 
       const { topic, partition, logEndOffset } = one;
       const [offset, to] = [was.get(nameOf(one))?.[key], one[key]];
       // Without an end offset, the partition has no leader that could count.
-      return offset === undefined || to === undefined || logEndOffset === undefined
+      return offset === undefined || to === undefined || to <= offset || logEndOffset === undefined
         ? []
         : [{ topic, partition, offset, to }];
     });
-    return (await totalRecords(admin, ranges)) / seconds;
+    const counts = await countPassedRecords((queries) => admin.listOffsets(queries), ranges);
+    return counts.reduce<number>((sum, records) => sum + (records ?? 0), 0) / seconds;
   };
   const [read, written] = await Promise.all([grown('committedOffset'), grown('logEndOffset')]);
   return { lag: totalsOf(after.partitions).lag, read, written };
