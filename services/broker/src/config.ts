@@ -402,7 +402,7 @@ export const brokerConfig = defineConfig(
 
     'barnabas.log.stray.delete.delay.ms': key(long({ min: 0 }), {
       default: 7 * 24 * HOUR_MS,
-      doc: 'How long to keep a stray partition: one that the broker finds on disk at startup but is not assigned to it. Its files are reused if it is assigned again. They are kept indefinitely unless the metadata shows that the partition was deleted or moved.',
+      doc: 'How long to keep a stray partition: one that the broker finds on disk at startup but is not assigned to it. Its files are reused if it is assigned again. They are kept indefinitely unless the metadata shows that the partition was deleted or moved. Also applies to the records that a follower truncates after a failover, and to a replica that is moved while it is not following its leader.',
     }),
     ...scrubKeys,
     'barnabas.log.repair.timeout.ms': key(long({ min: 0 }), {

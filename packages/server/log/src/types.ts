@@ -442,9 +442,9 @@ export interface LogManager {
   deleteLog(topicId: string, partition: number, options?: DeleteLogOptions): Promise<void>;
   /**
    * Durably copies an open log's local records from `fromOffset` on to a directory that only an operator removes, and
-   * returns its location. Nothing may be appended meanwhile.
+   * returns its location. With `keepMs`, the copy expires instead. Nothing may be appended meanwhile.
    */
-  copyAside(partition: TopicPartition, fromOffset?: number): Promise<string>;
+  copyAside(partition: TopicPartition, fromOffset?: number, keepMs?: number): Promise<string>;
   /** Every log on disk, open or not. The broker compares them with its metadata to find stray logs. */
   storedLogs(options?: { readonly skipsHungDisks: boolean }): Promise<readonly StoredLog[]>;
   /** The partitions that have a stray log, as TOPIC_ID/PARTITION. */

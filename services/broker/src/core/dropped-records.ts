@@ -12,17 +12,24 @@ type FollowerLog = Pick<
   'topic' | 'topicId' | 'partition' | 'logStartOffset' | 'logEndOffset' | 'highWatermark'
 >;
 
+export interface DroppedRecords {
+  readonly decision: DestructionDecision;
+  /** Nothing suggests a loss, so a copy that is set aside may expire. */
+  readonly isPrecaution: boolean;
+}
+
 /** Decides about the follower's records from `offset` on. See runtime/disputes.ts for `isDisputed`. */
 export function decideDroppedRecords(
   log: FollowerLog,
   offset: number,
   { position, mark }: LeaderLog,
   isDisputed: boolean,
-): DestructionDecision {
+): DroppedRecords {
   const id = partitionDataId(log);
-  const decide = (from: number, reason: DestructionReason): DestructionDecision => {
+  const decide = (from: number, reason: DestructionReason, isPrecaution = false): DroppedRecords => {
     const range = { startOffset: Math.max(from, offset, log.logStartOffset), endOffset: log.logEndOffset };
-    return decideDestruction({ kind: 'records', name: `${log.topic}-${log.partition}`, id, ...range }, reason);
+    const name = `${log.topic}-${log.partition}`;
+    return { decision: decideDestruction({ kind: 'records', name, id, ...range }, reason), isPrecaution };
   };
   if (isDisputed) {
     const detail = 'the records may have been committed in changes that the controllers have forgotten';
@@ -41,6 +48,14 @@ export function decideDroppedRecords(
       copies: [{ holder: 'the leader', id, startOffset, endOffset }],
     });
   }
-  // After clean elections the leader has every committed record, unless the high watermark proves otherwise.
-  return decide(startOffset, { kind: 'never-committed', committedEndOffset: log.highWatermark });
+  if (Math.max(startOffset, offset, log.logStartOffset) < log.highWatermark)
+    return decide(startOffset, {
+      kind: 'unknown',
+      detail: `the data below offset ${log.highWatermark} may be committed`,
+    });
+  // The high watermark never proves that a record is uncommitted. To F, this looks like an ordinary failover:
+  //   1. L and F store offset 7. L acknowledges it, and both stop before F learns the new high watermark.
+  //   2. L's disk is rolled back too briefly for the disk generation to show it, and L is elected without offset 7.
+  const detail = "the records were not committed, unless a leader's disk was rolled back";
+  return decide(startOffset, { kind: 'unknown', detail }, true);
 }

@@ -77,6 +77,7 @@ export class FollowerControl<Token> {
     if (following?.expects('asking', handle) !== true) return;
     if (position.kind === 'agreed') {
       following.phase = 'fetching';
+      following.hasMatched = true;
       following.attempts = 0;
       this.#take(partition, following, mark);
       this.options.emit({ type: 'acknowledge', partition, handle });

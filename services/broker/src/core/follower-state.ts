@@ -20,6 +20,8 @@ export class FollowerState {
   phase: FollowerPhase = 'idle';
   /** Handle of the outstanding or accepted Follow request. */
   handle = NO_HANDLE;
+  /** The leader has confirmed that it has this replica's entire log. */
+  hasMatched = false;
   /** Number of consecutive rejections. */
   attempts = 0;
   /** The high watermark last reported by the leader. */

@@ -87,6 +87,7 @@ export class Partition<Token = unknown> {
   #isLogFailed = false;
   /** Since opening, the log has neither caught up with a leader nor committed a record. It may be an older copy. */
   #isUnconfirmed = true;
+  #matchedLeaderEpoch: number | undefined;
   #leading: LeaderState | undefined;
   #following: FollowerState | undefined;
   #logStartOffset = 0;
@@ -120,6 +121,10 @@ export class Partition<Token = unknown> {
   /** The log has failed and has not been open since, even if it is being opened again. */
   get isLogFailed(): boolean {
     return this.#isLogFailed;
+  }
+  /** For a removed replica: its last leader epoch, if its log was the leader's or a prefix of it in that epoch. */
+  get matchedLeaderEpoch(): number | undefined {
+    return this.#matchedLeaderEpoch;
   }
   get isLeader(): boolean {
     return this.#assignment.leader === this.nodeId;
@@ -354,6 +359,8 @@ export class Partition<Token = unknown> {
   }
 
   removed(): readonly FollowSink[] {
+    const hasMatched = this.isLeader ? this.#log.kind === 'online' : this.#following?.hasMatched === true;
+    if (hasMatched) this.#matchedLeaderEpoch = this.leaderEpoch;
     this.#log = REMOVED;
     return sinksOf(this.#leading);
   }

@@ -178,11 +178,14 @@ export class ReplicaLogs {
 
   /** Runs before a follower drops its records from `offset` on. If the copy fails, the replica goes offline unchanged. */
   async #setAsideIfLastCopy(log: PartitionLog, offset: number, leaderLog: LeaderLog): Promise<void> {
-    const { logs } = this.options;
+    const { logs, strays } = this.options;
     const { rule } = logs;
-    const decision = rule.record(decideDroppedRecords(log, offset, leaderLog, this.options.strays.isDisputed(log)));
+    const { decision, isPrecaution } = decideDroppedRecords(log, offset, leaderLog, strays.isDisputed(log));
+    rule.record(decision);
     if (decision.verdict === 'destroy') return;
-    rule.reportSetAside(decision, await logs.copyAside(log, decision.target.startOffset));
+    const expiry = isPrecaution ? strays.expiry : undefined;
+    const location = await logs.copyAside(log, decision.target.startOffset, expiry?.keepMs);
+    rule.reportSetAside(decision, location, expiry?.action);
   }
 
   /** Advances the log start offset. The log allows this while in use, so it is not queued as a file operation. */
@@ -220,7 +223,8 @@ export class ReplicaLogs {
 
   /** With `keepFiles`, the files are moved aside and reused if the partition reappears. */
   delete(partition: ReplicaPartition, keepFiles: boolean): void {
-    const remove = this.options.strays.planRemoval(this.#logs.get(partition) ?? partition, !keepFiles, keepFiles);
+    const log = this.#logs.get(partition) ?? partition;
+    const remove = this.options.strays.planRemoval(log, !keepFiles, keepFiles, partition.matchedLeaderEpoch);
     this.#afterFileWork(partition, () => this.#forget(partition, () => remove));
   }
 

@@ -34,7 +34,7 @@ test.each([
     keepMs: 1,
     logger,
   });
-  await strays.planRemoval({ topic: 'orders', ...ID, ...state }, true)();
+  await strays.planRemoval({ topic: 'orders', ...ID, ...state }, true, false, 1)();
   expect(logs.deleteLog.mock.calls).toEqual([['id', 0, isKept ? { keepMs: 9e14 } : { keepsDamagedCopies: true }]]);
 });
 
@@ -49,9 +49,24 @@ test('a replica that a reduction removes is spare only if two others remain in s
   };
   const logs = { storedLogs: jest.fn(), deleteLog: jest.fn(), rule: new DestructionRule({ logger }) };
   const strays = new StrayLogs({ nodeId: 1, logs, image, isDisputed: () => false, keepMs: 1, logger });
-  await strays.planRemoval({ topic: 'orders', ...ID }, false, true)();
+  await strays.planRemoval({ topic: 'orders', ...ID }, false, true, 0)();
   const { keepMs, laterReason } = logs.deleteLog.mock.calls[0][2];
   expect([keepMs, laterReason().kind]).toEqual([1, 'held-elsewhere']);
   isr = [2];
   expect(laterReason().kind).toBe('unknown');
+});
+
+test.each([
+  ['is found at startup', false, false, undefined],
+  ['has not matched its leader', true, false, undefined],
+  ['has missed an election', true, false, 0],
+  ['has missed an election before a reduction', false, true, 0],
+])('a moved replica that %s is reported, and kept until it expires', async (_, isWitnessed, isReduction, epoch) => {
+  const logs = { storedLogs: jest.fn(), deleteLog: jest.fn(), rule: new DestructionRule({ logger }) };
+  const report = jest.spyOn(logs.rule, 'reportSetAside');
+  const image = imageAfterUncleanElection;
+  const strays = new StrayLogs({ nodeId: 1, logs, image, isDisputed: () => false, keepMs: 5, logger });
+  await strays.planRemoval({ topic: 'orders', ...ID, latestEpoch: 1 }, isWitnessed, isReduction, epoch)();
+  expect(logs.deleteLog.mock.calls).toEqual([['id', 0, { keepMs: 5 }]]);
+  expect(report).toHaveBeenCalledTimes(1);
 });

@@ -4,7 +4,8 @@
  *
  * Invariant: a log is deleted only if the metadata shows that its topic was deleted, or that other brokers hold its
  * partition and the log is neither disputed (disputes.ts) nor older than an unclean election. Any other may be the last
- * copy, and is kept indefinitely.
+ * copy, and is kept indefinitely. The metadata cannot show a recent disk rollback, so a log that was not compared with
+ * its leader's is first kept for `keepMs`.
  */
 import { partitionDataId } from '@barnabas/common';
 import type { DestructionReason, Logger } from '@barnabas/common';
@@ -15,6 +16,15 @@ import type { LogState } from './disputes.js';
 
 /** About 28,000 years. The time in a stray's name has at most 15 digits. */
 const KEEP_INDEFINITELY_MS = 9e14;
+const NO_EXPIRY = {
+  keepMs: KEEP_INDEFINITELY_MS,
+  action: 'the log is kept until you remove it, or its partition is assigned here again; see docs/recovery.md',
+};
+
+const NOT_COMPARED: DestructionReason = {
+  kind: 'unknown',
+  detail: "the replica was moved before its log was compared with the current leader's",
+};
 
 export interface StrayLogsOptions {
   readonly nodeId: number;
@@ -28,6 +38,13 @@ export interface StrayLogsOptions {
 
 export class StrayLogs {
   constructor(private readonly options: StrayLogsOptions) {}
+
+  /** For data that is set aside only as a precaution: how long it is kept, and the advice in its report. */
+  get expiry(): { readonly keepMs: number; readonly action: string } {
+    const { keepMs } = this.options;
+    const action = `none, unless a broker's disk was restored from a snapshot; in that case inspect the data before it is removed after barnabas.log.stray.delete.delay.ms (${keepMs} ms)`;
+    return { keepMs, action };
+  }
 
   isDisputed(log: LogState): boolean {
     return this.options.isDisputed(log);
@@ -47,18 +64,28 @@ export class StrayLogs {
    * the change itself, but has only found the log unassigned, or if the remaining replicas are unverified. In that case
    * `isReduction` lets the log go early, if two others are still in sync once dead brokers have been noticed.
    */
-  planRemoval(log: TopicPartition & LogState, isWitnessed: boolean, isReduction = false): () => Promise<void> {
+  planRemoval(
+    log: TopicPartition & LogState,
+    isWitnessed: boolean,
+    isReduction = false,
+    matchedLeaderEpoch?: number,
+  ): () => Promise<void> {
     const { logs, keepMs, logger } = this.options;
     const { rule } = logs;
     const { topic, topicId, partition } = log;
     const name = `${topic}-${partition}`;
-    const decision = rule.decide({ kind: 'replica', name, id: partitionDataId(log) }, this.#reason(log, isWitnessed));
+    const reason = this.#reason(log, isWitnessed);
+    const isPrecaution =
+      reason.kind === 'held-elsewhere' && reason.copies.length > 0 && !this.#wasCompared(log, matchedLeaderEpoch);
+    const decision = rule.decide(
+      { kind: 'replica', name, id: partitionDataId(log) },
+      isPrecaution ? NOT_COMPARED : reason,
+    );
     return async () => {
       if (decision.verdict === 'set-aside') {
-        await logs.deleteLog(topicId, partition, { keepMs: KEEP_INDEFINITELY_MS });
-        const action =
-          'the log is kept until you remove it, or its partition is assigned here again; see docs/recovery.md';
-        return rule.reportSetAside(decision, `${name}.*.stray-* in the log directory`, action);
+        const expiry = isPrecaution ? this.expiry : NO_EXPIRY;
+        await logs.deleteLog(topicId, partition, { keepMs: expiry.keepMs });
+        return rule.reportSetAside(decision, `${name}.*.stray-* in the log directory`, expiry.action);
       }
       const keepsDamagedCopies = decision.reason.kind !== 'requested';
       if (isWitnessed) return logs.deleteLog(topicId, partition, { keepsDamagedCopies });
@@ -72,6 +99,12 @@ export class StrayLogs {
       });
       return logs.deleteLog(topicId, partition, { keepMs });
     };
+  }
+
+  /** The removal itself starts one leader epoch. In any further one, a broker may have led with a rolled-back disk. */
+  #wasCompared({ topicId, partition }: LogState, matchedLeaderEpoch: number | undefined): boolean {
+    const state = this.options.image().topics.partition(topicId, partition);
+    return state !== undefined && matchedLeaderEpoch !== undefined && state.leaderEpoch <= matchedLeaderEpoch + 1;
   }
 
   #spareReason(log: LogState): DestructionReason {

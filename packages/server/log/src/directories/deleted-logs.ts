@@ -14,8 +14,10 @@ import {
   damagedName,
   deletedName,
   directoryName,
+  expiryOfCopy,
   isUnfinishedCopy,
   keyIndexName,
+  logOfAnyCopy,
   logOfDamagedCopy,
   logOfKeyIndex,
   parseDirectoryName,
@@ -29,6 +31,8 @@ export interface StrayLog extends LogId {
 }
 
 const DAY_MS = 24 * 3_600_000;
+/** Keeps the time in a name a safe integer. */
+const MAX_KEEP_MS = 9e14;
 const RECHECK_MS = 1000;
 /** Far longer than a controller needs to notice a dead broker. */
 const REVIEW_MS = 60_000;
@@ -130,6 +134,23 @@ export class DeletedLogs {
     }
   }
 
+  /** See `LogManager.copyAside`. */
+  async copyAside(log: PartitionLog, fromOffset: number, keepMs: number | undefined): Promise<string> {
+    if (keepMs === undefined) return this.setAside.copy(log, fromOffset);
+    const until = this.files.options.clock.now() + Math.min(keepMs, MAX_KEEP_MS);
+    const location = await this.setAside.copy(log, fromOffset, until);
+    this.#expireCopy(partitionDataId(log), location, until);
+    return location;
+  }
+
+  #expireCopy(id: string, location: string, until: number): void {
+    this.#expire(until, (reason) => {
+      if (this.rule.decide({ kind: 'records', name: location, id }, reason).verdict !== 'destroy') return false;
+      void this.#removals.run(async () => (this.#isClosed ? undefined : this.#destroy(location)));
+      return true;
+    });
+  }
+
   /** Destroys this directory's unused copy of a log, or sets it aside. */
   async removeCopy(log: TopicPartition, decision: DestructionDecision): Promise<void> {
     if (decision.verdict === 'set-aside') {
@@ -157,6 +178,8 @@ export class DeletedLogs {
       const original = logOfDamagedCopy(name);
       if (original !== undefined) this.#addDamaged(original, location);
       this.setAside.note(name);
+      const [copied, until] = [logOfAnyCopy(name), expiryOfCopy(name)];
+      if (copied !== undefined && until !== undefined) this.#expireCopy(partitionDataId(copied), location, until);
       if (parsed?.isDeleted === true || isUnfinishedCopy(name)) await this.#destroy(location);
       if (parsed?.strayUntil !== undefined) this.#addStray({ ...parsed, location, until: parsed.strayUntil });
     }
@@ -194,18 +217,19 @@ export class DeletedLogs {
   #addStray(stray: StrayLog, laterReason?: () => DestructionReason): void {
     const locations = this.#strays.get(partitionDataId(stray)) ?? new Set<string>();
     this.#strays.set(partitionDataId(stray), locations.add(stray.location));
-    this.#expire(stray, 0);
+    this.#expire(stray.until, (reason) => this.#tryRemove(stray, reason));
     if (laterReason !== undefined) this.#after(REVIEW_MS, () => this.#tryRemove(stray, laterReason()));
   }
 
   /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
-  #expire(stray: StrayLog, minDelayMs: number): void {
+  #expire(until: number, tryRemove: (reason: DestructionReason) => boolean, minDelayMs = 0): void {
+    if (this.#isClosed) return;
     const { clock } = this.files.options;
-    const leftMs = Math.max(minDelayMs, stray.until - clock.now());
+    const leftMs = Math.max(minDelayMs, until - clock.now());
     this.#after(Math.min(leftMs, DAY_MS), () => {
       const policy = 'barnabas.log.stray.delete.delay.ms';
-      const reason = { kind: 'retention-time', policy, expiresAtMs: stray.until, nowMs: expiryNow(clock) } as const;
-      if (!this.#tryRemove(stray, reason)) this.#expire(stray, Math.max(RECHECK_MS, 2 * minDelayMs));
+      const reason = { kind: 'retention-time', policy, expiresAtMs: until, nowMs: expiryNow(clock) } as const;
+      if (!tryRemove(reason)) this.#expire(until, tryRemove, Math.max(RECHECK_MS, 2 * minDelayMs));
     });
   }
 

@@ -2,7 +2,8 @@
  * The names of partition directories within log.dir: `<topic>-<partition>.<topicId>`. A deleted log whose files await
  * removal has the suffix `.deleted`. A stray log has `.stray-<time>`, where the time is when it will be removed, in
  * milliseconds since the epoch. A copy that recovery has moved aside has `.damaged-<time>`, and records that the rule
- * for destroying data has kept are in `.aside-<time>`. The key index is a sibling directory with the suffix `.keys`. Pure.
+ * for destroying data has kept are in `.aside-<time>`, or in `.aside-<time>.expires` if they are removed at that time.
+ * The key index is a sibling directory with the suffix `.keys`. Pure.
  *
  * The topic id makes the name unique, so a recreated topic gets new directories. The topic name is only for humans, and
  * is truncated to fit the file system's length limit.
@@ -15,7 +16,7 @@ const MAX_TOPIC_CHARACTERS = 180;
 const DELETED = '.deleted';
 const KEYS = '.keys';
 const UNFINISHED = '.unfinished';
-const KEPT_COPY = /\.(?:aside|damaged)-\d+$/;
+const KEPT_COPY = /\.(?:aside-\d+(?:\.expires)?|damaged-\d+)$/;
 /** A stray whose time is later than this, in the year 5138, is kept indefinitely. */
 const NEVER_MS = 1e14;
 const TOPIC = /^[A-Za-z0-9._-]{1,249}$/;
@@ -67,6 +68,16 @@ export function setAsideName(partition: TopicPartition, now: number): string {
   return `${directoryName(partition)}.aside-${Math.floor(now)}`;
 }
 
+export function expiringCopyName(partition: TopicPartition, until: number): string {
+  return `${setAsideName(partition, until)}.expires`;
+}
+
+/** When a set-aside copy will be removed. Undefined for any other name. */
+export function expiryOfCopy(name: string): number | undefined {
+  const [, until] = /\.aside-(\d+)\.expires$/.exec(name) ?? [];
+  return until === undefined ? undefined : Number(until);
+}
+
 export function unfinishedCopyName(partition: TopicPartition): string {
   return directoryName(partition) + UNFINISHED;
 }
@@ -83,6 +94,7 @@ export function logOfAnyCopy(name: string): ParsedName | undefined {
 /** Whether a directory holds records that are out of use and never expire. */
 export function isSetAside(name: string): boolean {
   const log = logOfAnyCopy(name);
+  if (expiryOfCopy(name) !== undefined) return false;
   return log !== undefined && (KEPT_COPY.test(name) || (log.strayUntil ?? 0) >= NEVER_MS);
 }
 

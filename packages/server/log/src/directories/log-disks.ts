@@ -200,11 +200,11 @@ class LogDisks implements LogManager {
     await Promise.all(this.disks.map((disk) => disk.deleted.destroyDamaged({ topicId, partition })));
   }
 
-  async copyAside(partition: TopicPartition, fromOffset?: number): Promise<string> {
+  async copyAside(partition: TopicPartition, fromOffset?: number, keepMs?: number): Promise<string> {
     await this.#changing.get(idOf(partition));
     const disk = this.managersByLog.get(idOf(partition));
     if (disk === undefined) throw new BarnabasError('KAFKA_STORAGE_ERROR', `${nameOf(partition)} is closed`);
-    return disk.copyAside(partition, fromOffset);
+    return disk.copyAside(partition, fromOffset, keepMs);
   }
 
   async storedLogs({ skipsHungDisks = false } = {}): Promise<readonly StoredLog[]> {

@@ -57,3 +57,22 @@ test('a stray log outlives its delay while the clock is not trusted', async () =
   }
   await world.stop();
 });
+
+test.each([false, true])(
+  'a copy that expires raises no alert, and is removed on time (restart: %s)',
+  async (restarts) => {
+    const world = new World();
+    (await world.open()).appendAsLeader(batchOf(['a']), { leaderEpoch: 0, now: world.time.now() });
+    const location = await (await world.manager()).copyAside(ORDERS, 0, 90_000);
+    expect(partitionOfDirectory(location)).toMatchObject(ORDERS);
+    if (restarts) await world.stop();
+    expect((await world.manager()).stats().setAsideLogs).toBe(0);
+    for (const exists of [true, false]) {
+      world.time.advance(60_000);
+      await new Promise(setImmediate);
+      expect(world.memory.locations().includes(location)).toBe(exists);
+    }
+    expect((await world.open()).logEndOffset).toBe(1);
+    await world.stop();
+  },
+);

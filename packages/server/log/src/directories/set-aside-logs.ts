@@ -8,7 +8,7 @@ import type { StoreFactory } from '@barnabas/store';
 import { encodeKey } from '../segments/keys.js';
 import { readBatchHeader } from '@barnabas/protocol';
 import type { PartitionLog, TopicPartition } from '../types.js';
-import { isSetAside, setAsideName, unfinishedCopyName } from './log-directory.js';
+import { expiringCopyName, isSetAside, setAsideName, unfinishedCopyName } from './log-directory.js';
 
 export interface SetAsideLogsOptions {
   readonly directory: string;
@@ -42,26 +42,27 @@ export class SetAsideLogs {
   }
 
   /** Renames a closed database with `stores`, and returns its new location. */
-  async move(log: TopicPartition, from: string, stores: Pick<StoreFactory, 'rename'>): Promise<string> {
+  async move(log: TopicPartition, from: string, stores: Pick<StoreFactory, 'rename'>, until?: number): Promise<string> {
     const { directory, factory, clock } = this.options;
     const names = await factory.list(directory);
-    let time = clock.now();
-    while (names.includes(setAsideName(log, time))) time += 1;
-    const location = `${directory}/${setAsideName(log, time)}`;
+    const nameAt = until === undefined ? setAsideName : expiringCopyName;
+    let time = until ?? clock.now();
+    while (names.includes(nameAt(log, time))) time += 1;
+    const location = `${directory}/${nameAt(log, time)}`;
     await stores.rename(from, location);
-    this.#count += 1;
+    this.note(nameAt(log, time));
     return location;
   }
 
   /** Durably copies the log's local batches from the one that contains `fromOffset`, and returns their location. */
-  async copy(log: PartitionLog, fromOffset: number): Promise<string> {
+  async copy(log: PartitionLog, fromOffset: number, until?: number): Promise<string> {
     const { directory, factory } = this.options;
     const draft = `${directory}/${unfinishedCopyName(log)}`;
     await log.flush();
     await factory.destroy(draft);
     try {
       await this.#write(log, fromOffset, draft);
-      return await this.move(log, draft, factory);
+      return await this.move(log, draft, factory, until);
     } catch (error) {
       // The log still has the records, and the disk may be full.
       await factory.destroy(draft).catch(() => undefined);

@@ -213,11 +213,11 @@ export class StoredLogManager {
     });
   }
 
-  copyAside(partition: TopicPartition, fromOffset = 0): Promise<string> {
+  copyAside(partition: TopicPartition, fromOffset = 0, keepMs?: number): Promise<string> {
     return this.files.runSerialized(partition, async () => {
       const log = this.log(partition);
       if (log === undefined) throw closedLog(partition);
-      return this.deleted.setAside.copy(log, fromOffset).catch(rethrowFor(partition));
+      return this.deleted.copyAside(log, fromOffset, keepMs).catch(rethrowFor(partition));
     });
   }
 

@@ -27,6 +27,12 @@ test('an acknowledgement without an offset is checked too', () => {
   expect(() => ledger.onAcknowledged('writer/1', -1)).toThrow('no leader appended');
 });
 
+test('a record that an undetectable rollback makes unreadable must stay on some disk', () => {
+  const ledger = ledgerWithRecord();
+  for (const record of ledger.kept()) ledger.onUndetectableRollback(record);
+  expect([ledger.kept().length, ledger.readable().length]).toEqual([1, 0]);
+});
+
 test('two brokers must not append in one leader epoch', () => {
   expect(() => ledgerWithRecord().onAppended({ ...APPEND, brokerId: 2 }, batchOf('writer/1'))).toThrow('epoch 0');
 });

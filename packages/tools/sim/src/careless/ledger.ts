@@ -95,9 +95,9 @@ export class Ledger {
     if (wasLagging) this.#reusable.push(covers);
   }
 
-  /** A replica that lacks the record counts as complete, and no node can know better. */
+  /** A replica that lacks the record counts as complete, and no node can know better. Other copies must be kept. */
   onUndetectableRollback(record: LedgerRecord): void {
-    record.isDestroyed = true;
+    this.onLossNamed((other) => other === record);
     this.#reusable.push((other) => other === record);
   }
 

@@ -113,7 +113,7 @@ async function checkAborted(broker: number, log: PartitionLog): Promise<void> {
 }
 
 function checkSetAside({ id, disk: { files } }: BrokerNode): void {
-  const copies = files.locations().filter((name) => name.includes('.aside-'));
+  const copies = files.locations().filter((name) => /\.aside-\d+$/.test(name));
   const entries = copies.flatMap((name) => files.disk(name)?.synced.range({ chunkBytes: 1 }) ?? []);
   if (entries.some(({ key }) => batchOffsetOf(key) === OFFSETS.lostRecord)) return;
   throw new Violation('last-copy', 'a follower destroyed a record that its leader had lost', { broker: id });
