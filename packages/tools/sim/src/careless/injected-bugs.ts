@@ -35,6 +35,17 @@ export const CARELESS_BUGS: readonly CarelessBug[] = [
     logs: (logs) => withOverrides(logs, { copyAside: async () => 'nowhere' }),
   },
   {
+    name: 'trust-follower-watermark',
+    description: 'a follower keeps no copy of the records that it truncates above its high watermark',
+    caughtBy: ['last-copy'],
+    actions: ['rollBackBroker', 'rollBackBroker', 'strandFollowers', 'preferredElection'],
+    logs: (logs) => {
+      const copyAside: typeof logs.copyAside = async (log, offset, keepMs) =>
+        keepMs === undefined ? logs.copyAside(log, offset) : 'nowhere';
+      return withOverrides(logs, { copyAside });
+    },
+  },
+  {
     name: 'delete-unknown-replicas',
     description: 'a broker deletes the replicas that the controllers have forgotten',
     caughtBy: ['last-copy'],
