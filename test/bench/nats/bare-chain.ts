@@ -79,7 +79,7 @@ function runGateway(): void {
     for (const { key, value } of records)
       parts[offset % replicas]?.push(v1.ConsumedRecord.create({ key, value, offset: offset++ }));
     const encoded = parts.map((part) => bytesOf(v1.ConsumeResponse.encode({ records: part, partitions: [] })));
-    await Promise.all(encoded.map((bytes, index) => bytes.length > 0 && leaders[index]?.(bytes)));
+    await Promise.all(encoded.map(async (bytes, index) => bytes.length > 0 && leaders[index]?.(bytes)));
     const message = Buffer.concat(encoded);
     for (const reader of readers) reader.write(message);
     return { results: entries.map((_, entry) => v1.ProduceResult.create({ entry })) };

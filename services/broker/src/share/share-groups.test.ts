@@ -469,8 +469,8 @@ test('acknowledgements that share a message each get their result, also if a par
     [1, 0],
     [0, 2],
     [1, 0],
-  ].map(([partition, offset], correlationId) =>
-    v1.ShareAcknowledge.create({ correlationId, topic: 'orders', partition, offsets: [offset ?? 0], type: ACCEPT }),
+  ].map(([partition = 0, offset = 0], correlationId) =>
+    v1.ShareAcknowledge.create({ correlationId, topic: 'orders', partition, offsets: [offset], type: ACCEPT }),
   );
   const acknowledge = v1.ShareAcknowledge.create({ ...first, more: { acknowledgements } });
   consumer.recorded.stream.write({ request: { $case: 'acknowledge', acknowledge } });

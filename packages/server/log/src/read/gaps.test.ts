@@ -264,7 +264,7 @@ describe('in tiered storage', () => {
     const reads = jest.spyOn(objects, 'read').mockImplementation(() => new Promise(() => requested.resolve()));
     const first = lag(0);
     await requested.promise;
-    await world.time.advance(1_000);
+    world.time.advance(1_000);
     expect([await first, await lag(0), reads.mock.calls.length]).toEqual([30, 30, 1]);
   });
 });

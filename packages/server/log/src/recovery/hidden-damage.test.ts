@@ -126,7 +126,8 @@ describe.each([
       timeoutMs: 60_000,
       sourcesOf: () => [2],
       isReplaceable: () => true,
-      read: async (_id, log, range) => (await peer.manager()).repairableDisks[0]?.readIntact(log, range),
+      read: async (_id, log, range) =>
+        (await peer.manager()).repairableDisks[0]?.readIntact({ topic: 'orders', ...log }, range),
     };
     for (const log of [await start({ limits, peers }), await peer.open()])
       await write(log, 0, 'record 0', 'record 1', 'record 2', 'record 3', 'record 4');

@@ -118,7 +118,7 @@ export class EpisodeRun implements ScenarioRun {
     const { scheduler, counters } = this.sim;
     const startMs = scheduler.elapsedMs;
     for (const { disk } of hung) disk.stall(HANG_MS);
-    const writes = [this.#writeEverywhere(), this.#changeMetadata(), this.#finishCoordinatorWork?.()];
+    const writes = [this.#writeEverywhere(), this.#changeMetadata(), Promise.resolve(this.#finishCoordinatorWork?.())];
     await this.#complete(events, 'writes resume', Promise.all(writes));
     const elapsedMs = scheduler.elapsedMs - startMs;
     if (elapsedMs > RESUME_MS) throw new Violation('hung-disk-liveness', 'writes resumed too late', { elapsedMs });
