@@ -263,3 +263,39 @@ func TestANodeWritesRepeatedStreamRequestsOnce(t *testing.T) {
 	equal(t, broke.Load(), true)
 	equal(t, texts(read(t, client, topic)), numbers(100))
 }
+
+type observedStream struct {
+	grpc.ClientStream
+	onRequest func(*pb.ProduceRequest)
+}
+
+func (s observedStream) SendMsg(message any) error {
+	if m, ok := message.(*pb.ProduceStreamRequest); ok && m.Request != nil {
+		s.onRequest(m.Request)
+	}
+	return s.ClientStream.SendMsg(message)
+}
+
+func TestConsecutiveRequestsShareASeries(t *testing.T) {
+	streamed := make(chan *pb.ProduceRequest, 10)
+	observe := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+		stream, err := open(ctx, desc, conn, method, options...)
+		return observedStream{stream, func(request *pb.ProduceRequest) { streamed <- request }}, err
+	}
+	client, topic := setUp(t, barnabas.WithDialOptions(grpc.WithStreamInterceptor(observe)))
+	producer, sent := must(client.NewProducer(barnabas.ProducerConfig{})), 0
+	until(t, func() bool {
+		must(producer.SendSync(t.Context(), barnabas.Message{Topic: topic, Key: []byte("k"), Value: []byte(strconv.Itoa(sent))}))
+		sent++
+		return len(streamed) == 5
+	})
+	ids := map[string]bool{}
+	for range 5 {
+		request := <-streamed
+		ids[request.Series.GetId()] = true
+		// Only the first request has no series, so the unary calls before the stream count too.
+		equal(t, strconv.Itoa(int(request.Series.GetNumber())+1), valuesOf(request))
+	}
+	equal(t, len(ids), 1)
+	equal(t, texts(read(t, client, topic)), numbers(sent))
+}

@@ -12,6 +12,7 @@ import pytest
 from conftest import TIMEOUT, until
 
 import barnabas
+from barnabas._produce_stream import ProduceStream
 from barnabas.v1 import error_pb2 as errors
 from barnabas.v1 import log_service_pb2 as logs
 
@@ -146,3 +147,30 @@ def test_an_older_server_gets_no_records_on_a_stream(gateway: Gateway, client: b
     until(lambda: producer.send("t", "a").result() and gateway.stream_ended.is_set())
     assert producer.send("t", "b").result().offset == 100
     assert gateway.streamed.empty()
+
+
+def test_consecutive_requests_share_a_series(
+    barnabas_client: barnabas.Client, topic: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    streamed: list[logs.ProduceRequest] = []
+    sent: list[bytes] = []
+    send = ProduceStream.send
+
+    def observe(stream: ProduceStream, message: logs.ProduceStreamRequest) -> int:
+        if message.HasField("request"):
+            streamed.append(message.request)
+        return send(stream, message)
+
+    def send_next() -> bool:
+        sent.append(b"%d" % len(sent))
+        producer.send(topic, sent[-1]).result(TIMEOUT)
+        return len(streamed) == 5
+
+    monkeypatch.setattr(ProduceStream, "send", observe)
+    barnabas_client.admin.create_topic(topic, 1)
+    with barnabas_client.producer() as producer:
+        until(send_next)
+    assert len({request.series.id for request in streamed}) == 1
+    # Only the first request has no series, so the unary calls before the stream count too.
+    assert [request.series.number + 1 for request in streamed] == [int(values(request)[0]) for request in streamed]
+    assert [record.value for record in barnabas_client.consume(topic, stop_at_end=True)] == sent
