@@ -214,6 +214,7 @@ export class ReplicaNode {
 
   /** Call after the change has been applied to the replicas. */
   metadataChanged(changes: ImageChanges): void {
+    this.#strays.metadataChanged(changes);
     this.groups.metadataChanged(changes);
     this.transactions?.coordinator.metadataChanged(changes);
     this.shares?.coordinator.metadataChanged(changes);

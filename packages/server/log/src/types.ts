@@ -445,6 +445,8 @@ export interface LogManager {
    * returns its location. With `keepMs`, the copy expires instead. Nothing may be appended meanwhile.
    */
   copyAside(partition: TopicPartition, fromOffset?: number, keepMs?: number): Promise<string>;
+  /** Starts to remove a deleted topic's stray logs and copies, except those that are kept indefinitely. */
+  removeExpiringCopies(topicId: string): void;
   /** Every log on disk, open or not. The broker compares them with its metadata to find stray logs. */
   storedLogs(options?: { readonly skipsHungDisks: boolean }): Promise<readonly StoredLog[]>;
   /** The partitions that have a stray log, as TOPIC_ID/PARTITION. */

@@ -176,7 +176,7 @@ export class ReplicaLogs {
     });
   }
 
-  /** Runs before a follower drops its records from `offset` on. If the copy fails, the replica goes offline unchanged. */
+  /** Runs before a follower drops its records from `offset` on. If it rejects, the replica goes offline unchanged. */
   async #setAsideIfLastCopy(log: PartitionLog, offset: number, leaderLog: LeaderLog): Promise<void> {
     const { logs, strays } = this.options;
     const { rule } = logs;
@@ -184,8 +184,21 @@ export class ReplicaLogs {
     rule.record(decision);
     if (decision.verdict === 'destroy') return;
     const expiry = isPrecaution ? strays.expiry : undefined;
-    const location = await logs.copyAside(log, decision.target.startOffset, expiry?.keepMs);
-    rule.reportSetAside(decision, location, expiry?.action);
+    const { target } = decision;
+    try {
+      rule.reportSetAside(decision, await logs.copyAside(log, target.startOffset, expiry?.keepMs), expiry?.action);
+    } catch (error) {
+      if (!isPrecaution || toBarnabasError(error).facts?.['kind'] !== 'no-space') throw error;
+      // These records may be what fills the disk, in which case no retry could succeed.
+      const { verdict } = rule.decide(target, { kind: 'never-committed', committedEndOffset: log.highWatermark });
+      if (verdict !== 'destroy') throw error;
+      this.options.logger.warn('Truncating records above the high watermark without a copy, because the disk is full', {
+        action: "free disk space; the records were not committed, unless a leader's disk was restored from a snapshot",
+        topic: log.topic,
+        partition: log.partition,
+        offsets: `${target.startOffset ?? 0} to ${log.logEndOffset - 1}`,
+      });
+    }
   }
 
   /** Advances the log start offset. The log allows this while in use, so it is not queued as a file operation. */

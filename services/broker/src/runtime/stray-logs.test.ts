@@ -1,5 +1,5 @@
 import { DestructionRule, silentLogger as logger } from '@barnabas/common';
-import { decodeImageFile, emptyImage, encodeImageFile, MetadataDelta } from '@barnabas/metadata';
+import { changesBetween, decodeImageFile, emptyImage, encodeImageFile, MetadataDelta } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
 import { StrayLogs } from './stray-logs.js';
 
@@ -25,7 +25,12 @@ test.each([
   ['deleted if it has records of the new leader', { latestEpoch: 1 }, false],
   ['deleted if it has adopted the loss', { latestEpoch: 0, losses: [{ leaderEpoch: 1, offset: 3 }] }, false],
 ])('a replica that is removed after an unclean election is %s', async (_, state, isKept) => {
-  const logs = { storedLogs: jest.fn(), deleteLog: jest.fn(), rule: new DestructionRule({ logger }) };
+  const logs = {
+    storedLogs: jest.fn(),
+    deleteLog: jest.fn(),
+    removeExpiringCopies: jest.fn(),
+    rule: new DestructionRule({ logger }),
+  };
   const strays = new StrayLogs({
     nodeId: 1,
     logs,
@@ -47,7 +52,12 @@ test('a replica that a reduction removes is spare only if two others remain in s
     delta.replay({ record: { $case: 'partition', partition } });
     return delta.apply({ offset: 2, term: 1 });
   };
-  const logs = { storedLogs: jest.fn(), deleteLog: jest.fn(), rule: new DestructionRule({ logger }) };
+  const logs = {
+    storedLogs: jest.fn(),
+    deleteLog: jest.fn(),
+    removeExpiringCopies: jest.fn(),
+    rule: new DestructionRule({ logger }),
+  };
   const strays = new StrayLogs({ nodeId: 1, logs, image, isDisputed: () => false, keepMs: 1, logger });
   await strays.planRemoval({ topic: 'orders', ...ID }, false, true, 0)();
   const { keepMs, laterReason } = logs.deleteLog.mock.calls[0][2];
@@ -62,11 +72,38 @@ test.each([
   ['has missed an election', true, false, 0],
   ['has missed an election before a reduction', false, true, 0],
 ])('a moved replica that %s is reported, and kept until it expires', async (_, isWitnessed, isReduction, epoch) => {
-  const logs = { storedLogs: jest.fn(), deleteLog: jest.fn(), rule: new DestructionRule({ logger }) };
+  const logs = {
+    storedLogs: jest.fn(),
+    deleteLog: jest.fn(),
+    removeExpiringCopies: jest.fn(),
+    rule: new DestructionRule({ logger }),
+  };
   const report = jest.spyOn(logs.rule, 'reportSetAside');
   const image = imageAfterUncleanElection;
   const strays = new StrayLogs({ nodeId: 1, logs, image, isDisputed: () => false, keepMs: 5, logger });
   await strays.planRemoval({ topic: 'orders', ...ID, latestEpoch: 1 }, isWitnessed, isReduction, epoch)();
   expect(logs.deleteLog.mock.calls).toEqual([['id', 0, { keepMs: 5 }]]);
   expect(report).toHaveBeenCalledTimes(1);
+});
+
+test('copies that expire are removed if their topic is deleted, but not if a snapshot merely lacks it', () => {
+  const logs = {
+    storedLogs: jest.fn(),
+    deleteLog: jest.fn(),
+    removeExpiringCopies: jest.fn(),
+    rule: new DestructionRule({ logger }),
+  };
+  const strays = new StrayLogs({
+    nodeId: 1,
+    logs,
+    image: () => emptyImage,
+    isDisputed: () => false,
+    keepMs: 5,
+    logger,
+  });
+  const { removedTopics } = changesBetween(imageAfterUncleanElection(), emptyImage);
+  strays.metadataChanged({ removedTopics, isSnapshot: true });
+  expect(logs.removeExpiringCopies).not.toHaveBeenCalled();
+  strays.metadataChanged({ removedTopics });
+  expect(logs.removeExpiringCopies.mock.calls).toEqual([['id']]);
 });

@@ -11,7 +11,7 @@ import { partitionDataId } from '@barnabas/common';
 import type { DestructionReason, Logger } from '@barnabas/common';
 import type { LogManager, TopicPartition } from '@barnabas/log';
 import { completeReplicasOf, wasDeleted } from '@barnabas/metadata';
-import type { MetadataImage } from '@barnabas/metadata';
+import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import type { LogState } from './disputes.js';
 
 /** About 28,000 years. The time in a stray's name has at most 15 digits. */
@@ -28,7 +28,7 @@ const NOT_COMPARED: DestructionReason = {
 
 export interface StrayLogsOptions {
   readonly nodeId: number;
-  readonly logs: Pick<LogManager, 'storedLogs' | 'deleteLog' | 'rule'>;
+  readonly logs: Pick<LogManager, 'storedLogs' | 'deleteLog' | 'removeExpiringCopies' | 'rule'>;
   readonly image: () => MetadataImage;
   readonly isDisputed: (log: LogState) => boolean;
   /** barnabas.log.stray.delete.delay.ms. */
@@ -48,6 +48,13 @@ export class StrayLogs {
 
   isDisputed(log: LogState): boolean {
     return this.options.isDisputed(log);
+  }
+
+  /** A topic that a snapshot lacks may have been forgotten instead of deleted. */
+  metadataChanged({ removedTopics, isSnapshot }: Pick<ImageChanges, 'removedTopics' | 'isSnapshot'>): void {
+    const { logs, image } = this.options;
+    for (const topicId of removedTopics.keys())
+      if (isSnapshot !== true || wasDeleted(image(), topicId)) logs.removeExpiringCopies(topicId);
   }
 
   /** Call only after the broker has caught up on metadata, since a stale image would make new logs look like strays. */
@@ -88,6 +95,8 @@ export class StrayLogs {
         return rule.reportSetAside(decision, `${name}.*.stray-* in the log directory`, expiry.action);
       }
       const keepsDamagedCopies = decision.reason.kind !== 'requested';
+      // A truncation may have finished its copy since the topic was deleted.
+      if (isWitnessed && decision.reason.kind === 'requested') logs.removeExpiringCopies(topicId);
       if (isWitnessed) return logs.deleteLog(topicId, partition, { keepsDamagedCopies });
       if (isReduction && this.#spareReason(log).kind === 'held-elsewhere')
         return logs.deleteLog(topicId, partition, { keepMs, laterReason: () => this.#spareReason(log) });

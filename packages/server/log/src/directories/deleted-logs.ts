@@ -5,6 +5,7 @@
  */
 import { ConcurrencyLimit, expiryNow, partitionDataId } from '@barnabas/common';
 import type { DestructionDecision, DestructionReason, DestructionRule, Timer } from '@barnabas/common';
+import { levelStoreFactory } from '@barnabas/store';
 import { nameOf, rethrowFor } from '../storage-errors.js';
 import type { DeleteLogOptions, LogId, PartitionLog, StoredLog, TopicPartition } from '../types.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
@@ -15,6 +16,7 @@ import {
   deletedName,
   directoryName,
   expiryOfCopy,
+  isSetAside,
   isUnfinishedCopy,
   keyIndexName,
   logOfAnyCopy,
@@ -29,6 +31,9 @@ export interface StrayLog extends LogId {
   /** The wall-clock time of its removal. */
   readonly until: number;
 }
+
+/** Returns false if the data remains. */
+type TryRemove = (reason: DestructionReason) => boolean;
 
 const DAY_MS = 24 * 3_600_000;
 /** Keeps the time in a name a safe integer. */
@@ -47,12 +52,19 @@ export class DeletedLogs {
   readonly #strays = new Map<string, Set<string>>();
   /** The locations of damaged copies, by log. */
   readonly #damaged = new Map<string, string[]>();
+  /** The topic id of each stray log and copy that expires. */
+  readonly #expiring = new Map<TryRemove, string>();
 
   constructor(
     private readonly files: DirectoryStorage,
     private readonly rule: DestructionRule,
   ) {
-    this.setAside = new SetAsideLogs({ ...files.options, factory: files.unjournaled });
+    const { directory, factory = levelStoreFactory } = files.options;
+    this.setAside = new SetAsideLogs({
+      ...files.options,
+      factory: files.unjournaled,
+      diskSpace: () => factory.diskNow(directory),
+    });
   }
 
   /** `closed` is the log if it was open until now. `stored` is undefined if it has no directory. */
@@ -139,16 +151,33 @@ export class DeletedLogs {
     if (keepMs === undefined) return this.setAside.copy(log, fromOffset);
     const until = this.files.options.clock.now() + Math.min(keepMs, MAX_KEEP_MS);
     const location = await this.setAside.copy(log, fromOffset, until);
-    this.#expireCopy(partitionDataId(log), location, until);
+    this.#expireCopy(log, location, until);
     return location;
   }
 
-  #expireCopy(id: string, location: string, until: number): void {
-    this.#expire(until, (reason) => {
+  #expireCopy(log: LogId, location: string, until: number): void {
+    const id = partitionDataId(log);
+    this.#expire(log, until, (reason) => {
       if (this.rule.decide({ kind: 'records', name: location, id }, reason).verdict !== 'destroy') return false;
-      void this.#removals.run(async () => (this.#isClosed ? undefined : this.#destroy(location)));
+      void this.#removals.run(async () => {
+        if (this.#isClosed) return;
+        await this.#destroy(location);
+        this.setAside.forget(this.#nameAt(location));
+      });
       return true;
     });
+  }
+
+  #nameAt(location: string): string {
+    return location.slice(this.files.options.directory.length + 1);
+  }
+
+  /** See `LogManager.removeExpiringCopies`. */
+  removeExpiringCopies(topicId: string): void {
+    if (this.#isClosed) return;
+    const reason = { kind: 'requested', request: 'DeleteTopics', scope: { id: topicId } } as const;
+    for (const [tryRemove, owner] of this.#expiring)
+      if (owner === topicId && tryRemove(reason)) this.#expiring.delete(tryRemove);
   }
 
   /** Destroys this directory's unused copy of a log, or sets it aside. */
@@ -179,7 +208,7 @@ export class DeletedLogs {
       if (original !== undefined) this.#addDamaged(original, location);
       this.setAside.note(name);
       const [copied, until] = [logOfAnyCopy(name), expiryOfCopy(name)];
-      if (copied !== undefined && until !== undefined) this.#expireCopy(partitionDataId(copied), location, until);
+      if (copied !== undefined && until !== undefined) this.#expireCopy(copied, location, until);
       if (parsed?.isDeleted === true || isUnfinishedCopy(name)) await this.#destroy(location);
       if (parsed?.strayUntil !== undefined) this.#addStray({ ...parsed, location, until: parsed.strayUntil });
     }
@@ -217,19 +246,22 @@ export class DeletedLogs {
   #addStray(stray: StrayLog, laterReason?: () => DestructionReason): void {
     const locations = this.#strays.get(partitionDataId(stray)) ?? new Set<string>();
     this.#strays.set(partitionDataId(stray), locations.add(stray.location));
-    this.#expire(stray.until, (reason) => this.#tryRemove(stray, reason));
+    if (!isSetAside(this.#nameAt(stray.location)))
+      this.#expire(stray, stray.until, (reason) => this.#tryRemove(stray, reason));
     if (laterReason !== undefined) this.#after(REVIEW_MS, () => this.#tryRemove(stray, laterReason()));
   }
 
   /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
-  #expire(until: number, tryRemove: (reason: DestructionReason) => boolean, minDelayMs = 0): void {
+  #expire(log: LogId, until: number, tryRemove: TryRemove, minDelayMs = 0): void {
     if (this.#isClosed) return;
+    this.#expiring.set(tryRemove, log.topicId);
     const { clock } = this.files.options;
     const leftMs = Math.max(minDelayMs, until - clock.now());
     this.#after(Math.min(leftMs, DAY_MS), () => {
+      if (!this.#expiring.delete(tryRemove)) return;
       const policy = 'barnabas.log.stray.delete.delay.ms';
       const reason = { kind: 'retention-time', policy, expiresAtMs: until, nowMs: expiryNow(clock) } as const;
-      if (!tryRemove(reason)) this.#expire(until, tryRemove, Math.max(RECHECK_MS, 2 * minDelayMs));
+      if (!tryRemove(reason)) this.#expire(log, until, tryRemove, Math.max(RECHECK_MS, 2 * minDelayMs));
     });
   }
 

@@ -214,6 +214,10 @@ class LogDisks implements LogManager {
     return (await Promise.all(lists)).flatMap((logs) => logs ?? []);
   }
 
+  removeExpiringCopies(topicId: string): void {
+    for (const disk of this.disks) disk.deleted.removeExpiringCopies(topicId);
+  }
+
   strays(): readonly string[] {
     return this.disks.flatMap((disk) => disk.deleted.strays());
   }

@@ -76,3 +76,49 @@ test.each([false, true])(
     await world.stop();
   },
 );
+
+test.each([false, true])('only the copies that expire are removed with their topic (restart: %s)', async (restarts) => {
+  const world = new World();
+  const other = { ...ORDERS, topicId: 'B'.repeat(22) };
+  for (const log of [ORDERS, { ...ORDERS, partition: 99 }, other]) await world.open({}, log);
+  const manager = await world.manager();
+  const kept = [await manager.copyAside(ORDERS), await manager.copyAside(other, 0, 1000)];
+  expect(await manager.copyAside(ORDERS, 0, 1000)).not.toBe(await manager.copyAside(ORDERS, 0, 1000));
+  await manager.deleteLog(ORDERS.topicId, ORDERS.partition, { keepMs: 1000 });
+  await manager.deleteLog(ORDERS.topicId, 99, { keepMs: 9e14 });
+  if (restarts) await world.stop();
+  (await world.manager()).removeExpiringCopies(ORDERS.topicId);
+  await new Promise(setImmediate);
+  const left = world.memory.locations().filter((location) => /\.(aside|stray)-/.test(location));
+  expect(left.sort()).toEqual([...kept, expect.stringContaining('-99.')]);
+  await world.stop();
+});
+
+test('a copy that expires does not take the last free space', async () => {
+  const world = new World();
+  (await world.open()).appendAsLeader(batchOf(['a']), { leaderEpoch: 0, now: world.time.now() });
+  Object.assign(world.memory, { diskNow: () => ({ totalBytes: 1e9, usableBytes: 1e6 }) });
+  const manager = await world.manager();
+  await expect(manager.copyAside(ORDERS, 0, 1000)).rejects.toMatchObject({ facts: { kind: 'no-space' } });
+  expect(world.memory.locations().filter((location) => /aside|unfinished/.test(location))).toEqual([]);
+  expect(world.offline).toEqual([]);
+  await expect(manager.copyAside(ORDERS)).resolves.toContain('.aside-');
+  await world.stop();
+});
+
+test('a failover of many partitions writes few copies at a time, and does not list the directory', async () => {
+  const world = new World();
+  const logs = Array.from({ length: 40 }, (_, partition) => ({ ...ORDERS, partition }));
+  for (const log of logs) await world.open({}, log);
+  const { memory } = world;
+  const [manager, rename, list] = [await world.manager(), memory.rename.bind(memory), jest.spyOn(memory, 'list')];
+  const drafts: number[] = [];
+  jest.spyOn(memory, 'rename').mockImplementation((from, to) => {
+    drafts.push(memory.locations().filter((location) => location.endsWith('.unfinished')).length);
+    return rename(from, to);
+  });
+  await Promise.all(logs.map((log) => manager.copyAside(log, 0, 1000)));
+  expect([drafts.length, Math.max(...drafts)]).toEqual([40, 8]);
+  expect(list).not.toHaveBeenCalled();
+  await world.stop();
+});
