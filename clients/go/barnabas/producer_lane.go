@@ -20,7 +20,7 @@ import (
 // large, or has waited for minPipelineDelay and for twice the time that the server needs for a write.
 const (
 	maxInFlight      = 4
-	largeBatchBytes  = 128 << 10
+	largeBatchBytes  = 512 << 10
 	minPipelineDelay = 10 * time.Millisecond
 )
 

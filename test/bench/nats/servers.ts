@@ -1,4 +1,4 @@
-/** Starts the servers that the comparison with NATS measures, each with default settings. */
+/** Starts the servers that the comparison with NATS measures. Only the sync interval of NATS differs from the defaults. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 _PRODUCE = Method("LogService/Produce", ProduceResponse)
 # The servers' cost is mostly per request, so a batch keeps growing while a request is in flight, unless it is full,
 # large, or has waited for _MIN_PIPELINE_DELAY and for twice the time that the server needs for a write.
-LARGE_BATCH_BYTES = 128 * 1024
+LARGE_BATCH_BYTES = 512 * 1024
 _MIN_PIPELINE_DELAY = 0.01
 _MAX_IN_FLIGHT = 4
 _MAX_SERIES_NUMBER = 32767
