@@ -10,6 +10,7 @@
  *   call.stream.session                      identifies a call's connection, so that its caller is created only once
  *   handleDataFrame, handleEndEvent,         requests are read by request-reader.ts, which reserves their memory first
  *   incomingEncoding, cancelled
+ *   metadataSent                             a unary response's headers are constant, and grpc-js builds them each time
  *   metadata.internalRepr                    lists a call's headers without copying them into an object first
  *   http2Server.listen                       binds to `::`, which fails on a machine without IPv6
  *   tcpConnect                               has no timeout: a dead host would block a channel for the two minutes that
@@ -52,8 +53,22 @@ export interface BaseCall extends ServerInterceptingCallInterface {
   readonly metadata: { get(name: string): readonly unknown[] };
   readonly incomingEncoding: string;
   readonly cancelled: boolean;
+  metadataSent: boolean;
   handleDataFrame(chunk: Buffer): void;
   handleEndEvent(): void;
+}
+
+const UNARY_HEADERS = {
+  ':status': 200,
+  'content-type': 'application/grpc+proto',
+  'grpc-accept-encoding': 'identity,deflate,gzip',
+};
+const UNARY_OPTIONS = { endStream: false, waitForTrailers: true, sendDate: false };
+
+export function sendUnaryHeaders(call: BaseCall): void {
+  if (call.metadataSent || call.cancelled || call.stream.destroyed || call.stream.closed) return;
+  call.metadataSent = true;
+  call.stream.respond(UNARY_HEADERS, UNARY_OPTIONS);
 }
 
 /** Returns the call that the last server interceptor has created for a handler's call. */

@@ -24,6 +24,7 @@ import type { CallContext } from '../types.js';
 import { toWireStatus } from '../wire-status.js';
 import type { WireStatus } from '../wire-status.js';
 import type { DirectReceiver } from './client-shortcut.js';
+import { sendUnaryHeaders } from './grpc-internals.js';
 import type { BaseCall } from './grpc-internals.js';
 import type { MeteredConnection } from './metered-connection.js';
 import { PREFIX_BYTES, RequestReader } from './request-reader.js';
@@ -177,8 +178,7 @@ export class MeteredCall implements Call, RequestSink, Transfer {
   /** The node waits for the rest of a message, for the end of a single request, or for a finished call to close. */
   get heldBytes(): number {
     const isSending = this.route.kind !== 'bidi' && !this.#hasHalfClosed && this.#reader.needsData;
-    const isUnread = this.route.kind === 'unary' && this.#isWriting && this.#responses === undefined;
-    const idleBytes = isSending || isUnread || this.#hasStatus ? this.#fixedBytes + this.#requestBytes : 0;
+    const idleBytes = isSending || this.#hasStatus ? this.#fixedBytes + this.#requestBytes : 0;
     return this.#reader.incompleteBytes + idleBytes;
   }
 
@@ -283,8 +283,14 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     if (this.#hasStatus) return;
     const isLarge = message.length >= LARGE_MESSAGE_BYTES;
     if (this.route.isInternal) this.#trust();
+    if (this.route.kind === 'unary' && message.length <= UNARY_BYTES) {
+      // The status follows in the same turn. The call's fixed cost covers the message.
+      sendUnaryHeaders(this.base);
+      this.base.sendMessage(message, () => {});
+      return callback();
+    }
     this.#isWriting = true;
-    if (this.route.kind === 'unary' && message.length > UNARY_BYTES) this.responses.setUnsent(message.length);
+    if (this.route.kind === 'unary') this.responses.setUnsent(message.length);
     const onWritten = (): void => {
       this.#isWriting = false;
       this.#endWrite?.();
