@@ -26,6 +26,13 @@ export const HEAP_GROWTH_FLAG = '--heap-growing-percent=200';
  */
 const NO_PRETENURING_FLAG = '--no-allocation-site-pretenuring';
 
+/**
+ * A request passes once through hundreds of small functions, which Node.js 20 leaves unoptimized for minutes at a few
+ * hundred requests a second. Later releases do not have this flag.
+ */
+const EARLY_OPTIMIZATION_FLAG = '--interrupt-budget=10000';
+
+let isTuned = false;
 const retained: object[] = [];
 
 /**
@@ -40,8 +47,14 @@ export function optimizeExports(): void {
   }
 }
 
+/** Call it when the node has started, so that no time goes into optimizing code that runs only once. */
+export function optimizeEarly(): void {
+  if (isTuned && process.versions.node.startsWith('20.')) setFlagsFromString(EARLY_OPTIMIZATION_FLAG);
+}
+
 /** Applies the V8 settings. Call it at the start of a process, before it loads the rest of its code. */
 export function tuneV8(): void {
+  isTuned = true;
   setFlagsFromString(HEAP_GROWTH_FLAG);
   setFlagsFromString(NO_PRETENURING_FLAG);
   // If a full collection finds none of process.nextTick's objects alive, V8 discards their shape and creates all later

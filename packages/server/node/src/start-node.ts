@@ -63,7 +63,7 @@ import { releaseReservedSpace, reserveSpace } from './reserved-space.js';
 import { openRemoteStore } from './remote-store.js';
 import { RoleRunner } from './role-runner.js';
 import type { ListenerSetup, RoleSetup } from './role-runner.js';
-import { optimizeExports } from './runtime-tuning.js';
+import { optimizeEarly, optimizeExports } from './runtime-tuning.js';
 import { ROLES } from './role-set.js';
 import type { RoleName } from './role-set.js';
 
@@ -135,6 +135,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   try {
     const node = await startRoles(options, roles, directory);
     optimizeExports();
+    optimizeEarly();
     return node;
   } catch (error) {
     directory?.release();
