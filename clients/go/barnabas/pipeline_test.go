@@ -133,7 +133,7 @@ func withoutHedgedCopies() grpc.DialOption {
 }
 
 func TestSmallRecordsShareARequestAndOnlyFailedOnesAreRepeated(t *testing.T) {
-	p, large := startPipelined(t, barnabas.ProducerConfig{}, time.Hour), strings.Repeat("x", 500_000)
+	p, large := startPipelined(t, barnabas.ProducerConfig{}, time.Hour), strings.Repeat("x", 600_000)
 	p.send(t, "lone")
 	first := p.expect(t, "lone")
 	deliveries := p.send(t, "a", "b", large)

@@ -117,7 +117,7 @@ def test_pipelined_requests_are_repeated_in_order(gateway: Gateway, client: barn
 def test_small_records_share_a_request_and_only_failed_ones_are_repeated(
     gateway: Gateway, client: barnabas.Client
 ) -> None:
-    producer, batch = gateway.warm_up(client.producer(), HOUR_MS), [b"a", b"b", bytes(500_000)]
+    producer, batch = gateway.warm_up(client.producer(), HOUR_MS), [b"a", b"b", bytes(600_000)]
     producer.send("t", "lone")
     first = gateway.take()
     deliveries = [producer.send("t", value) for value in batch]

@@ -1,6 +1,7 @@
 /** Recorded truncations never take an intact log offline. */
 import { SeededRandom } from '@barnabas/common';
 import { MemoryObjects } from '@barnabas/store';
+import { runs } from '../../../../../test/support/run-count.js';
 import { ORDERS, readAll, TOPIC_ID, World } from '../test-support.js';
 
 describe.each([0, 1 << 20])('with a journal of %d bytes', (journalBytes) => {
@@ -16,9 +17,10 @@ describe.each([0, 1 << 20])('with a journal of %d bytes', (journalBytes) => {
     expect(await readAll(await world.open())).toEqual(['a']);
   });
 
-  it('a tiered log opens after power cuts during truncations and during appends of the same epochs', async () => {
-    const config = { segmentBytes: 250, remoteStorageEnable: true, localRetentionBytes: 0 };
-    for (let seed = 0; seed < 20; seed++) {
+  it.each([...Array(runs(20)).keys()])(
+    'a tiered log opens after power cuts during truncations and during appends of the same epochs (seed %d)',
+    async (seed) => {
+      const config = { segmentBytes: 250, remoteStorageEnable: true, localRetentionBytes: 0 };
       const random = new SeededRandom(seed);
       const world = new World({ limits: { journalBytes }, objects: new MemoryObjects() });
       let log = await world.open(config);
@@ -43,6 +45,6 @@ describe.each([0, 1 << 20])('with a journal of %d bytes', (journalBytes) => {
           Array.from({ length: log.logEndOffset }, (_, at) => `${at}`),
         ]);
       }
-    }
-  });
+    },
+  );
 });
