@@ -24,7 +24,7 @@ type MatchInput = readonly [string, ...string[]];
 
 /** A pure function that the module `file` exports as `name`. It returns expected errors as values. */
 export interface MatchTask<Input extends MatchInput, Outcome> {
-  readonly file: string;
+  readonly file: () => string;
   readonly name: string;
   readonly run: (input: Input, isShort?: boolean) => Outcome;
   /** The outcome of a match that exceeds the CPU limit. */
@@ -109,8 +109,9 @@ class MatchLog {
   }
 
   async #runInWorker<Input extends MatchInput>(task: MatchTask<Input, unknown>, input: Input): Promise<void> {
-    const thread = threads.get(task.file) ?? new TaskThread<Tasks>(task.file);
-    threads.set(task.file, thread);
+    const file = task.file();
+    const thread = threads.get(file) ?? new TaskThread<Tasks>(file);
+    threads.set(file, thread);
     const beforeStart = (): void => this.signal?.throwIfAborted();
     const options = { bytes: BYTES_PER_CHARACTER * input[0].length, beforeStart };
     const outcome = await thread.run(task.name, input, options).catch(() => {

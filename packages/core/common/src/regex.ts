@@ -180,7 +180,7 @@ export function testPattern(
 }
 
 const TEST_PATTERN = {
-  file: path.join(__dirname, '../dist/regex.js'),
+  file: (): string => path.join(__dirname, '../dist/regex.js'),
   name: 'testPattern',
   tooExpensive: tooExpensiveMessage,
 };

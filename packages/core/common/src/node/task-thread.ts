@@ -30,7 +30,8 @@ const MAX_RESIDENT_LEVEL = 0.88;
 const RESIDENT_CHECK_MS = 10;
 /** `--max-old-space-size` overrides the heap limit. The stack is as deep as the main thread's. */
 const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 512, stackSizeMb: 1.2 };
-const MAIN_FILE = path.join(__dirname, '../../dist/node/task-thread-main.js');
+/** Resolved on use, because a client that is bundled as an ES module has no `__dirname`. */
+const mainFile = (): string => path.join(__dirname, '../../dist/node/task-thread-main.js');
 
 export interface TaskOptions {
   /** Default: that of `setTaskMemory`. */
@@ -134,7 +135,7 @@ class SharedThread {
 
   #start(): Worker {
     // Options of the main program, such as --input-type, may be invalid for a thread.
-    const worker = new Worker(MAIN_FILE, { execArgv: [], resourceLimits: RESOURCE_LIMITS });
+    const worker = new Worker(mainFile(), { execArgv: [], resourceLimits: RESOURCE_LIMITS });
     return worker
       .on('error', () => this.#worker === worker && void this.#stop())
       .on('exit', (status) => worker.emit('error', new Error(`The worker thread exited with status ${status}`)));

@@ -122,7 +122,7 @@ export function matchOrReplace([text, source, flags, by]: MatchInput, isShort = 
 }
 
 const TASK = {
-  file: path.join(__dirname, '../../../dist/expressions/functions/regular-expressions.js'),
+  file: (): string => path.join(__dirname, '../../../dist/expressions/functions/regular-expressions.js'),
   name: 'matchOrReplace',
   run: matchOrReplace,
   tooExpensive: (reason: string): ReturnType<typeof matchOrReplace> => errorToProto(tooExpensive(reason)),
