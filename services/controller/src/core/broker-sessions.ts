@@ -8,6 +8,7 @@
  *   BS2  `isAlive` is true only for a registration that has contacted this active controller
  */
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
+import { RollbackReports } from './rollback-reports.js';
 
 interface Session {
   readonly epoch: number;
@@ -22,15 +23,20 @@ interface Session {
 
 export class BrokerSessions {
   readonly #sessions = new Map<number, Session>();
-  /** The brokers that have contacted this active controller, in any registration. */
-  readonly #contacted = new Set<number>();
+  #rollback: RollbackReports;
 
-  constructor(private readonly timeoutMs: number) {}
+  constructor(private readonly timeoutMs: number) {
+    this.#rollback = new RollbackReports(timeoutMs);
+  }
+
+  get rollback(): RollbackReports {
+    return this.#rollback;
+  }
 
   /** Called when this controller becomes active. Discards all sessions and starts one for each unfenced broker. */
   activate(image: MetadataImage, nowMs: number): void {
     this.#sessions.clear();
-    this.#contacted.clear();
+    this.#rollback = new RollbackReports(this.timeoutMs);
     for (const broker of image.brokers.values()) {
       if (!broker.fenced) this.#sessions.set(broker.id, this.#newSession(broker.epoch, nowMs));
     }
@@ -44,11 +50,6 @@ export class BrokerSessions {
     current.deadlineMs = nowMs + this.timeoutMs;
     current.metadataOffset = Math.max(current.metadataOffset, metadataOffset);
     this.#sessions.set(broker.id, current);
-    this.#contacted.add(broker.id);
-  }
-
-  hasHadContact(brokerId: number): boolean {
-    return this.#contacted.has(brokerId);
   }
 
   /** Expires the session immediately, because the broker's process is gone. */

@@ -6,7 +6,8 @@
  * Broker states and all legal transitions:
  *   absent     → fenced      the broker registers
  *   any        → fenced      it registers with a new incarnation and gets a new broker epoch
- *   fenced     → unfenced    heartbeat: it has applied its own registration and is ready to serve
+ *   fenced     → unfenced    heartbeat: it has applied its own registration and is ready to serve. After a rollback
+ *                            of the metadata, it may have to wait for other brokers (rollback-reports.ts)
  *   unfenced   → fenced      heartbeat: it asks to be fenced; or no heartbeat for broker.session.timeout.ms
  *   unfenced   → leaving     heartbeat: it asks to shut down; its leaderships move in the same batch
  *   leaving    → fenced      heartbeat, once the other brokers have applied that batch; or its session expires
@@ -64,6 +65,8 @@ export class ClusterControl {
     const { brokerId, incarnationId, rack, endpoints, features, flushIntervalMessages } = request;
     const { logDirectoryId, machine, seen, forgotten } = request;
     const isForgotten = seen !== undefined && (forgotten?.isCertain === true || isRolledBack(image, brokerId, seen));
+    this.sessions.rollback.recordRegistration(brokerId, isForgotten ? seen.metadataOffset : 0);
+    if (isForgotten) this.sessions.rollback.recordRollback(nowMs);
     if (isForgotten && forgotten !== undefined && (isSameDisk || existing === undefined))
       this.#dropIncompletePeers(plan, brokerId, forgotten);
     const brokerEpoch = plan.nextOffset;
@@ -99,17 +102,22 @@ export class ClusterControl {
     nowMs: number,
   ): Decision<internal.BrokerHeartbeatResponse> {
     const broker = this.registered(image, request.brokerId, request.brokerEpoch);
+    const { rollback } = this.sessions;
     const caughtUp = request.metadataOffset > broker.epoch;
     this.#generations.recordHeartbeat(broker, request.diskGeneration);
     if (request.diskGeneration !== undefined && request.metadataOffset > image.offset) {
+      rollback.recordRollback(nowMs);
       // A deposed controller may also lag behind a broker, but it cannot commit this record.
       const response = { caughtUp, fenced: broker.fenced, shouldShutDown: false, isMetadataOlder: true };
       return this.#recordGeneration(image, broker, response);
     }
+    if (!broker.fenced) rollback.recordServing(broker.id);
     if (broker.inControlledShutdown && !broker.fenced) return this.#leaving(image, broker, caughtUp, nowMs);
     if (broker.fenced) {
       const shouldShutDown = request.wantShutDown;
-      if (request.wantFence || shouldShutDown || !caughtUp) return reply({ caughtUp, fenced: true, shouldShutDown });
+      if (request.wantFence || shouldShutDown || !caughtUp || rollback.mustWait(image, broker.id, nowMs))
+        return reply({ caughtUp, fenced: true, shouldShutDown });
+      rollback.recordServing(broker.id);
       return this.#unfence(image, broker);
     }
     if (request.wantShutDown) return this.#beginShutdown(image, broker, caughtUp);
@@ -236,7 +244,10 @@ export class ClusterControl {
           const id = `${partitionDataId({ topicId: topic.id, partition: number })}/${peer}`;
           if (!peers.has(id)) return undefined;
           if (partition.isr.includes(brokerId)) return { mayMissRecords: peer };
-          const isLost = isRecent && !this.sessions.hasHadContact(peer) && completeReplicasOf(partition).includes(peer);
+          const isLost =
+            isRecent &&
+            this.sessions.rollback.isCurrent(brokerId, peer) &&
+            completeReplicasOf(partition).includes(peer);
           return isLost ? { lost: outdatedReplica(peer) } : undefined;
         },
         this.full,

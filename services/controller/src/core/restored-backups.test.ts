@@ -119,3 +119,39 @@ test.each([
     offlineReplicas.map((brokerId) => ({ brokerId, isOutdated: true })),
   );
 });
+
+describe('a broker that has seen only some of the forgotten changes', () => {
+  const report = (metadataOffset: number, incompletePeers: string[] = []) => ({
+    logDirectoryId: 'one',
+    seen: { metadataOffset, brokerEpoch: 0, highestLeaderEpoch: 0, nextProducerId: 0 },
+    forgotten: { isCertain: true, incompleteReplicas: [], incompletePeers, sharedActivationId: 'first' },
+  });
+
+  beforeEach(() => {
+    core.join(2, { logDirectoryId: 'one' });
+    for (const id of ['first', 'second']) core.run(withActivation(core.image, reply(undefined), id));
+    core.sessions.activate(core.image, core.now);
+    core.join(1, report(50));
+  });
+
+  test('does not serve records that a broker which has seen more reports as incomplete', () => {
+    expect(core.partition('a', 0).leader).toBe(-1);
+    core.join(2, report(60, ['id of a/0/1']));
+    expect(core.heartbeat(1).fenced).toBe(false);
+    expect(core.partition('a', 0)).toMatchObject({ offlineReplicas: [1], lostReplicas: [{ isOutdated: true }] });
+  });
+
+  test('leads despite the report of a broker that has seen less', () => {
+    core.join(2, report(40, ['id of a/0/1']));
+    core.heartbeat(1);
+    expect(core.partition('a', 0)).toMatchObject({ leader: 1, offlineReplicas: [] });
+  });
+
+  test('leads after three session timeouts if another broker stays down', () => {
+    core.now += 3 * SESSION_TIMEOUT_MS - 1;
+    expect(core.heartbeat(1).fenced).toBe(true);
+    core.now += 1;
+    core.heartbeat(1);
+    expect(core.partition('a', 0).leader).toBe(1);
+  });
+});

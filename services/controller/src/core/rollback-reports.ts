@@ -1,0 +1,51 @@
+/**
+ * Tracks which brokers have reported what they know, after this active controller has found that its log was rolled
+ * back. Not replicated. Protocol: docs/protocols/metadata.md, section 10.
+ *
+ * The first broker to register may have seen only the start of the forgotten changes. If it led at once, it would assign
+ * offsets again before a broker that has seen the rest could report that its replica is incomplete.
+ */
+import { NO_LEADER, completeReplicasOf } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
+
+/** Long enough for a supervisor to restart the brokers, which exit when they meet the older metadata. */
+const WAIT_SESSIONS = 3;
+/** Half of the default initial.broker.registration.timeout.ms. */
+const MAX_WAIT_MS = 30_000;
+
+export class RollbackReports {
+  /** By broker id: the end of the forgotten changes that it has seen, or 0 if it registered without any. */
+  readonly #seenOffsets = new Map<number, number>();
+  readonly #served = new Set<number>();
+  #deadlineMs: number | undefined;
+
+  constructor(private readonly sessionTimeoutMs: number) {}
+
+  recordRollback(nowMs: number): void {
+    this.#deadlineMs ??= nowMs + Math.min(WAIT_SESSIONS * this.sessionTimeoutMs, MAX_WAIT_MS);
+  }
+
+  recordRegistration(brokerId: number, seenOffset: number): void {
+    this.#seenOffsets.set(brokerId, seenOffset);
+  }
+
+  recordServing(brokerId: number): void {
+    this.#served.add(brokerId);
+  }
+
+  /** Whether a report about `peer` still applies: the peer has neither seen later changes nor served since. */
+  isCurrent(reporter: number, peer: number): boolean {
+    return !this.#served.has(peer) && (this.#seenOffsets.get(peer) ?? 0) <= (this.#seenOffsets.get(reporter) ?? 0);
+  }
+
+  /** Whether the broker must stay fenced, because it would be elected while a report is outstanding. */
+  mustWait({ brokers, topics }: MetadataImage, brokerId: number, nowMs: number): boolean {
+    if (this.#deadlineMs === undefined || nowMs >= this.#deadlineMs) return false;
+    if ([...brokers.keys()].every((id) => this.#seenOffsets.has(id))) return false;
+    return [...topics.values()].some(({ partitions }) =>
+      partitions.some(
+        (partition) => partition.leader === NO_LEADER && completeReplicasOf(partition).includes(brokerId),
+      ),
+    );
+  }
+}
