@@ -101,6 +101,21 @@ test('a restored log skips offsets even if the copy is older than its first chec
   expect((await accept(world, 3)).logEndOffset).toBe(3 * OFFSETS_PER_EPOCH);
 });
 
+test('a log on a replaced disk skips offsets even if the first attempt to accept the loss fails', async () => {
+  const world = new World();
+  await world.manager();
+  const open = world.memory.open.bind(world.memory);
+  const spy = jest.spyOn(world.memory, 'open').mockImplementation(async (location, options) => {
+    const store = await open(location, options);
+    if (location === ORDERS_LOCATION) world.store().failNextWrite();
+    return store;
+  });
+  await expect(accept(world, 2)).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
+  spy.mockRestore();
+  world.crash();
+  expect((await accept(world, 3)).logEndOffset).toBe(3 * OFFSETS_PER_EPOCH);
+});
+
 test('after its disk is lost or restored, a log continues at an offset derived from its leader epoch', async () => {
   const world = new World();
   const log = await accept(world, 2);

@@ -29,13 +29,20 @@ export interface Expected extends Omit<LogCheckpoint, 'state'> {
   readonly state: StateCheckpoint | undefined;
 }
 
+/** Whether nothing on the disk shows how far the log went. */
+export function isDiskLost({ doubt, highWatermark, state }: Expected, isStored: boolean): boolean {
+  return doubt === 'disk' || (!isStored && Math.max(highWatermark, sealedOffsetOf(state)) === 0);
+}
+
 /** How to repair a log whose loss is accepted. `isStored` is false if the log has no directory. */
 export function repairOf(checkpoint: Expected, options: OpenLogOptions, isStored: boolean): RepairOptions {
   const { localStartOffset, doubt, state } = checkpoint;
   const logStartOffset = checkpoint.highWatermark > 0 ? checkpoint.logStartOffset : undefined;
   const highWatermark = Math.max(checkpoint.highWatermark, sealedOffsetOf(state));
-  const isDiskLost = doubt === 'disk' || (!isStored && highWatermark === 0);
-  const epochs = isDiskLost || options.isOutdated === true ? Math.min(options.leaderEpoch ?? 0, MAX_COUNTED_EPOCH) : 0;
+  const epochs =
+    isDiskLost(checkpoint, isStored) || options.isOutdated === true
+      ? Math.min(options.leaderEpoch ?? 0, MAX_COUNTED_EPOCH)
+      : 0;
   const fullSteps = Math.min(epochs, FULL_STEP_EPOCHS);
   const committedTo = Math.max(
     highWatermark,

@@ -16,7 +16,7 @@ import { recoverFromTier } from '../tier/recover-from-tier.js';
 import type { LogId, LogSummary, OpenLogOptions, TopicPartition } from '../types.js';
 import { decideRecovery } from './decide-recovery.js';
 import type { RecoveryFacts } from './decide-recovery.js';
-import { repairOf } from './log-losses.js';
+import { isDiskLost, repairOf } from './log-losses.js';
 import type { Expected } from './log-losses.js';
 import { summaryOf } from './log-summary.js';
 import { recover, verifyLastSegment } from './recovery.js';
@@ -196,6 +196,8 @@ export class LogOpener {
     };
     const stored = await this.directory.find(partition);
     if (stored !== undefined) await storage.salvage({ beforeLosingEnd });
+    // The repair creates the directory. If it is then interrupted, the next attempt must still know that the disk was lost.
+    else if (isDiskLost(expected, false)) await checkpoints.update(partition, { doubt: 'disk' });
     // The index may point to lost records.
     await storage.keyIndex.destroy();
     const repair = (): RepairOptions => repairOf(expected, options, stored !== undefined);
