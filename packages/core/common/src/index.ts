@@ -16,6 +16,7 @@ export * from './memory/shrinkable-memory.js';
 export * from './memory/types.js';
 export * from './metrics.js';
 export type * from './port-probe.js';
+export * from './pending-list.js';
 export * from './purgatory.js';
 export * from './random.js';
 export * from './time.js';

@@ -5,6 +5,7 @@
  * Does not own: detection (DiskMonitor), or the decision to move anything (the controller).
  * Protocol: docs/protocols/hung-disks.md.
  */
+import { PendingList } from '@barnabas/common';
 import type { DiskMonitor } from '@barnabas/common';
 import type { LogManager, PartitionLog, ReadResult, TopicPartition } from '@barnabas/log';
 import type { BarnabasError, internal } from '@barnabas/protocol';
@@ -32,7 +33,7 @@ interface PendingWork {
 }
 
 export class HungDisks {
-  readonly #pending = new Set<PendingWork>();
+  readonly #pending = new PendingList<PendingWork>();
   /** The logs with an abandoned read that still waits for the disk. Further reads would pile up behind it. */
   readonly #unreadable = new Set<TopicPartition>();
   readonly #unwatch: readonly (() => void)[];
@@ -69,8 +70,7 @@ export class HungDisks {
 
   /** Calls `release` once: when the returned function is called, or earlier if the disk hangs. */
   releaseIfHung(log: TopicPartition, release: () => void): () => void {
-    const work: PendingWork = { log, abandon: release, isOverdue: true };
-    this.#pending.add(work);
+    const work = this.#pending.add({ log, abandon: release, isOverdue: true });
     return () => {
       if (this.#pending.delete(work)) release();
     };
@@ -86,11 +86,10 @@ export class HungDisks {
         this.#unreadable.add(log);
         reject(reason);
       };
-      const work: PendingWork = { log, abandon, isOverdue: false };
+      const work = this.#pending.add({ log, abandon, isOverdue: false });
       const end = (): void => {
         if (!this.#pending.delete(work)) this.#unreadable.delete(log);
       };
-      this.#pending.add(work);
       result.then(resolve, reject);
       result.then(end, end);
     });
@@ -122,10 +121,11 @@ export class HungDisks {
 
   #update(disk: DiskMonitor, hasChanged: boolean): void {
     this.#late = this.options.monitors.filter(({ state }) => state !== 'responsive');
-    for (const work of disk.isHung ? [...this.#pending] : []) {
-      if (this.#lateDiskOf(work.log) !== disk) continue;
+    for (const entry of disk.isHung ? this.#pending.entries() : []) {
+      const work = entry.item;
+      if (work === undefined || this.#lateDiskOf(work.log) !== disk) continue;
       if (!work.isOverdue) work.isOverdue = true;
-      else if (this.#pending.delete(work)) work.abandon(replicaErrors.diskHung(work.log, this.options.nodeId, disk));
+      else if (this.#pending.delete(entry)) work.abandon(replicaErrors.diskHung(work.log, this.options.nodeId, disk));
     }
     if (hasChanged || (disk.isHung && disk.stalledMs < URGENT_MS)) this.options.onUpdate();
   }

@@ -86,8 +86,10 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     this.#fixedBytes = route.kind === 'unary' ? UNARY_BYTES : STREAM_BYTES;
     const reader = new RequestReader(this.stream, this, connection.window, limits.maxMessageBytes);
     this.#reader = reader;
-    base.handleDataFrame = (chunk) => reader.onData(chunk);
-    base.handleEndEvent = () => reader.onEnd();
+    // V8 allocates a function literal that is assigned to a property in the old generation, where it would keep the
+    // call and its request alive until a full garbage collection.
+    base.handleDataFrame = reader.onData.bind(reader);
+    base.handleEndEvent = reader.onEnd.bind(reader);
   }
 
   // --- for the server ---

@@ -348,9 +348,11 @@ export class Fetching {
         resolve();
       };
       const timer = this.ports.timers.after(Math.max(0, ms), done);
-      this.#onChange = () => {
+      const onChange = (): void => {
         if (isReady() || this.#slots.size === 0) done();
       };
+      // Assigning the literal would allocate it in V8's old generation.
+      this.#onChange = onChange;
     });
   }
 }

@@ -33,7 +33,8 @@ export type ProduceAnswer = (response: v1.ProduceResponse | BarnabasError, isLas
 
 interface Waiting {
   readonly sentMs: number;
-  readonly onResponse: ProduceAnswer;
+  /** Cleared after the last response, because the Map's discarded tables would keep the request's batches alive. */
+  onResponse: ProduceAnswer | undefined;
 }
 
 /** A request that every server rejects with INVALID_REQUEST after it has received the earlier ones. */
@@ -171,11 +172,15 @@ export class LeaderProduceStream {
 
   #onMessage({ correlationId, response, error, more }: v1.ProduceStreamResponse): void {
     const waiting = this.#waiting.get(correlationId);
-    if (waiting === undefined) return;
+    if (waiting?.onResponse === undefined) return;
+    const { onResponse } = waiting;
     const isLast = !more || response === undefined;
-    if (isLast) this.#waiting.delete(correlationId);
-    if (response !== undefined) waiting.onResponse(response, isLast);
-    else waiting.onResponse(error === undefined ? emptyResponse() : errorFromProto(error), isLast);
+    if (isLast) {
+      this.#waiting.delete(correlationId);
+      waiting.onResponse = undefined;
+    }
+    if (response !== undefined) onResponse(response, isLast);
+    else onResponse(error === undefined ? emptyResponse() : errorFromProto(error), isLast);
     this.#parts.onReady();
   }
 
@@ -185,7 +190,7 @@ export class LeaderProduceStream {
     this.#timer?.cancel();
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
-    for (const { onResponse } of waiting) onResponse(error, true);
+    for (const { onResponse } of waiting) onResponse?.(error, true);
     this.#parts.onClosed(error);
   }
 

@@ -9,7 +9,7 @@
  * It does not wait for a replaced leader that is unresponsive (isolated or stalled). That leader's batches are resent
  * to the new one, which detects duplicates.
  */
-import { atEndOfTurn } from '@barnabas/common';
+import { atEndOfTurn, PendingList } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, errorFromProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -76,7 +76,7 @@ export class ProduceDispatcher {
   /** Request size limits of nodes that accept less than max.request.size. */
   readonly #requestBytes = new Map<string, number>();
   /** Requests in flight. */
-  readonly #awaitingResponse = new Set<Draft>();
+  readonly #awaitingResponse = new PendingList<Draft>();
   readonly #stopListening: () => void;
   #isPassDue = false;
   /** A response is being passed to its senders. */
@@ -228,12 +228,14 @@ export class ProduceDispatcher {
       registersPartitions: registersPartitions?.(),
       requestId: undefined,
     };
-    this.#awaitingResponse.add(draft);
-    draft.stream.send(request, (response, isLast) => this.#onResponse(draft, response, isLast));
+    const pending = this.#awaitingResponse.add(draft);
+    draft.stream.send(request, (response, isLast) => {
+      if (isLast) this.#awaitingResponse.delete(pending);
+      this.#onResponse(draft, response, isLast);
+    });
   }
 
   #onResponse(draft: Draft, response: v1.ProduceResponse | BarnabasError, isLast: boolean): void {
-    if (isLast) this.#awaitingResponse.delete(draft);
     if (this.#isClosed) return;
     if (response instanceof BarnabasError && response.errorName === 'RECORD_LIST_TOO_LARGE' && draft.batches > 1) {
       this.#shrinkRequests(draft);
@@ -325,11 +327,12 @@ export class ProduceDispatcher {
 
   #checkReplacedLeaders(): void {
     if (this.#replacedLeaderTimer !== undefined) return;
-    if (![...this.#awaitingResponse].some(({ parts }) => parts.some((part) => this.#isLeaderReplaced(part)))) return;
+    if (!this.#awaitingResponse.entries().some(({ item }) => item?.parts.some((part) => this.#isLeaderReplaced(part))))
+      return;
     this.#replacedLeaderTimer = this.#router.environment.timers.after(REPLACED_LEADER_GRACE_MS, () => {
       this.#replacedLeaderTimer = undefined;
-      for (const { parts } of this.#awaitingResponse) {
-        for (const part of parts) if (this.#isLeaderReplaced(part)) this.#settle(part, succeeded(part));
+      for (const { item } of this.#awaitingResponse.entries()) {
+        for (const part of item?.parts ?? []) if (this.#isLeaderReplaced(part)) this.#settle(part, succeeded(part));
       }
       this.#requestPass();
     });
