@@ -9,6 +9,7 @@ import { createContext, Script } from 'node:vm';
 export const SHORT_MATCH_MS = 20;
 const MAX_CPU_MS = 100;
 export const CPU_LIMIT_REASON = `to match within ${MAX_CPU_MS} ms of CPU time. Use a simpler pattern or a shorter text.`;
+export const BUDGET_REASON = `to match within ${MAX_CPU_MS} ms of CPU time, together with the other matches of its row or window. Use fewer or simpler patterns, or less text.`;
 
 let watchdog: { readonly script: Script; readonly context: { work?: (() => unknown) | undefined } } | undefined;
 let cpuClock: (() => number) | undefined;
@@ -48,19 +49,54 @@ export function withinTimeout<Result>(work: () => Result, timeoutMs: number): { 
 }
 
 /**
- * Returns undefined if the work needs more than about MAX_CPU_MS. Timeouts count wall time, so work that got too little
+ * Returns undefined if the work needs more than about `limitMs`. Timeouts count wall time, so work that got too little
  * of the CPU starts again with a longer one.
  */
-export function withinCpuLimit<Result>(work: () => Result): { readonly result: Result } | undefined {
+export function withinCpuLimit<Result>(
+  work: () => Result,
+  limitMs: number = MAX_CPU_MS,
+): { readonly result: Result } | undefined {
   if (cpuClock === undefined) return { result: work() };
   // The first run is not measured, so that one long garbage collection cannot fail cheap work.
   let outcome = withinTimeout(work, SHORT_MATCH_MS);
-  for (let timeoutMs = MAX_CPU_MS; outcome === undefined; ) {
+  for (let timeoutMs = limitMs; outcome === undefined; ) {
     const startedMs = cpuClock();
     outcome = withinTimeout(work, timeoutMs);
-    const share = (cpuClock() - startedMs) / MAX_CPU_MS;
+    const share = (cpuClock() - startedMs) / limitMs;
     if (share >= 0.8) break;
     timeoutMs /= Math.max(share, 0.25);
   }
   return outcome;
+}
+
+/** The CPU limit, shared by the matches of one piece of synchronous work. */
+export class MatchBudget {
+  #elapsedMs = 0;
+  #startedCpuMs: number | undefined;
+
+  /** Adds the wall time of a match. */
+  charge(elapsedMs: number): void {
+    this.#elapsedMs += elapsedMs;
+    if (this.#elapsedMs > SHORT_MATCH_MS) this.startMeasuring();
+  }
+
+  /** Earlier matches are free: reading the CPU time is costly, and one long garbage collection must not fail cheap work. */
+  startMeasuring(): void {
+    if (this.#startedCpuMs === undefined) [this.#startedCpuMs, this.#elapsedMs] = [cpuClock?.(), 0];
+  }
+
+  get isSpent(): boolean {
+    return this.#elapsedMs >= MAX_CPU_MS && this.#usedMs() >= MAX_CPU_MS;
+  }
+
+  /** The limit for the next match. */
+  get limitMs(): number {
+    return Math.max(SHORT_MATCH_MS, MAX_CPU_MS - this.#usedMs());
+  }
+
+  /** Wall time includes waiting for the CPU, and CPU time includes the work between matches. */
+  #usedMs(): number {
+    if (cpuClock === undefined || this.#startedCpuMs === undefined) return 0;
+    return Math.min(this.#elapsedMs, cpuClock() - this.#startedCpuMs);
+  }
 }

@@ -6,10 +6,17 @@
  * Invariant: work keeps the outcomes of its matches, so each runs once and every attempt gets further. The work must
  * therefore match the same texts in each attempt.
  */
-import { CPU_LIMIT_REASON, hasCpuLimit, SHORT_MATCH_MS, withinCpuLimit } from './match-limits.js';
+import {
+  BUDGET_REASON,
+  CPU_LIMIT_REASON,
+  hasCpuLimit,
+  MatchBudget,
+  SHORT_MATCH_MS,
+  withinCpuLimit,
+} from './match-limits.js';
 import { TaskThread } from './node/task-thread.js';
 
-/** Work that has kept this much text finishes on the event loop. */
+/** Work that has kept this much text finishes on the event loop, within one CPU limit. */
 const MAX_KEPT_CHARACTERS = 64 * 1024 * 1024;
 const BYTES_PER_CHARACTER = 8;
 
@@ -31,21 +38,40 @@ export interface MatchTask<Input extends MatchInput, Outcome> {
   readonly tooExpensive: (reason: string) => Outcome;
 }
 
-function runOnEventLoop<Input extends MatchInput, Outcome>(task: MatchTask<Input, Outcome>, input: Input): Outcome {
-  const outcome = withinCpuLimit(() => task.run(input));
+function runOnEventLoop<Input extends MatchInput, Outcome>(
+  task: MatchTask<Input, Outcome>,
+  input: Input,
+  limitMs?: number,
+): Outcome {
+  const outcome = withinCpuLimit(() => task.run(input), limitMs);
   return outcome === undefined ? task.tooExpensive(CPU_LIMIT_REASON) : outcome.result;
 }
 
 /** Most matches are short, and take less time than starting the watchdog of the CPU limit. */
-function runAtOnce<Input extends MatchInput, Outcome>(task: MatchTask<Input, Outcome>, input: Input): Outcome {
+function runAtOnce<Input extends MatchInput, Outcome>(
+  task: MatchTask<Input, Outcome>,
+  input: Input,
+  budget: MatchBudget,
+): Outcome {
   if (!hasCpuLimit()) return task.run(input);
+  if (budget.isSpent) return task.tooExpensive(BUDGET_REASON);
+  const startedMs = performance.now();
   try {
     return task.run(input, true);
   } catch (error) {
     if (!(error instanceof MatchTooLong)) throw error;
-    return runOnEventLoop(task, input);
+    budget.startMeasuring();
+    return runOnEventLoop(task, input, budget.limitMs);
+  } finally {
+    budget.charge(performance.now() - startedMs);
   }
 }
+
+let lastTurn: Promise<void> = Promise.resolve();
+
+/** Resolves in a later turn of the event loop than all earlier calls. */
+const ownTurn = (): Promise<void> =>
+  (lastTurn = lastTurn.then(() => new Promise<void>((resolve) => setImmediate(resolve))));
 
 const isSame = (one: MatchInput, other: MatchInput): boolean =>
   one.length === other.length && one.every((part, at) => part === other[at]);
@@ -74,6 +100,7 @@ class MatchLog {
   #startedMs = performance.now();
   #matchingMs = 0;
   #isFirstMatch = true;
+  #budget: MatchBudget | undefined;
 
   constructor(private readonly signal: AbortSignal | undefined) {}
 
@@ -89,7 +116,7 @@ class MatchLog {
       this.#next = index + 1;
       return kept.outcome as Outcome;
     }
-    if (this.#characters > MAX_KEPT_CHARACTERS) return runAtOnce(task, input);
+    if (this.#characters > MAX_KEPT_CHARACTERS) return runAtOnce(task, input, (this.#budget ??= new MatchBudget()));
     const startedMs = performance.now();
     const isTurnOver = this.#isFirstMatch && (turnMs ?? 0) > SHORT_MATCH_MS;
     this.#isFirstMatch = false;
@@ -114,7 +141,9 @@ class MatchLog {
     threads.set(file, thread);
     const beforeStart = (): void => this.signal?.throwIfAborted();
     const options = { bytes: BYTES_PER_CHARACTER * input[0].length, beforeStart };
-    const outcome = await thread.run(task.name, input, options).catch(() => {
+    const outcome = await thread.run(task.name, input, options).catch(async () => {
+      // A thread without memory rejects at once, so the matches would add up in this turn.
+      await ownTurn();
       beforeStart();
       // The thread has failed or has no memory. After an error, a streaming query would skip the record.
       return runOnEventLoop(task, input);
@@ -147,12 +176,30 @@ const current: { isRunning: boolean; signal: AbortSignal | undefined; log: Match
   log: undefined,
 };
 
+/** The running call of a `sharingCpuLimit` function. Its budget is created by its first match. */
+const shared: { isRunning: boolean; budget: MatchBudget | undefined } = { isRunning: false, budget: undefined };
+
+/** Wraps work that cannot be postponed, so that all matches of one call share the CPU limit. */
+export function sharingCpuLimit<Input, Result>(work: (input: Input) => Result): (input: Input) => Result {
+  return (input) => {
+    if (shared.isRunning) return work(input);
+    shared.isRunning = true;
+    try {
+      return work(input);
+    } finally {
+      shared.isRunning = false;
+      shared.budget = undefined;
+    }
+  };
+}
+
 /** Outside `withMatches`, the match runs at once, within the CPU limit if there is one. */
 export function runMatchTask<Input extends MatchInput, Outcome>(
   task: MatchTask<Input, Outcome>,
   input: Input,
 ): Outcome {
-  return current.isRunning ? (current.log ??= new MatchLog(current.signal)).match(task, input) : runAtOnce(task, input);
+  if (current.isRunning) return (current.log ??= new MatchLog(current.signal)).match(task, input);
+  return runAtOnce(task, input, shared.isRunning ? (shared.budget ??= new MatchBudget()) : new MatchBudget());
 }
 
 /**

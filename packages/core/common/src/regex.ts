@@ -8,7 +8,7 @@ import { CPU_LIMIT_REASON, hasCpuLimit, SHORT_MATCH_MS, withinCpuLimit, withinTi
 import { MatchTooLong, runMatchTask } from './postponed-matches.js';
 
 export { limitMatchCpu, SHORT_MATCH_MS } from './match-limits.js';
-export { MatchPostponed, MatchTooLong, withMatches } from './postponed-matches.js';
+export { MatchPostponed, MatchTooLong, sharingCpuLimit, withMatches } from './postponed-matches.js';
 
 export type Re2 = RE2JS;
 

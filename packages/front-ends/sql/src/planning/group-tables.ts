@@ -1,5 +1,5 @@
 /** Aggregates a stream or table into a table of groups that is backed by state stores, as in a streams application. */
-import { withMatches } from '@barnabas/common/regex';
+import { sharingCpuLimit, withMatches } from '@barnabas/common/regex';
 import { SessionWindows, Suppressed, Windowed } from '@barnabas/streams';
 import type { KTable } from '@barnabas/streams';
 import { SqlError } from '../errors.js';
@@ -39,10 +39,11 @@ export function tableOfGroups(
       const left = changed(calls, keyLength, 'remove', row, before);
       return left[calls.length] === 0 ? (null as never) : left;
     };
+    const inputsOf = sharingCpuLimit(toInputs);
     table = flow.table
-      .filter((_key, row) => hasKey(toInputs(row)))
+      .filter((_key, row) => hasKey(inputsOf(row)))
       .groupBy((_key, row) => {
-        const given = toInputs(row);
+        const given = inputsOf(row);
         return [given.slice(0, keyLength), given] as const;
       }, serdes)
       .aggregate(empty, grouping.add, remove, materialized) as never;

@@ -1,5 +1,5 @@
 /** Plans joins: windowed stream-stream joins, stream-table joins, and table-table joins by primary or foreign key. */
-import { withMatches } from '@barnabas/common/regex';
+import { sharingCpuLimit, withMatches } from '@barnabas/common/regex';
 import { JoinWindows } from '@barnabas/streams';
 import type { Serde } from '@barnabas/streams';
 import { SqlError } from '../errors.js';
@@ -178,9 +178,9 @@ function tables(left: TableFlow, right: TableFlow, { kind, on, at }: EqualityJoi
     return { kind: 'TABLE', table, columns, key: kind === 'FULL' ? { ...left.key, at: undefined } : left.key };
   }
   if (kind === 'FULL') throw new SqlError('a FULL JOIN of two tables must be on the primary keys of both', at);
-  const reference = as(a, type, on.at);
+  const reference = sharingCpuLimit(as(a, type, on.at).evaluate);
   const foreignKeyOf = (row: Row): KeyValues | null => {
-    const found = reference.evaluate(row);
+    const found = reference(row);
     return found === null ? null : [found];
   };
   const table =

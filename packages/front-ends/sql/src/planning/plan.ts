@@ -1,5 +1,5 @@
 /** Plans the steps of a SELECT, and detects errors before anything runs. */
-import { withMatches } from '@barnabas/common/regex';
+import { sharingCpuLimit, withMatches } from '@barnabas/common/regex';
 import type { KStream, Serde, StreamsBuilder, Window } from '@barnabas/streams';
 import { Windowed } from '@barnabas/streams';
 import { SqlError } from '../errors.js';
@@ -90,10 +90,10 @@ function applyFilter(flow: Flow, where: Expression): Flow {
   if (aggregate !== undefined)
     throw new SqlError('aggregate functions are not allowed in WHERE; use HAVING', aggregate.at);
   const { evaluate } = condition(where, flow);
-  const matches = (_key: KeyValues, row: Row): boolean => evaluate(row) === true;
+  const matches = sharingCpuLimit((row: Row): boolean => evaluate(row) === true);
   return flow.kind === 'STREAM'
-    ? { ...flow, stream: flow.stream.filter((key, row) => withMatches(() => matches(key, row))) }
-    : { ...flow, table: flow.table.filter(matches) };
+    ? { ...flow, stream: flow.stream.filter((_key, row) => withMatches(() => evaluate(row) === true)) }
+    : { ...flow, table: flow.table.filter((_key, row) => matches(row)) };
 }
 
 interface Selected {
@@ -138,7 +138,7 @@ function planGroupBy(
   const all = [...items, ...order.map((expression) => compile(expression, scope))];
   const having =
     select.having === undefined ? undefined : as(compile(select.having, scope), { kind: 'BOOLEAN' }, select.having.at);
-  const matches = (row: Row): boolean => having === undefined || having.evaluate(row) === true;
+  const matches = sharingCpuLimit((row: Row): boolean => having === undefined || having.evaluate(row) === true);
   const project = (row: Row): Row => all.map(({ evaluate }) => evaluate(row));
   // A row's key consists of its GROUP BY values and its window.
   const wanted = [...groupKeys, ...key.columns.slice(groupKeys.length).map(({ name }) => columnNamed(name))].map(
@@ -172,7 +172,7 @@ function planGroupBy(
   const table = tableOfGroups(flow, select, grouping, { isPersistent, isBatched });
   const filteredTable = having === undefined ? table : table.filter((_key, row) => matches(row));
   const output = filteredTable
-    .mapValues(project)
+    .mapValues(sharingCpuLimit(project))
     .toStream((of) => (of instanceof Windowed ? keyOf(of.key as KeyValues, of.window) : of)) as KStream<
     KeyValues,
     Row | null
@@ -206,7 +206,7 @@ function planProjection(flow: Flow, select: Select, { written, order }: Selected
         'PARTITION BY is supported only on streams; the key of a table cannot change',
         select.partitionBy[0].at,
       );
-    const output = flow.table.mapValues(project).toStream() as KStream<KeyValues, Row | null>;
+    const output = flow.table.mapValues(sharingCpuLimit(project)).toStream() as KStream<KeyValues, Row | null>;
     return {
       kind: 'TABLE',
       columns,

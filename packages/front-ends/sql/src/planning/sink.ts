@@ -1,4 +1,5 @@
 /** The output of a persistent query: the stream or table that it creates, and the records that it writes. */
+import { sharingCpuLimit } from '@barnabas/common/regex';
 import type { KStream } from '@barnabas/streams';
 import { SqlError } from '../errors.js';
 import { as } from '../expressions/operands.js';
@@ -100,7 +101,7 @@ export function writeTo(
 ): void {
   const { columns, keyFormat, topic } = relation;
   const output = kind === 'TABLE' ? changes.process(() => new LatestRowBuffer()) : changes;
-  const value = valueSerde(relation, encoder);
+  const value = valueSerde(relation, encoder && sharingCpuLimit(encoder));
   const places = [...(key ?? [])].sort((a, b) => a - b);
   if (places.length === 0) {
     const singleRowSerde = { serialize: () => ONLY_ROW, deserialize: () => [] };
