@@ -264,6 +264,10 @@ export class StoredPartitionLog implements PartitionLog {
     await this.#parts.keys.require().learn(keys);
   }
 
+  restartedKeyLookups(): Promise<void> | undefined {
+    return this.#parts.keys.current?.restartedLookups();
+  }
+
   knowsKeys(keys: readonly Uint8Array[]): boolean {
     return keys.every((key) => this.#parts.keys.current?.lastOffsetOf(key) !== undefined);
   }

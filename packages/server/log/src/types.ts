@@ -229,6 +229,11 @@ export interface PartitionLog extends TopicPartition {
   learnKeys(keys: readonly Uint8Array[]): Promise<void>;
   /** Whether the last offsets of all these keys are loaded. */
   knowsKeys(keys: readonly Uint8Array[]): boolean;
+  /**
+   * Resolves when the key lookups that a large append has restarted are over. Undefined if there are none. The next
+   * large append should wait for it, or a series of them would keep the lookups from ending.
+   */
+  restartedKeyLookups(): Promise<void> | undefined;
   /** Reads the records of one key. Rejects with INVALID_REQUEST unless the topic has key.index.enable. */
   readKey(request: KeyReadRequest): Promise<KeyReadResult>;
 

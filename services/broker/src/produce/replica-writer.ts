@@ -30,7 +30,7 @@ import type { SchemaGate } from './schema-validation.js';
 import type { TransactionGate } from '../transaction/transaction-verifier.js';
 
 export interface ReplicaWriterParts {
-  readonly driver: Pick<ReplicaDriver, 'produce'>;
+  readonly driver: Pick<ReplicaDriver, 'produce' | 'openedLog'>;
   readonly lookup: Pick<LeaderLookup, 'partition'>;
   readonly configs: Pick<TopicConfigs, 'topicConfig' | 'logConfig'>;
   /** Whether a slicer runs the steps of an append, so that they can wait for a worker thread. */
@@ -103,6 +103,8 @@ export class ReplicaWriter implements WritePort, Writer {
       const bytes = batches.length + budget.decompressedBytes - bytesBefore;
       const recompression = recompressAhead(batches, bytes, configs.logConfig(entry.topic), options, { budget, clock });
       if (recompression !== undefined) yield* waitFor(recompression);
+      const restarted = (): Promise<void> | undefined => this.parts.driver.openedLog(leader)?.restartedKeyLookups();
+      for (let lookups = restarted(); lookups !== undefined; lookups = restarted()) yield lookups;
     }
     terms.checkNotOverdue?.();
     // The leadership may have changed in the meantime.

@@ -4,6 +4,7 @@ import type { ProducerState } from '@barnabas/protocol';
 import { KeyMap } from '../index.js';
 import type { AppendCondition, LogConfig, PartitionLog } from '../index.js';
 import { World } from '../test-support.js';
+import { KeyIndex } from './key-index.js';
 
 const INDEXED = { keyIndexEnable: true } as const;
 const bytes = (text: string): Buffer => Buffer.from(text);
@@ -108,6 +109,26 @@ describe('a log with a key index', () => {
     await expect(other).rejects.toEqual(conflict(0, 0));
     // The rejected batch did not consume a sequence number.
     await lookUpAndAppend(log, [['a', '2']], expectKey('a', 0), { ...state, producerId: 8 });
+  });
+
+  it('a large append restarts a key lookup, which the next large append can wait for', async () => {
+    const log = await world.open(INDEXED);
+    const builder = new BatchBuilder({ compression: 'gzip', maxBytes: 1 << 25, maxBatchBytes: 1 << 25 });
+    builder.tryAppend({ key: bytes('a'), value: Buffer.alloc(9_000_000), headers: [], timestamp: 1 });
+    append(log, [['a', '1']]);
+    const waits: (Promise<void> | undefined)[] = [];
+    const caughtUp = jest.spyOn(KeyIndex.prototype, 'caughtUp');
+    const lookup = log.learnKeys([bytes('a')]);
+    caughtUp.mockImplementationOnce(async function (this: KeyIndex, offset: number) {
+      await this.caughtUp(offset);
+      waits.push(log.restartedKeyLookups());
+    });
+    expect(log.restartedKeyLookups()).toBeUndefined();
+    log.appendAsLeader(builder.build(), { leaderEpoch: 0, now: 1 });
+    await lookup;
+    caughtUp.mockRestore();
+    expect([waits, log.restartedKeyLookups()]).toEqual([[expect.any(Promise)], undefined]);
+    expect(append(log, [['a', '2']], expectKey('a', 1)).baseOffset).toBe(2);
   });
 
   it('an append with a condition on keys requires key.index.enable and a prior key lookup', async () => {

@@ -6,7 +6,7 @@
  * Records of open transactions count, and those of aborted transactions do not.
  */
 import { createHash } from 'node:crypto';
-import { RecordReader, SHORT_DECOMPRESSED_BYTES } from '@barnabas/protocol';
+import { SHORT_DECOMPRESSED_BYTES } from '@barnabas/protocol';
 import type { PlannedBatch } from '../append/append-plan.js';
 import { openWithin, WITHOUT_HEADERS } from '../read/sliced-decoding.js';
 
@@ -30,6 +30,12 @@ export class KnownKeys {
   /** Least recently used first. */
   readonly #last = new Map<string, number>();
   readonly #searches = new Map<string, Search>();
+  #skippedAppends = 0;
+
+  /** The number of appends that were too large to scan, and cleared the cache and its searches instead. */
+  get skippedAppends(): number {
+    return this.#skippedAppends;
+  }
 
   get bytes(): number {
     return this.#last.size * ENTRY_BYTES;
@@ -44,22 +50,23 @@ export class KnownKeys {
   appended(batches: readonly PlannedBatch[]): void {
     if (this.#last.size + this.#searches.size === 0) return;
     const records = batches.reduce((sum, { header }) => sum + header.recordCount, 0);
-    // A search must not be restarted, or a series of large appends would keep it from ending.
-    if (records > MAX_SCANNED_RECORDS && this.#searches.size === 0) return this.clear();
+    if (records > MAX_SCANNED_RECORDS) return this.#skipAppend();
     let allowedBytes = SHORT_DECOMPRESSED_BYTES;
     for (const { header, bytes } of batches) {
       if (header.isControl) continue;
-      const reader =
-        this.#searches.size === 0
-          ? openWithin(bytes, Math.max(1, allowedBytes), WITHOUT_HEADERS)
-          : new RecordReader(bytes, 0, WITHOUT_HEADERS);
-      if (reader === undefined) return this.clear();
+      const reader = openWithin(bytes, Math.max(1, allowedBytes), WITHOUT_HEADERS);
+      if (reader === undefined) return this.#skipAppend();
       allowedBytes -= reader.content.length;
       while (reader.remaining > 0) {
         const { key, offset } = reader.read();
         if (key !== null) this.#note(idOf(key), offset);
       }
     }
+  }
+
+  #skipAppend(): void {
+    this.#skippedAppends += 1;
+    this.clear();
   }
 
   /** Handles the removal of a record, which may have been the key's last one if it was a tombstone. */

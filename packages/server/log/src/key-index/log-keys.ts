@@ -11,12 +11,13 @@ import { KnownKeys } from './known-keys.js';
 import type { KeyReadRequest, KeyReadResult } from './types.js';
 import { scanBatch } from '../read/sliced-decoding.js';
 
-/** The maximum number of attempts. Truncations and aborts restart a lookup, and a client's retry starts afresh. */
+/** The maximum number of attempts. Truncations, aborts and large appends restart a lookup. A client's retry starts afresh. */
 const LOOKUPS = 10;
 
 export class LogKeys {
   readonly #index: KeyIndex;
   readonly #known = new KnownKeys();
+  readonly #restarted = new Set<Promise<unknown>>();
 
   constructor(private readonly parts: KeyIndexParts) {
     this.#index = new KeyIndex(parts);
@@ -76,11 +77,23 @@ export class LogKeys {
 
   /** Loads the last offsets of the keys into the cache. */
   async learn(keys: readonly Uint8Array[]): Promise<void> {
+    const { skippedAppends } = this.#known;
     for (let lookups = 0; lookups < LOOKUPS; lookups++) {
       const unknown = keys.filter((key) => this.#known.get(key) === undefined);
       if (unknown.length === 0) return;
-      await Promise.all(unknown.map((key) => this.#known.learn(key, () => this.#findLast(key))));
+      const lookup = Promise.all(unknown.map((key) => this.#known.learn(key, () => this.#findLast(key))));
+      if (this.#known.skippedAppends > skippedAppends) this.#restarted.add(lookup);
+      try {
+        await lookup;
+      } finally {
+        this.#restarted.delete(lookup);
+      }
     }
+  }
+
+  /** See `PartitionLog.restartedKeyLookups`. */
+  restartedLookups(): Promise<void> | undefined {
+    return this.#restarted.size === 0 ? undefined : Promise.allSettled(this.#restarted).then(() => undefined);
   }
 
   async read({ key, offset, maxOffset, maxRecords, maxBytes, ...options }: KeyReadRequest): Promise<KeyReadResult> {
