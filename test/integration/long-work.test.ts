@@ -80,3 +80,18 @@ test('the CPU limit admits a subscription pattern that lists many topics, but no
   expect(TopicPattern.fromRequest(names.join('|')).matches('0-orders-eu')).toBe(true);
   expect(() => TopicPattern.fromRequest('.{0,1000}'.repeat(99))).toThrow('too expensive');
 });
+
+test('a coordinator compiles a member’s pattern once, in steps', async () => {
+  await fill('z12345678901', [{ n: 1 }]);
+  const spies = [
+    jest.spyOn(TopicPattern, 'fromRequestInSteps'),
+    jest.spyOn(TopicPattern, 'fromRequest'),
+    jest.spyOn(TopicPattern, 'compileInSteps'),
+  ];
+  const consumer = client.consumer({ groupId: 'patterns', autoOffsetReset: 'earliest' });
+  consumer.subscribe(/.*z.{11}/);
+  const topics: string[] = [];
+  for await (const { topic } of consumer) if (topics.push(topic) === 1) break;
+  await consumer.close();
+  expect([topics, spies.map(({ mock }) => mock.calls.length)]).toEqual([['z12345678901'], [1, 0, 0]]);
+});

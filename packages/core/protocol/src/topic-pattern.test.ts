@@ -87,3 +87,9 @@ test('a topic pattern matches in linear time a pattern that causes exponential b
   expect(pattern.matches('a'.repeat(249))).toBe(false);
   expect(pattern.matches(`${'a'.repeat(248)}b`)).toBe(true);
 });
+
+test.each(['compileInSteps', 'fromRequestInSteps'] as const)('%s yields only for a large automaton', (method) => {
+  expect([...TopicPattern[method]('orders-.*')]).toEqual([]);
+  expect([...TopicPattern[method]('.*a.{11}')].length).toBeGreaterThan(5);
+  expect(() => [...TopicPattern[method]('(a|b)*a(a|b){40}')]).toThrow('too expensive');
+});

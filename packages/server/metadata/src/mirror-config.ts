@@ -14,7 +14,8 @@ const pattern = custom({
   allowed: 'a regular expression',
   // Throws for an invalid regular expression. Syntax that the matcher lacks is reported in the link's problems.
   read(value) {
-    ''.search(value);
+    // The empty alternative matches first. The pattern itself could backtrack for hours, even on an empty text.
+    ''.search(`|${value}`);
     return value;
   },
   write: (value) => value,

@@ -3,6 +3,7 @@
  * that the broker leads (coordinator/coordinator.ts).
  * Protocol: docs/protocols/groups.md, section 12.
  */
+import { runSliced } from '@barnabas/common';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';
 import type { CoordinatorOptions, RunningShard as AnyShard, ShardLocation } from '../coordinator/coordinator.js';
@@ -52,6 +53,8 @@ export class GroupCoordinator extends Coordinator<GroupRunner> {
     const { settings, commitTimeoutMs, image, clock, timers, metrics, confirmLeadership, onFault } = this.options;
     const shard = new GroupShard(settings);
     if (!(await loadShard(shard, { log, codec: GROUP_RECORDS, clock, timers, isCancelled }))) return undefined;
+    const compiling = runSliced(timers, shard.loadPatterns());
+    if (compiling instanceof Promise) await compiling;
     return new GroupRunner({
       shard,
       log,

@@ -5,9 +5,11 @@
  * Owns: when waiting requests are re-evaluated. Does not own: the shard's decisions, or when responses are sent.
  * Protocol: docs/protocols/groups.md, sections 1 and 12.
  */
+import { runSliced } from '@barnabas/common';
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
+import type { TopicPattern } from '@barnabas/protocol';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Runner } from '../coordinator/coordinator.js';
@@ -116,6 +118,12 @@ export class GroupRunner implements Runner {
 
   start(removed: ReadonlyMap<string, TopicImage>): void {
     this.#runtime.start(removed);
+  }
+
+  /** A broker compiles one pattern at a time, because each can take 8 MiB. Fails with INVALID_REGULAR_EXPRESSION. */
+  compilePattern(source: string): TopicPattern | Promise<TopicPattern> {
+    const { patterns } = this.shard;
+    return patterns.find(source) ?? runSliced(this.options.timers, patterns.compile(source), GroupRunner);
   }
 
   /** Rejects with the shard's error, or with those described in coordinator-runtime.ts. */

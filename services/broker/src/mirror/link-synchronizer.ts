@@ -13,9 +13,10 @@ import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import type { LinkStatus } from '@barnabas/api';
-import { BarnabasError, errorFromProto, toBarnabasError, TopicPattern, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { ruleChanges } from './acl-sync.js';
 import { GroupOffsetSync } from './group-offset-sync.js';
+import { NameFilters } from './name-filters.js';
 import { ShareStateSync } from './share-state-sync.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
@@ -49,6 +50,7 @@ export class LinkSynchronizer {
   readonly #parts: LinkSynchronizerParts;
   readonly #positions: GroupOffsetSync;
   readonly #shares: ShareStateSync;
+  readonly #filters: NameFilters;
   #timer: Timer | undefined;
   #isStopped = false;
   #problems: readonly string[] = ['The source cluster has not responded yet'];
@@ -58,6 +60,7 @@ export class LinkSynchronizer {
   constructor(parts: LinkSynchronizerParts) {
     this.#parts = parts;
     this.source = parts.source;
+    this.#filters = new NameFilters(parts.timers);
     this.#positions = new GroupOffsetSync(parts.source, parts.admin, parts.image, parts.logger);
     this.#shares = new ShareStateSync(parts.source, parts.admin, parts.logger);
     this.#refresh();
@@ -102,7 +105,7 @@ export class LinkSynchronizer {
     if ((await source.clusterId()) === clusterId)
       throw new BarnabasError('INVALID_REQUEST', 'The link points to this cluster itself');
     const startedAt = clock.monotonic();
-    const isIncluded = nameFilter(config.topics, config['topics.exclude']);
+    const isIncluded = await this.#filters.get(config.topics, config['topics.exclude']);
     const [topics, mirrors] = await Promise.all([source.admin.listTopics(), source.mirrors()]);
     const selectedTopics = topics.filter(({ name }) => isIncluded(name));
     const remote = new Map(mirrors.topics.map((topic) => [topic.topicId, topic]));
@@ -118,7 +121,7 @@ export class LinkSynchronizer {
     const before = problems.length;
     for (const positions of [this.#positions, this.#shares]) {
       await this.#attempt(problems, async () => {
-        const isFollowed = nameFilter(config.groups, config['groups.exclude']);
+        const isFollowed = await this.#filters.get(config.groups, config['groups.exclude']);
         problems.push(...(await positions.follow(this.#pairs(topics), isFollowed)));
       });
     }
@@ -201,8 +204,8 @@ export class LinkSynchronizer {
     const described = await this.source.admin.describeConfigs(
       requested.map((name) => ({ type: 'topic' as const, name })),
     );
+    const isCopied = await this.#filters.get('.*', this.source.config['config.properties.exclude']);
     const image = this.#parts.image();
-    const isCopied = nameFilter('.*', this.source.config['config.properties.exclude']);
     const resources = this.#pairs(topics).flatMap(({ source, mirror: { name } }) => {
       const settings = described[requested.indexOf(source.name)];
       if (settings === undefined) return [];
@@ -230,13 +233,6 @@ export class LinkSynchronizer {
     const error = results[0]?.error;
     if (error !== undefined) throw errorFromProto(error);
   }
-}
-
-/** Matches names that fit `include` but not `exclude`. An empty pattern matches nothing. */
-function nameFilter(include: string, exclude: string): (name: string) => boolean {
-  const includePattern = new TopicPattern(include);
-  const unwanted = exclude === '' ? undefined : new TopicPattern(exclude);
-  return (name) => includePattern.matches(name) && unwanted?.matches(name) !== true;
 }
 
 /** The clusters through which a topic's records have been mirrored. Empty for a promoted mirror, which has its own. */

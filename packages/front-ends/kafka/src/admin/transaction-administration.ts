@@ -1,5 +1,6 @@
 /** Kafka's admin requests to list transactions and producers. */
-import { mapPaced } from '@barnabas/common/system';
+import { runSliced } from '@barnabas/common';
+import { mapPaced, systemTimers } from '@barnabas/common/system';
 import { TopicPattern, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { inOrder, partitionsByTopic, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
@@ -22,7 +23,9 @@ export const listTransactions: RequestHandler<typeof KEYS.listTransactions> = as
   const unknownStateFilters = stateFilters.filter((name) => ![...STATES.values()].includes(name));
   if (stateFilters.length > 0 && states.length === 0) return { unknownStateFilters };
   try {
-    const pattern = transactionalIdPattern ? TopicPattern.fromRequest(transactionalIdPattern) : undefined;
+    const pattern = transactionalIdPattern
+      ? await runSliced(systemTimers, TopicPattern.fromRequestInSteps(transactionalIdPattern), listTransactions)
+      : undefined;
     const { transactions, errors } = await channel.client(v1.TransactionServiceDefinition).listTransactions({
       states,
       producerIds: [...producerIdFilters],

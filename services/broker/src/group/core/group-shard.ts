@@ -11,6 +11,7 @@
  * timeout.
  * Protocol: docs/protocols/groups.md.
  */
+import type { Steps } from '@barnabas/common';
 import { STREAMS_VERSION } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
@@ -73,6 +74,15 @@ export class GroupShard {
 
   groups(): Iterable<GroupImage> {
     return this.#groups.values();
+  }
+
+  get patterns(): Pick<PatternTable, 'find' | 'compile'> {
+    return this.#patterns;
+  }
+
+  /** Compiles the patterns of the replayed members. Otherwise the first decision compiles them all at once. */
+  loadPatterns(): Steps {
+    return this.#patterns.load(this.#patternsInUse());
   }
 
   // --- log replay ---

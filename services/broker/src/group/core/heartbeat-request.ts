@@ -3,6 +3,7 @@
  * INVALID_REQUEST, INVALID_TOPIC_EXCEPTION, INVALID_REGULAR_EXPRESSION, UNSUPPORTED_ASSIGNOR.
  */
 import { BarnabasError } from '@barnabas/protocol';
+import type { TopicPattern } from '@barnabas/protocol';
 import type { TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import { JOINING_EPOCH, STATIC_LEAVING_EPOCH } from './group-image.js';
 import { checkGroupId, checkId, checkPartitionCount, checkTopicNames } from './limits.js';
@@ -34,6 +35,8 @@ export interface HeartbeatRequest {
   readonly topicNames?: readonly string[];
   /** An empty string removes the pattern. */
   readonly topicPattern?: string;
+  /** `topicPattern`, if it was compiled in advance. */
+  readonly compiledPattern?: TopicPattern;
   /** Empty leaves the choice to the group. */
   readonly serverAssignor?: string;
   /** Partitions that the member is ready to process, regardless of their current owner. See warmup-handover.ts. */
@@ -73,7 +76,8 @@ export function checkRequest(request: HeartbeatRequest, { settings, patterns }: 
   checkPartitionCount(request.owned?.length ?? 0);
   checkPartitionCount(request.ready?.length ?? 0);
   checkAssignorName(request.serverAssignor ?? '', settings);
-  if (request.topicPattern !== undefined && request.topicPattern !== '') patterns.check(request.topicPattern);
+  if (request.topicPattern !== undefined && request.topicPattern !== '')
+    patterns.check(request.topicPattern, request.compiledPattern);
   if (request.memberEpoch === JOINING_EPOCH) checkJoin(request);
 }
 

@@ -6,6 +6,8 @@
  * is persisted. If a coordinator sees different metadata than its predecessor, the hash differs and the group gets a
  * new assignment.
  */
+import { runToEnd } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { isInternalTopic } from '@barnabas/metadata';
 import { TopicPattern } from '@barnabas/protocol';
@@ -25,25 +27,50 @@ export interface ResolvedSubscriptions {
 /** The patterns in use, with the topics that they match in the latest image. */
 export class PatternTable {
   readonly #patterns = new Map<string, ResolvedPattern>();
+  /** The pattern of the latest request. It enters the table only when a member uses it. */
+  #checked: TopicPattern | undefined;
+
+  /** Compiles a request's pattern ahead of its decision, which cannot yield. Throws INVALID_REGULAR_EXPRESSION. */
+  *compile(source: string): Steps<TopicPattern> {
+    return this.find(source) ?? (yield* TopicPattern.fromRequestInSteps(source));
+  }
+
+  /** Compiles the patterns of a loaded shard ahead of its first decision. */
+  *load(sources: Iterable<string>): Steps {
+    for (const source of sources) {
+      if (source === '') continue;
+      this.#add(source, yield* storedPattern(source));
+      yield;
+    }
+  }
+
+  /** Returns the pattern if it is compiled and valid. */
+  find(source: string): TopicPattern | undefined {
+    const pattern = this.#checked?.source === source ? this.#checked : this.#patterns.get(source)?.pattern;
+    return pattern instanceof TopicPattern ? pattern : undefined;
+  }
 
   /** Throws INVALID_REGULAR_EXPRESSION. */
-  check(source: string): void {
-    if (!(this.#patterns.get(source)?.pattern instanceof TopicPattern)) TopicPattern.fromRequest(source);
+  check(source: string, compiled?: TopicPattern): void {
+    this.#checked = this.find(source) ?? compiled ?? TopicPattern.fromRequest(source);
+  }
+
+  #add(source: string, pattern: NameMatcher): ResolvedPattern {
+    const entry: ResolvedPattern = { pattern, idsByName: undefined, matched: new Set() };
+    this.#patterns.set(source, entry);
+    return entry;
   }
 
   /** The result changes with the next call for another image. */
   topicsOf(source: string, image: MetadataImage): ReadonlySet<string> {
-    let entry = this.#patterns.get(source);
-    if (entry === undefined) {
-      entry = { pattern: storedPattern(source), idsByName: undefined, matched: new Set() };
-      this.#patterns.set(source, entry);
-    }
+    const entry = this.#patterns.get(source) ?? this.#add(source, this.find(source) ?? runToEnd(storedPattern(source)));
     resolveTopics(entry, image);
     return entry.matched;
   }
 
   /** Drops all patterns except `sources`, those that members still use. */
   retain(sources: ReadonlySet<string>): void {
+    this.#checked = undefined;
     for (const source of this.#patterns.keys()) if (!sources.has(source)) this.#patterns.delete(source);
   }
 }
@@ -54,9 +81,9 @@ type NameMatcher = Pick<TopicPattern, 'matches'>;
  * An earlier release may have stored a pattern that this one rejects. It must not stop the coordinator: it matches
  * nothing, and its member gets INVALID_REGULAR_EXPRESSION when it sends the pattern again.
  */
-function storedPattern(source: string): NameMatcher {
+function* storedPattern(source: string): Steps<NameMatcher> {
   try {
-    return new TopicPattern(source);
+    return yield* TopicPattern.compileInSteps(source);
   } catch {
     return { matches: () => false };
   }

@@ -7,7 +7,7 @@
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
-import type { v1 } from '@barnabas/protocol';
+import type { TopicPattern, v1 } from '@barnabas/protocol';
 import { peerHost } from '@barnabas/rpc';
 import type { CallContext } from '@barnabas/rpc';
 import { JOINING_EPOCH, checkGroupId, timeoutsFor } from '../core/index.js';
@@ -27,9 +27,16 @@ export async function consumerGroupHeartbeat(
     checkGroupId(request.groupId);
     const { maxWaitMs } = request;
     if (maxWaitMs < 0) throw new BarnabasError('INVALID_REQUEST', 'max_wait_ms must not be negative');
-    const runner = await coordinator.runnerFor(request.groupId);
+    let runner = await coordinator.runnerFor(request.groupId);
+    const source = request.samePattern === true ? '' : (request.subscription?.pattern ?? '');
+    let pattern = source === '' ? undefined : runner.compilePattern(source);
+    if (pattern instanceof Promise) {
+      pattern = await pattern;
+      // The shard may have moved in the meantime.
+      runner = await coordinator.runnerFor(request.groupId);
+    }
     const waitMs = Math.min(maxWaitMs, heartbeatIntervalMs);
-    const heartbeat = toHeartbeat(request, coordinator.image, context);
+    const heartbeat = toHeartbeat(request, coordinator.image, context, pattern);
     const response = await runner.heartbeat(heartbeat, { waitMs, signal: () => context.signal });
     const { assignment } = response;
     return {
@@ -52,6 +59,7 @@ function toHeartbeat(
   request: v1.ConsumerGroupHeartbeatRequest,
   image: MetadataImage,
   { peer, clientId }: CallContext,
+  compiledPattern: TopicPattern | undefined,
 ): HeartbeatRequest {
   const { groupId, memberId, memberEpoch, incarnation, enforceRebalance, subscription, owned } = request;
   const { instanceId, rackId, rebalanceTimeoutMs, sessionTimeoutMs, assignor, ready } = request;
@@ -77,6 +85,7 @@ function toHeartbeat(
     ...(assignor === undefined ? {} : { serverAssignor: assignor }),
     ...(subscription === undefined || request.sameTopics === true ? {} : { topicNames: subscription.topics }),
     ...(subscription === undefined || request.samePattern === true ? {} : { topicPattern: subscription.pattern }),
+    ...(compiledPattern === undefined ? {} : { compiledPattern }),
     ...(owned === undefined ? {} : { owned: existingPartitions(owned, image) }),
     ...(ready === undefined ? {} : { ready: existingPartitions(ready, image) }),
     ...(owned === undefined || (isUnversioned && owned.appliedVersion === 0)
