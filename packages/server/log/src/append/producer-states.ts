@@ -62,10 +62,20 @@ export class ProducerStates {
   readonly #ended = new Map<number, ProducerEntry>();
   /** Caches `expiredRequestsEndOffset`. Appends cannot lower it. */
   #expiredRequestsEndOffset: number | undefined;
+  /**
+   * Requests from this offset on may be recent, even if a later one of their series has replaced their entry. Only
+   * expiry advances it. Otherwise:
+   *   1. The leader has requests 1 and 2 of a series, and reports everything before request 2 as expired.
+   *   2. A follower copies request 1, forgets it, and is elected without request 2.
+   *   3. A late copy of request 1 is appended again.
+   * It is not stored, so a restored state starts at its oldest entry. Infinity until there is a request.
+   */
+  #recentRequestsOffset: number;
 
   constructor(entries: Iterable<ProducerEntry> = [], ended: Iterable<ProducerEntry> = []) {
     for (const entry of ended) this.#ended.set(entry.producerId, entry);
     for (const entry of entries) this.#entries.set(entry.producerId, copyOf(entry));
+    this.#recentRequestsOffset = this.#oldestRequestOffset();
   }
 
   get size(): number {
@@ -98,6 +108,9 @@ export class ProducerStates {
       if (isCoordinatorsMarker(header) && entry !== undefined && entry.batches.length > 0) {
         this.#ended.set(header.producerId, entry);
       }
+      if (header.baseOffset < this.#recentRequestsOffset && isRequestProducer(header.producerId)) {
+        this.#recentRequestsOffset = header.baseOffset;
+      }
       this.#entries.set(header.producerId, entryAfter(entry, header, now));
     }
   }
@@ -109,18 +122,22 @@ export class ProducerStates {
       if (now - entry.lastSeenMs < retentionMs || transactions?.isOpen(producerId) === true) continue;
       this.#entries.delete(producerId);
       this.#ended.delete(producerId);
-      this.#expiredRequestsEndOffset = undefined;
+      if (isRequestProducer(producerId)) this.#requestExpired(entry.batches.at(-1)?.lastOffset ?? -1);
     }
   }
 
-  /** An offset below which no batch of a request id is remembered. */
+  /** An offset below which all request ids have expired. */
   expiredRequestsEndOffset(logEndOffset: number): number {
-    if (this.#expiredRequestsEndOffset !== undefined) return this.#expiredRequestsEndOffset;
-    let offset = logEndOffset;
+    this.#expiredRequestsEndOffset ??= Math.min(logEndOffset, this.#recentRequestsOffset, this.#oldestRequestOffset());
+    return this.#expiredRequestsEndOffset;
+  }
+
+  #oldestRequestOffset(): number {
+    let offset = Infinity;
     for (const { producerId, batches } of this.#entries.values()) {
       if (isRequestProducer(producerId)) offset = Math.min(offset, batches[0]?.baseOffset ?? offset);
     }
-    return (this.#expiredRequestsEndOffset = offset);
+    return offset;
   }
 
   /**
@@ -132,6 +149,12 @@ export class ProducerStates {
     const last = this.#entries.get(producerId)?.batches.at(-1);
     if (last === undefined || last.lastOffset >= endOffset) return;
     this.#entries.delete(producerId);
+    this.#requestExpired(last.lastOffset);
+  }
+
+  /** All earlier batches are at least as old as the expired one. */
+  #requestExpired(lastOffset: number): void {
+    this.#recentRequestsOffset = Math.max(this.#recentRequestsOffset, lastOffset + 1);
     this.#expiredRequestsEndOffset = undefined;
   }
 

@@ -1,5 +1,11 @@
 /** The expiry of request ids on a replica that catches up. */
-import { FIRST_REQUEST_PRODUCER_ID, REQUEST_MEMORY_MS, readBatchHeader, setProducerState } from '@barnabas/protocol';
+import {
+  FIRST_CONTENT_SEQUENCE,
+  FIRST_REQUEST_PRODUCER_ID,
+  REQUEST_MEMORY_MS,
+  readBatchHeader,
+  setProducerState,
+} from '@barnabas/protocol';
 import { batchOf, World } from '../test-support.js';
 import { ProducerStates } from './producer-states.js';
 
@@ -18,4 +24,47 @@ test('a new replica tracks only the request ids that its leader tracks, whatever
   const expiredRequestsEndOffset = leader.expiredRequestsEndOffset(3);
   await follower.appendAsFollower(Buffer.concat(batches), { expiredRequestsEndOffset }).stable;
   expect(follower.producers().map(({ producerId }) => producerId)).toEqual([idempotent, recent]);
+});
+
+function requestBatch(id: number, producerEpoch: number, baseOffset: number): Buffer {
+  const batch = batchOf(['order'], { baseOffset, partitionLeaderEpoch: 0 });
+  const producerId = FIRST_REQUEST_PRODUCER_ID + id;
+  setProducerState(batch, 0, { producerId, producerEpoch, baseSequence: FIRST_CONTENT_SEQUENCE });
+  return batch;
+}
+
+test.each([
+  { oldId: 0, now: 0 },
+  { oldId: 1, now: REQUEST_MEMORY_MS },
+])(
+  'a replica that is elected between two requests of a series recognizes a late copy of the first (at $now ms)',
+  async ({ oldId, now }) => {
+    const [old, replaced, latest] = [requestBatch(oldId, 0, 0), requestBatch(0, 1, 1), requestBatch(0, 2, 2)];
+    const leader = new ProducerStates();
+    leader.appended(readBatchHeader(old), 0);
+    for (const batch of [replaced, latest]) leader.appended(readBatchHeader(batch), now);
+    leader.expire(now, Infinity);
+    const follower = await new World().open();
+    const expiredRequestsEndOffset = leader.expiredRequestsEndOffset(3);
+    await follower.appendAsFollower(Buffer.concat([old, replaced]), { expiredRequestsEndOffset }).stable;
+    const copy = follower.appendAsLeader(requestBatch(0, 1, 0), {
+      leaderEpoch: 1,
+      now: readBatchHeader(replaced).maxTimestamp,
+    });
+    await copy.stable;
+    expect(copy).toMatchObject({ duplicate: true, baseOffset: 1 });
+  },
+);
+
+test('neither a long series nor a restart makes a new replica track expired request ids', () => {
+  const leader = new ProducerStates();
+  leader.appended(readBatchHeader(requestBatch(0, 0, 0)), 0);
+  leader.appended(readBatchHeader(requestBatch(1, 0, 1)), 0);
+  leader.appended(readBatchHeader(requestBatch(0, 1, 2)), 1);
+  leader.expire(REQUEST_MEMORY_MS, Infinity);
+  const restarted = new ProducerStates(leader.entries());
+  for (const states of [leader, restarted]) {
+    states.appended(readBatchHeader(requestBatch(0, 2, 3)), REQUEST_MEMORY_MS);
+    expect(states.expiredRequestsEndOffset(4)).toBe(2);
+  }
 });
