@@ -133,7 +133,7 @@ func WithLogger(logger *slog.Logger) Option {
 	}
 }
 
-// WithDialOptions adds gRPC options, such as interceptors.
+// WithDialOptions adds gRPC options, such as interceptors. A producer makes both unary and streaming calls.
 func WithDialOptions(options ...grpc.DialOption) Option {
 	return func(s *settings) error {
 		s.dialOptions = append(s.dialOptions, options...)

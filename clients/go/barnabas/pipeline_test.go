@@ -121,6 +121,21 @@ func TestPipelinedRequestsAreRepeatedInOrder(t *testing.T) {
 	}
 }
 
+func TestAThrottledStreamIsLimitedOnlyByTheDeliveryTimeout(t *testing.T) {
+	p := startPipelined(t, barnabas.ProducerConfig{BatchBytes: 1, DeliveryTimeout: 4 * time.Second}, 0, barnabas.WithRequestTimeout(3*time.Second))
+	held := p.send(t, "a", "b")[1]
+	first, _ := p.expect(t, "a"), p.expect(t, "b")
+	p.stream.Send(&pb.ProduceStreamResponse{CorrelationId: first.CorrelationId, Response: &pb.ProduceResponse{ThrottleTimeMs: ptr(int32(3_600_000))}})
+	select {
+	case <-p.unary.requests:
+		t.Fatal("the throttled request was repeated")
+	case <-held.Done():
+	}
+	if _, err := held.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "exceeded its quota") {
+		t.Fatalf("the error does not name the quota: %v", err)
+	}
+}
+
 // withoutHedgedCopies holds back the copies of a call that a slow machine would cause after a timeout.
 func withoutHedgedCopies() grpc.DialOption {
 	var seen sync.Map

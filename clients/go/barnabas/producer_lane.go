@@ -215,13 +215,16 @@ func (l *lane) checkTimeouts() {
 		return
 	}
 	oldest := l.inFlight[0]
-	waited := time.Since(oldest.sent)
+	waited := min(time.Since(oldest.sent), time.Since(l.stream.throttledUntil))
 	if waited >= warnAfter {
 		c.warnSilent(producing(l.to), g)
 	}
 	if waited >= c.requestTimeout {
 		c.hedging.activate()
 	} else if time.Now().Before(oldest.batch.deadline) {
+		return
+	} else if waited < 0 {
+		l.fallBack(transient("THROTTLING_QUOTA_EXCEEDED", "the client has exceeded its quota; send less or raise the quota"))
 		return
 	}
 	c.avoid(g)
@@ -249,6 +252,9 @@ func (l *lane) receive(response *pb.ProduceStreamResponse) {
 		f.maybeWritten = true
 		l.fallBack(transient("NETWORK_EXCEPTION", "a request on the stream failed: %v", f.lastError))
 		return
+	}
+	if ms := response.Response.GetThrottleTimeMs(); ms > 0 {
+		l.stream.throttledUntil = time.Now().Add(time.Duration(ms) * time.Millisecond)
 	}
 	c.hedging.noteLatency(time.Since(f.sent))
 	// The estimate falls slowly, so that one quick write does not split the next batches.

@@ -75,6 +75,7 @@ type produceStream struct {
 	opened, lastSent time.Time
 	isReady          bool // The server has confirmed that it deduplicates. An older one would ignore the request ids.
 	isLimited        bool
+	throttledUntil   time.Time // The server reads no request before then, because the client has exceeded a quota.
 	sentBytes        int
 	lastID           uint64
 }

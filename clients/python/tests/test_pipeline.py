@@ -130,6 +130,17 @@ def test_small_records_share_a_request_and_only_failed_ones_are_repeated(
     assert [(values(one), one.request_id) for one in gateway.unary] == [([b"b"], second.request.request_id)]
 
 
+def test_a_throttled_stream_is_limited_only_by_the_delivery_timeout(gateway: Gateway, client: barnabas.Client) -> None:
+    producer = gateway.warm_up(client.producer(batch_bytes=1, delivery_timeout=4))
+    _, held = producer.send("t", "a"), producer.send("t", "b")
+    first, _ = gateway.take(), gateway.take()
+    throttled = logs.ProduceResponse(results=[logs.ProduceResult()], throttle_time_ms=HOUR_MS)
+    gateway.replies.put(logs.ProduceStreamResponse(correlation_id=first.correlation_id, response=throttled))
+    with pytest.raises(barnabas.BarnabasError, match="exceeded its quota"):
+        held.result(TIMEOUT)
+    assert gateway.unary == []
+
+
 def test_close_gives_up_on_pipelined_requests(gateway: Gateway, client: barnabas.Client) -> None:
     producer = gateway.warm_up(client.producer())
     delivery = producer.send("t", "a")

@@ -216,11 +216,16 @@ class Lane:
             self._fall_back(stream, f"the stream ended: {stream.end_reason or 'the producer was closed'}")
         elif self._in_flight:
             oldest, now, address = self._in_flight[0], time.monotonic(), stream.gateway.address
-            if now - oldest.started >= WARN_AFTER:
+            waited = now - max(oldest.started, stream.throttled_until)
+            if waited >= WARN_AFTER:
                 connection.warn(f"Waiting to {self._what}", f"{address} has not responded for {WARN_AFTER:g} s")
-            if now - oldest.started >= connection.request_timeout:
+            if waited >= connection.request_timeout:
                 connection.hedging.activate()
             elif now < oldest.batch.deadline:
+                return
+            elif waited < 0:
+                reason = "the client has exceeded its quota; send less or raise the quota"
+                self._fall_back(stream, reason, "THROTTLING_QUOTA_EXCEEDED")
                 return
             connection.avoid(stream.gateway)
             self._fall_back(stream, f"{address} did not respond in time", "REQUEST_TIMED_OUT")
@@ -235,6 +240,8 @@ class Lane:
             request.maybe_written, request.last_error = True, failures[0][1]
             self._fall_back(stream, f"a request on the stream failed: {request.last_error}")
         else:
+            if throttle_ms := response.response.throttle_time_ms:
+                stream.throttled_until = time.monotonic() + throttle_ms / 1000
             self._connection.hedging.note_latency(time.monotonic() - request.started)
             # The estimate falls slowly, so that one quick write does not split the next batches.
             self._write_time = max(self._write_time * 7 / 8, response.write_time_ms / 1000)

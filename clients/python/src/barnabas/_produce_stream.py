@@ -75,6 +75,8 @@ class ProduceStream:
         self.end_reason: str | None = None
         self.finished = threading.Event()
         self.sent_bytes = 0
+        self.throttled_until = 0.0
+        """The server reads no request before then, because the client has exceeded a quota."""
         self._owner = owner
         self._connection = connection
         self._monitor = monitor
