@@ -26,6 +26,21 @@ export type Command =
   /** Sends the records without waiting for each, and ends when all are acknowledged. */
   | { op: 'produce'; topic: string; first: number; count: number; keys: number; padding: number; intervalMs: number }
   /**
+   * Produces until it is stopped. It then prints `sent` with the final total, and sends a burst of `count` records. Go
+   * and Python print `pipeline` with the number of requests in flight on the stream, and `retried` when they repeat one.
+   * TypeScript prints `backlog` with its unacknowledged records, and `overdue` if the burst outlasts the request timeout.
+   */
+  | {
+      op: 'stream';
+      topic: string;
+      first: number;
+      count: number;
+      keys: number;
+      intervalMs: number;
+      batchBytes: number;
+      requestTimeoutMs: number;
+    }
+  /**
    * From the earliest offset. Prints `record` after the delay, and in a group `assigned`, `revoked` and `lost`. With
    * `keyPrefix`, the server filters. With `commitOn`, automatic commits are off, and only that record is committed.
    */
@@ -53,7 +68,21 @@ export type Command =
 
 export interface DriverEvent {
   readonly id: number;
-  readonly event: 'done' | 'failed' | 'record' | 'batch' | 'job' | 'assigned' | 'revoked' | 'lost' | 'lag';
+  readonly event:
+    | 'done'
+    | 'failed'
+    | 'record'
+    | 'batch'
+    | 'job'
+    | 'assigned'
+    | 'revoked'
+    | 'lost'
+    | 'lag'
+    | 'sent'
+    | 'pipeline'
+    | 'retried'
+    | 'backlog'
+    | 'overdue';
   readonly n?: number;
   readonly deliveryCount?: number;
   readonly partitions?: readonly number[];

@@ -4,6 +4,7 @@
  */
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
+import { present } from '@barnabas/common';
 import type { Program } from '../support/examples.js';
 import { verify } from './checker.js';
 import { Driver, waitFor } from './driver.js';
@@ -110,6 +111,27 @@ export class Lane {
     };
     this.#sent += count;
     await this.driver.call(command);
+  }
+
+  /** Produces until `stop` is called, which sends `count` more records and waits for the acknowledgements. */
+  startProducing(load: Record<'intervalMs' | 'batchBytes' | 'count', number>): {
+    readonly run: Run;
+    readonly stop: () => Promise<void>;
+  } {
+    const { driver, name: topic } = this;
+    const run = driver.start({
+      op: 'stream',
+      topic,
+      first: this.#sent,
+      keys: KEYS,
+      requestTimeoutMs: REQUEST_TIMEOUT_MS,
+      ...load,
+    });
+    const stop = async (): Promise<void> => {
+      await driver.stop(run);
+      this.#sent += present(run.events.find(({ event }) => event === 'sent')?.total, 'the number of records sent');
+    };
+    return { run, stop };
   }
 
   /** The number of records that the group has processed more than once. */

@@ -8,6 +8,7 @@ import { Server } from '../support/server.js';
 import { batches, filters, manualCommits, oversizedRecord } from './consumer-scenarios.js';
 import { waitFor } from './driver.js';
 import type { Command } from './driver.js';
+import { waitForTimeouts, withFullPipelines } from './full-pipelines.js';
 import { follow, PARTITIONS, REQUEST_TIMEOUT_MS } from './library-run.js';
 import type { Lane } from './library-run.js';
 import { startProxy } from './proxies.js';
@@ -70,36 +71,20 @@ async function leaderChange(stage: Stage): Promise<void> {
   await cluster.startNode(broker);
 }
 
-/**
- * Stalls replication so that the producers' pipelines fill, and then injects the fault. The
- * records sent before the stall give each producer time to open its stream.
- */
-async function withFullPipelines(stage: Stage, stalled: ClusterNode, fault: () => Promise<unknown>): Promise<void> {
-  const before = stage.lanes.map((lane) => lane.written);
-  const isStreaming = () => stage.lanes.every((lane, index) => lane.written > (before[index] ?? 0) + 100);
-  await Promise.all([
-    inEach(stage, (lane) => lane.produce(400, { intervalMs: 10 })),
-    waitFor('the first records', isStreaming).then(async () => {
-      stalled.process?.signal('SIGSTOP');
-      await sleep(1_000);
-      await fault();
-    }),
-  ]);
-  await inEach(stage, (lane) => lane.settle());
-}
-
 /** With later requests in flight, an earlier one times out, loses its gateway, or loses its leader. */
 async function pipelinedFailures(stage: Stage): Promise<void> {
-  const { cluster } = stage;
-  const broker = firstLeader(stage);
-  const thaw = () => broker.process?.signal('SIGCONT');
-  await withFullPipelines(stage, broker, () => sleep(REQUEST_TIMEOUT_MS - 1_000).then(thaw));
+  const { cluster, lanes } = stage;
+  const settle = () => inEach(stage, (lane) => lane.settle());
+  await withFullPipelines(lanes, firstLeader(stage), waitForTimeouts);
+  await settle();
   for (const gateway of cluster.of('gateway')) {
-    await withFullPipelines(stage, broker, () => cluster.kill(gateway).then(thaw));
+    await withFullPipelines(lanes, firstLeader(stage), () => cluster.kill(gateway));
+    await settle();
     await cluster.startNode(gateway);
   }
   const leader = firstLeader(stage);
-  await withFullPipelines(stage, leader, () => cluster.kill(leader));
+  await withFullPipelines(lanes, leader, () => cluster.kill(leader));
+  await settle();
   await cluster.startNode(leader);
 }
 

@@ -11,10 +11,13 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from typing import Any
+from unittest.mock import patch
 
 import barnabas
 from barnabas import Output, Record, TopicPartition, aio
+from barnabas._lane import Lane
 
 output = threading.Lock()
 
@@ -40,6 +43,33 @@ class Command:
     def records(self) -> Iterator[tuple[str, str]]:
         for n in range(self.first, self.first + self.count):
             yield f"k{n % self.keys}", f"{n}{' ' * self.padding}"
+
+    def records_until_stopped(self) -> Iterator[tuple[str, str]]:
+        stopped, n = threading.Event(), self.first
+        self.stop = stopped.set
+        while not stopped.is_set():
+            yield f"k{n % self.keys}", str(n)
+            n += 1
+        self.emit("sent", total=n - self.first + self.count)
+        self.fields.update(first=n, padding=0, intervalMs=0)
+        yield from self.records()
+
+    @contextmanager
+    def reporting_requests(self) -> Iterator[None]:
+        step, deliver = Lane._step, Lane._deliver
+
+        def observed_step(lane: Lane) -> bool:
+            if lane._stream is not None and lane._stream.sent_bytes:
+                self.emit("pipeline", total=len(lane._in_flight))
+            return step(lane)
+
+        def observed_deliver(lane: Lane, request: Any) -> None:
+            if request.correlation_id:
+                self.emit("retried")
+            deliver(lane, request)
+
+        with patch.multiple(Lane, _step=observed_step, _deliver=observed_deliver):
+            yield
 
     def consumer_options(self) -> dict[str, Any]:
         def report(event: str) -> Callable[[list[TopicPartition]], None]:
@@ -92,6 +122,11 @@ def run_blocking(client: barnabas.Client, c: Command) -> None:
             for key, value in c.records():
                 producer.send(c.topic, value, key=key)
                 time.sleep(c.intervalMs / 1000)
+    elif c.op == "stream":
+        with c.reporting_requests(), client.producer(batch_bytes=c.batchBytes) as producer:
+            for key, value in c.records_until_stopped():
+                producer.send(c.topic, value, key=key)
+                time.sleep(c.intervalMs / 1000)
     elif c.op == "consume":
         consumer = client.consume(c.topic, **c.consumer_options())
         c.stop = consumer.stop
@@ -131,6 +166,12 @@ async def run_asyncio(client: aio.Client, c: Command) -> None:
             for key, value in c.records():
                 await producer.send(c.topic, value, key=key)
                 await asyncio.sleep(c.intervalMs / 1000)
+    elif c.op == "stream":
+        with c.reporting_requests():
+            async with client.producer(batch_bytes=c.batchBytes) as producer:
+                for key, value in c.records_until_stopped():
+                    await producer.send(c.topic, value, key=key)
+                    await asyncio.sleep(c.intervalMs / 1000)
     elif c.op == "consume":
         consumer = client.consume(c.topic, **c.consumer_options())
         c.stop = consumer.stop

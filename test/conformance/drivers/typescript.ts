@@ -81,6 +81,25 @@ const produce: Operation = async ({ topic, first, count, keys, padding, interval
   if (failures.length > 0) throw failures[0];
 };
 
+const stream: Operation = async ({ id, topic, first, count, keys, intervalMs, requestTimeoutMs }, stopped) => {
+  const producer = client().producer();
+  const failures: unknown[] = [];
+  let n = first;
+  const send = async (pauseMs: number): Promise<void> => {
+    producer.send({ topic, key: `k${n % keys}`, value: `${n++}` }).catch((error) => failures.push(error));
+    emit(id, 'backlog', { total: n - first - producer.metrics().recordSendTotal });
+    await sleep(pauseMs);
+  };
+  while (!stopped.aborted) await send(intervalMs);
+  emit(id, 'sent', { total: n - first + count });
+  const overdue = setTimeout(() => emit(id, 'overdue'), requestTimeoutMs);
+  // The pauses spread the records over several requests.
+  for (let left = count; left > 0; left--) await send(10);
+  await producer.flush().finally(() => clearTimeout(overdue));
+  await producer.close();
+  if (failures.length > 0) throw failures[0];
+};
+
 /** Runs `work` until the command is stopped, and then commits and leaves. */
 async function withConsumer(consumer: Consumer, stopped: AbortSignal, work: () => Promise<void>): Promise<void> {
   stopped.addEventListener('abort', () => consumer.wakeup());
@@ -185,7 +204,7 @@ const lag: Operation = async ({ id, group = '' }) => {
   emit(id, 'lag', { total: found?.partitions.reduce((sum, partition) => sum + (partition.lag ?? 0), 0) });
 };
 
-const OPERATIONS = { connect, createTopic, produce, consume, batches, work, transform, stop, lag };
+const OPERATIONS = { connect, createTopic, produce, stream, consume, batches, work, transform, stop, lag };
 
 async function execute(command: Command, stopped: AbortSignal): Promise<void> {
   try {

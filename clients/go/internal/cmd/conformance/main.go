@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"barnabas.example/client/barnabas"
 )
 
@@ -25,7 +27,7 @@ type command struct {
 	Addresses                                     []string
 	Mechanism, Username, Password                 string
 	Partitions, ReplicationFactor                 int32
-	First, Count, Keys, Padding                   int
+	First, Count, Keys, Padding, BatchBytes       int
 	Concurrency, DeliveryLimit                    int
 	RequestTimeoutMs, IntervalMs, DelayMs, LockMs time.Duration
 	MaxRecords                                    int
@@ -100,7 +102,10 @@ func (c command) report(err error) {
 func (c command) run(ctx context.Context) (err error) {
 	switch c.Op {
 	case "connect":
-		options := []barnabas.Option{barnabas.WithRequestTimeout(c.RequestTimeoutMs * time.Millisecond)}
+		options := []barnabas.Option{
+			barnabas.WithRequestTimeout(c.RequestTimeoutMs * time.Millisecond),
+			barnabas.WithDialOptions(grpc.WithUnaryInterceptor(observeCall), grpc.WithStreamInterceptor(observeStream)),
+		}
 		switch c.Mechanism {
 		case "PLAIN":
 			options = append(options, barnabas.WithPlain(c.Username, c.Password))
@@ -113,6 +118,8 @@ func (c command) run(ctx context.Context) (err error) {
 		return client.CreateTopic(ctx, c.Topic, barnabas.TopicConfig{Partitions: c.Partitions, ReplicationFactor: c.ReplicationFactor})
 	case "produce":
 		return c.produce(ctx)
+	case "stream":
+		return c.stream(ctx)
 	case "consume":
 		return c.consume(ctx)
 	case "batches":
