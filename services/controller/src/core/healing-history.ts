@@ -29,6 +29,8 @@ export class HealingHistory {
   #started = new Map<string, TimedMove>();
   #endedMoves: readonly TimedMove[] = [];
   #left = new Map<string, number>();
+  /** By `moveKey` and broker id. */
+  #offlineSinceMs = new Map<string, number>();
   #changedAtMs = 0;
 
   /** Call with every committed image. */
@@ -52,6 +54,7 @@ export class HealingHistory {
     this.#changedAtMs = nowMs;
     this.disks.clear();
     this.#left.clear();
+    this.#offlineSinceMs.clear();
   }
 
   /** Times the `healing/left` entries. Only the active controller does so, because it takes a scan. */
@@ -63,6 +66,25 @@ export class HealingHistory {
       left.set(key, isMoving ? nowMs : (this.#left.get(key) ?? nowMs));
     }
     this.#left = left;
+  }
+
+  /** Times the offline replicas. Only the active controller does so, because it takes a scan. */
+  observeOfflineReplicas({ topics }: MetadataImage, nowMs: number): void {
+    const sinceMs = new Map<string, number>();
+    for (const { id: topicId, partitions } of topics.values()) {
+      for (const [partition, { offlineReplicas }] of partitions.entries()) {
+        for (const id of offlineReplicas) {
+          const key = `${moveKey({ topicId, partition })}/${id}`;
+          sinceMs.set(key, this.#offlineSinceMs.get(key) ?? nowMs);
+        }
+      }
+    }
+    this.#offlineSinceMs = sinceMs;
+  }
+
+  /** How long the broker's replica of the partition with this `moveKey` has been offline. */
+  offlineMs(key: string, brokerId: number, nowMs: number): number {
+    return nowMs - (this.#offlineSinceMs.get(`${key}/${brokerId}`) ?? nowMs);
   }
 
   /** The keys of the `healing/left` entries whose moves ended at or before this time. */
@@ -114,7 +136,9 @@ export class HealingHistory {
     );
     const endedMoves = [...before.values()].filter(({ move }) => {
       const replicas = image.topics.partition(move.topicId, move.partition)?.replicas ?? move.from;
-      return !move.from.some((id) => replicas.includes(id));
+      // A move whose destination is gone may have been redirected to the original replicas, and then adds none.
+      const hasArrived = move.to.length > 0 && move.to.every((id) => replicas.includes(id));
+      return hasArrived && !move.from.some((id) => replicas.includes(id));
     });
     this.#endedMoves = [...endedMoves.map(({ move }) => ({ move, atMs: nowMs })), ...this.#endedMoves].slice(
       0,

@@ -1,7 +1,8 @@
 /**
  * Self-healing: decides which reassignments the controller starts by itself. One step ends the moves that have finished
- * and starts a few new ones, for these reasons in this order: a broker is gone, a disk is filling up, replicas could be
- * spread across more machines or racks, a broker is nearly empty. Manual: docs/self-healing.md.
+ * and starts a few new ones, for these reasons in this order: a broker is gone or a replica stays offline, a disk is
+ * filling up, replicas could be spread across more machines or racks, a broker is nearly empty.
+ * Manual: docs/self-healing.md.
  *
  * Invariants (checked by the simulator's `healing` scenario; healing-rules.ts has the rules):
  *   HE1  nothing starts while a broker has started or stopped recently, or has been down for less than the delay
@@ -156,9 +157,10 @@ class Step {
       const move = this.#moves.size === 0 ? undefined : this.#moves.get(keyOf(partitionRef));
       // An offline replica keeps a move from completing.
       const isStuck = move !== undefined && history.ageOf(move, nowMs) > rules.deadAfterMs();
-      return targetOf(partitionRef.partition).some(
-        (id) => this.#dead.has(id) || (isStuck && offlineReplicas.includes(id)),
-      );
+      const hasFailed = (id: number): boolean =>
+        offlineReplicas.includes(id) &&
+        (isStuck || history.offlineMs(keyOf(partitionRef), id, nowMs) > rules.deadAfterMs());
+      return targetOf(partitionRef.partition).some((id) => this.#dead.has(id) || hasFailed(id));
     });
     for (const partitionRef of damaged.sort((one, other) => one.partition.isr.length - other.partition.isr.length)) {
       const problem = this.#repairOne(partitionRef);
@@ -174,10 +176,12 @@ class Step {
     if (!this.#mayMove(partitionRef))
       return `was placed by hand. Reassign it, or run "barnabas healing release ${partitionRef.topic.name}".`;
     if (leader === NO_LEADER || offlineReplicas.includes(leader))
-      return 'has no leader to copy from. Start one of its brokers.';
+      return 'has no leader to copy from. Start one of its brokers, or see "barnabas topics describe --unavailable".';
     if (isReassigning(partition) && !isVoluntary)
-      return 'is being reassigned to a broker that is gone. Change or cancel that reassignment.';
-    if (!isVoluntary && !this.#hasSlot()) return undefined;
+      return 'is being reassigned to a broker that is gone or cannot store it. Change or cancel that reassignment.';
+    const needsSlot = !isVoluntary && !this.#hasSlot();
+    const displaced = needsSlot ? this.#displaceableMove() : undefined;
+    if (needsSlot && displaced === undefined) return undefined;
     const target = [...targetOf(partition)];
     const isDead = (id: number): boolean => (this.#dead.has(id) || offlineReplicas.includes(id)) && !isr.includes(id);
     for (const [index, id] of target.entries()) {
@@ -192,7 +196,21 @@ class Step {
       }
       target[index] = replacement;
     }
-    this.#start(partitionRef, target, 'gone');
+    if (displaced !== undefined) this.#cancel(displaced);
+    if (isVoluntary || this.#hasSlot()) this.#start(partitionRef, target, 'gone');
+    return undefined;
+  }
+
+  /** The latest optional move that can be cancelled without losing an in-sync replica, and needs no repair itself. */
+  #displaceableMove(): PartitionAt | undefined {
+    for (const { topicId, partition: number, reason } of [...this.#moves.values()].reverse()) {
+      const topic = this.image.topics.withId(topicId);
+      const partition = topic?.partitions[number];
+      if (reason === 'gone' || topic === undefined || partition === undefined) continue;
+      const { leader, replicas, isr, addingReplicas, offlineReplicas } = partition;
+      if (leader === NO_LEADER || offlineReplicas.length > 0 || replicas.some((id) => this.#dead.has(id))) continue;
+      if (!addingReplicas.some((id) => isr.includes(id))) return { topic, number, partition };
+    }
     return undefined;
   }
 

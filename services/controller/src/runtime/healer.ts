@@ -82,6 +82,7 @@ export class Healer {
     const step = await submit((latest) => {
       const startedMs = environment.clock.monotonic();
       this.history.observeDepartures(latest, startedMs);
+      this.history.observeOfflineReplicas(latest, startedMs);
       const decision = this.#decide(latest);
       this.#stepMs = environment.clock.monotonic() - startedMs;
       return decision;
@@ -121,7 +122,7 @@ export class Healer {
 function describeMove(image: MetadataImage, move: HealingMoveImage, ageMs: number): v1.HealingMove {
   const { topicId, partition, from, to } = move;
   const reasons: Readonly<Record<HealingMoveImage['reason'], string>> = {
-    gone: 'restores the replication factor after the loss of a broker',
+    gone: 'restores the replication factor after the loss of a broker or a disk',
     disk: `a disk of broker ${from.join()} is filling up`,
     spread: 'spreads the replicas across more racks or machines',
     fill: `broker ${to.join()} has less than its share of replicas`,
