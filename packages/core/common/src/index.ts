@@ -19,6 +19,7 @@ export type * from './port-probe.js';
 export * from './pending-list.js';
 export * from './purgatory.js';
 export * from './random.js';
+export * from './required-isr.js';
 export * from './time.js';
 export * from './time-slicer.js';
 export * from './tracing.js';

@@ -19,6 +19,8 @@ export interface Assignment {
   readonly topicId: string;
   readonly partition: number;
   readonly replicas: readonly number[];
+  /** Those of `replicas` that a reassignment is adding. */
+  readonly addingReplicas?: readonly number[];
   readonly isr: readonly number[];
   /** Broker id, or -1. */
   readonly leader: number;

@@ -78,6 +78,7 @@ function assignChanged(
         leaderEpoch,
         partitionEpoch,
         eligibleLeaderReplicas,
+        addingReplicas: partition.addingReplicas,
         config,
         ...(isMirror(topic) && { isMirror: true }),
         ...(partition.mirror?.cut && { cut: partition.mirror.cut }),

@@ -25,7 +25,7 @@
  *   P11 a partition either leads or follows in the leader epoch of its assignment, never both
  * Protocol: docs/protocols/produce.md, section 3; docs/protocols/replication.md.
  */
-import { InvariantError, assert } from '@barnabas/common';
+import { InvariantError, assert, requiredIsrOf } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import { AppendQueue } from './append-queue.js';
 import type { Assignment, LogCut, LostOffsets, ReplicaConfig } from './assignment.js';
@@ -215,7 +215,7 @@ export class Partition<Token = unknown> {
   }
   /** The ISR size that acks=all requires: min.insync.replicas, capped at the replication factor. */
   get requiredIsr(): number {
-    return Math.min(this.config['min.insync.replicas'], this.replicas.length);
+    return requiredIsrOf(this.config['min.insync.replicas'], this.#assignment);
   }
   get isUnderMinIsr(): boolean {
     return this.isr.length < this.requiredIsr;

@@ -172,6 +172,19 @@ describe('a leader with followers', () => {
     expect(leader.outcome).toMatchObject({ kind: 'appended' });
   });
 
+  it('replicas that a reassignment adds raise the required ISR only once it has completed', () => {
+    const harness = new Harness();
+    const assignment = { replicas: [1, 2], isr: [1], config: { 'min.insync.replicas': 2 } };
+    const partition = harness.online({ ...assignment, addingReplicas: [2] });
+    const request = harness.produce(partition, 'all');
+    harness.stable(partition);
+    expect(request.outcome).toMatchObject({ kind: 'appended' });
+    const completed = { isr: [1, 2], eligibleLeaderReplicas: [], partitionEpoch: 1 };
+    partition.isrCommitted(completed, 0);
+    harness.assign({ ...assignment, ...completed, addingReplicas: [] });
+    expect(partition.requiredIsr).toBe(2);
+  });
+
   it('the leader fails with NOT_ENOUGH_REPLICAS_AFTER_APPEND at the deadline if the ISR shrinks below the minimum', () => {
     const harness = new Harness();
     const config = { 'min.insync.replicas': 2 };

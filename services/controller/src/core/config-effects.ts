@@ -37,9 +37,9 @@ function lostEligibility(
   const elections = new PartitionElections(changed.image, defaults);
   const units: Unit[] = [];
   for (const topic of topicsOf(image, resource)) {
-    for (const [partition, { isr, replicas, eligibleLeaderReplicas }] of topic.partitions.entries()) {
-      if (eligibleLeaderReplicas.length === 0 || isr.length < elections.rulesOf(topic).minIsr(replicas.length))
-        continue;
+    for (const [partition, state] of topic.partitions.entries()) {
+      const { isr, eligibleLeaderReplicas } = state;
+      if (eligibleLeaderReplicas.length === 0 || isr.length < elections.rulesOf(topic).minIsr(state)) continue;
       const none = { topicId: topic.id, partition, eligibleLeaderReplicas: { ids: [] } };
       units.push([{ record: { $case: 'partitionChange', partitionChange: none } }]);
     }

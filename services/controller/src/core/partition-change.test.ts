@@ -1,3 +1,4 @@
+import { requiredIsrOf } from '@barnabas/common';
 import fc from 'fast-check';
 import { NO_LEADER } from '@barnabas/metadata';
 import { changePartition, isReassigning, targetOf } from './partition-change.js';
@@ -23,7 +24,7 @@ function after(partition: PartitionState, event: PartitionEvent, conditions: Con
   const { up, leaving = [], minIsr = 1, unclean = false } = conditions;
   return changePartition(partition, event, {
     brokerStates: { isUp: (id) => up.includes(id), serves: (id) => up.includes(id) && !leaving.includes(id) },
-    rules: { minIsr: (replicas) => Math.min(minIsr, replicas), isUncleanAllowed: () => unclean },
+    rules: { minIsr: (assignment) => requiredIsrOf(minIsr, assignment), isUncleanAllowed: () => unclean },
     tracksLastLeader: true,
   });
 }
@@ -220,12 +221,16 @@ const anyCase = fc
     const within = (list: readonly number[]) => list.filter((id) => raw.replicas.includes(id));
     const removing = within(raw.removing).slice(0, raw.replicas.length - 1);
     const isr = within(raw.inSync).length > 0 ? within(raw.inSync) : raw.replicas.slice(0, 1);
-    const minIsr = Math.min(raw.minIsr, raw.replicas.length);
+    // A reassignment starts from at least one replica.
+    const adding = within(raw.adding)
+      .filter((id) => !removing.includes(id))
+      .slice(0, raw.replicas.length - 1);
+    const minIsr = Math.min(raw.minIsr, raw.replicas.length - adding.length);
     const leader = isr.includes(raw.leader) ? raw.leader : NO_LEADER;
     const partition: PartitionState = {
       replicas: raw.replicas,
       removingReplicas: removing,
-      addingReplicas: within(raw.adding).filter((id) => !removing.includes(id)),
+      addingReplicas: adding,
       isr,
       leader,
       eligibleLeaderReplicas: isr.length < minIsr ? within(raw.eligible).filter((id) => !isr.includes(id)) : [],
@@ -270,7 +275,7 @@ test('the partition invariants hold for every state, event and set of brokers', 
       const change = after(partition, event, world);
       const { next, newLeaderEpoch } = change;
       const isServing = (id: number) => world.up.includes(id) && !world.leaving.includes(id);
-      const minIsr = Math.min(world.minIsr, next.replicas.length);
+      const minIsr = Math.min(world.minIsr, next.replicas.length - next.addingReplicas.length);
       const usable = (id: number) => isServing(id) && !next.offlineReplicas.includes(id);
       // PC1
       expect(next.isr.length).toBeGreaterThan(0);

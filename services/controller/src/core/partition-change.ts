@@ -158,7 +158,7 @@ class Transition {
 
   #settle(assignment: Assignment): PartitionState {
     const { replicas, addingReplicas, removingReplicas } = assignment;
-    const minIsr = this.context.rules.minIsr(replicas.length);
+    const minIsr = this.context.rules.minIsr(assignment);
     const { isr, leader, clean, accepted } = this.#elect(assignment, minIsr);
     const lostReplicas = accepted ? [accepted] : this.#lostReplicas().filter(({ brokerId }) => isr.includes(brokerId));
     const isUnusable = (id: number) =>
@@ -251,9 +251,9 @@ class Transition {
   /** Returns the ELR that goes with this ISR. */
   #eligible(replicas: readonly number[], isr: readonly number[], minIsr: number): readonly number[] {
     if (isr.length >= minIsr) return [];
-    const { isr: before, replicas: all, eligibleLeaderReplicas } = this.partition;
+    const { isr: before, eligibleLeaderReplicas } = this.partition;
     // If min.insync.replicas was lowered, the leader may have committed records without the previous ELR.
-    const wasBelow = before.length < this.context.rules.minIsr(all.length);
+    const wasBelow = before.length < this.context.rules.minIsr(this.partition);
     const known = wasBelow ? [...eligibleLeaderReplicas, ...before] : before;
     return known.filter(
       (id) => replicas.includes(id) && !isr.includes(id) && !this.#suspect.has(id) && !this.#isOffline(id),

@@ -1,10 +1,12 @@
 /** The topic settings that govern elections and ISRs, resolved from the metadata log and the controller's defaults. */
+import { requiredIsrOf } from '@barnabas/common';
+import type { ReplicaLists } from '@barnabas/common';
 import { configuredBroker, dynamicBrokerConfig, effectiveTopicValue } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataImage } from '@barnabas/metadata';
 
 export interface PartitionRules {
-  /** Returns min.insync.replicas, capped at the partition's replica count. */
-  minIsr(replicas: number): number;
+  /** Returns min.insync.replicas, capped at the partition's replication factor. */
+  minIsr(assignment: ReplicaLists): number;
   /** unclean.leader.election.enable. */
   isUncleanAllowed(): boolean;
 }
@@ -20,9 +22,9 @@ export class TopicRules implements PartitionRules {
     private readonly defaults: ConfiguredBroker,
   ) {}
 
-  minIsr(replicas: number): number {
+  minIsr(assignment: ReplicaLists): number {
     this.#minIsr ??= effectiveTopicValue(this.image, this.topic, 'min.insync.replicas', this.defaults);
-    return Math.min(this.#minIsr, replicas);
+    return requiredIsrOf(this.#minIsr, assignment);
   }
 
   isUncleanAllowed(): boolean {

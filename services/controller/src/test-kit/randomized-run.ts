@@ -257,7 +257,7 @@ export class RandomizedClusterRun {
       if (!isFull || partition.leader !== id) continue;
       const rules = new TopicRules(this.core.image, topic, this.core.settings.defaults);
       const withSpace = partition.isr.filter((other) => this.#isServing(other) && !this.core.full.isAnyOf(other));
-      assert(withSpace.length < rules.minIsr(partition.replicas.length), 'a full leader hands over', { name });
+      assert(withSpace.length < rules.minIsr(partition), 'a full leader hands over', { name });
     }
     return `the disk of ${id} ${isFull ? 'is full' : 'has room'}`;
   }
@@ -396,11 +396,9 @@ export class RandomizedClusterRun {
       name,
       elr: elr.join(),
     });
-    assert(
-      elr.length === 0 || isr.length < rules.minIsr(replicas.length),
-      'PC2: no replica is eligible beside a large ISR',
-      { name },
-    );
+    assert(elr.length === 0 || isr.length < rules.minIsr(partition), 'PC2: no replica is eligible beside a large ISR', {
+      name,
+    });
     assert(leader !== NO_LEADER || ![...isr, ...elr].some(usable), 'PC3: a partition has a leader', { name });
     assert(includesAll(addingReplicas) && includesAll(removingReplicas), 'what is added or removed is a replica', {
       name,
@@ -462,9 +460,10 @@ export class RandomizedClusterRun {
   }
 
   /** Advances the high watermark as a leader does (replication.md, R2). */
-  #watermark(data: Data, { isr, leader, eligibleLeaderReplicas, replicas }: PartitionImage): number {
+  #watermark(data: Data, partition: PartitionImage): number {
+    const { isr, leader, eligibleLeaderReplicas } = partition;
     const rules = new TopicRules(this.core.image, data.topic, this.core.settings.defaults);
-    const isStalled = isr.length < rules.minIsr(replicas.length) || eligibleLeaderReplicas.length > 0;
+    const isStalled = isr.length < rules.minIsr(partition) || eligibleLeaderReplicas.length > 0;
     if (isStalled && this.options.bug !== 'watermark-below-min-isr') return 0;
     const source = logOf(data, leader);
     return Math.min(...isr.map((id) => commonLength(source, logOf(data, id))));

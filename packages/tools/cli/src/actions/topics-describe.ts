@@ -2,6 +2,7 @@
  * `barnabas topics describe`: combines partition metadata with the replica state that the leaders report. If a leader
  * does not respond, its partitions are shown without offsets and lag.
  */
+import { requiredIsrOf } from '@barnabas/common';
 import { listOfflinePartitions } from '@barnabas/client';
 import type { Admin, PartitionDescription, PartitionReplicas, TopicDescription } from '@barnabas/client';
 import type { Action } from '../command-context.js';
@@ -116,7 +117,7 @@ async function selectTopics(
   const minimum = flags.underMinIsr === true || flags.atMinIsr === true ? await minIsrOf(admin, topics) : undefined;
   const offline = flags.unavailable === true ? await offlineNames(admin) : new Set<string>();
   const isChosen = (topic: TopicDescription, partition: PartitionDescription) => {
-    const minIsr = minimum?.get(topic.name) ?? Number.NaN;
+    const minIsr = requiredIsrOf(minimum?.get(topic.name) ?? Number.NaN, partition);
     return (
       (flags.underReplicated === true && isUnderReplicated(partition)) ||
       (flags.unavailable === true && (partition.leader < 0 || (partition.lostReplicas ?? []).length > 0)) ||

@@ -7,7 +7,7 @@ export function checkConfiguration({ brokers, quorum, topics, minIsr }: ClusterF
   const sizes = topics.map(({ name, partitions }) => ({
     name,
     requiredIsr: minIsr.get(name) ?? 1,
-    replicas: Math.min(...partitions.map(({ replicas }) => replicas.length)),
+    replicas: Math.min(...partitions.map(({ replicas, addingReplicas }) => replicas.length - addingReplicas.length)),
   }));
   const named = (isWrong: (size: { readonly requiredIsr: number; readonly replicas: number }) => boolean) =>
     sizes.filter(isWrong).map(({ name }) => name);
@@ -18,8 +18,8 @@ export function checkConfiguration({ brokers, quorum, topics, minIsr }: ClusterF
       'topic',
       {
         check: 'min-isr-unreachable',
-        severity: 'critical',
-        text: 'with min.insync.replicas above the replication factor: writes with acks=all are always rejected',
+        severity: 'warning',
+        text: 'with min.insync.replicas above the replication factor: writes with acks=all need every replica, and have fewer copies than configured',
         advice: 'lower min.insync.replicas, or add replicas with "barnabas reassign generate --replication-factor"',
       },
     ),

@@ -1,4 +1,5 @@
 /** Diagnoses cluster problems from the state that the nodes report, and suggests remedies. Pure. */
+import { requiredIsrOf } from '@barnabas/common';
 import { machineOf } from '@barnabas/common';
 import type {
   BrokerDescription,
@@ -49,7 +50,11 @@ const MAX_SHOWN_ITEMS = 5;
 export function diagnose(facts: ClusterFacts): readonly Finding[] {
   const { brokers, topics, minIsr } = facts;
   const partitions = topics.flatMap(({ name, partitions: all }) =>
-    all.map((partition) => ({ name: `${name}-${partition.partition}`, partition, requiredIsr: minIsr.get(name) ?? 1 })),
+    all.map((partition) => ({
+      name: `${name}-${partition.partition}`,
+      partition,
+      requiredIsr: requiredIsrOf(minIsr.get(name) ?? 1, partition),
+    })),
   );
   const named = (isWrong: (partition: PartitionDescription, requiredIsr: number) => boolean) =>
     partitions.filter(({ partition, requiredIsr }) => isWrong(partition, requiredIsr)).map(({ name }) => name);
