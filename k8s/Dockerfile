@@ -24,7 +24,8 @@ COPY --chown=node:node k8s/barnabas.sh /usr/local/bin/barnabas
 RUN for service in broker controller gateway; do ln -s barnabas /usr/local/bin/barnabas-$service; done
 # OpenShift runs it as a user of its own, in group 0.
 RUN mkdir /var/lib/barnabas && chown node:0 /var/lib/barnabas && chmod g=u /var/lib/barnabas
-USER node
+# The user `node`, by number: Kubernetes cannot check runAsNonRoot against a name.
+USER 1000
 VOLUME /var/lib/barnabas
 EXPOSE 7600 7680 7700 7800
 # exec form: the process gets SIGTERM itself and shuts down gracefully.
