@@ -133,10 +133,10 @@ data:
         echo "ssl.keystore.location=/etc/barnabas-tls"
       fi
       if [ -n "${USERS:-}" ]; then
-        user=${USERS%%,*}
+        user=$(printf '%s' "${USERS%%,*}" | tr -d '\r')
         protocol=SASL_SSL
-        echo "sasl.username=${user%%:*}"
-        echo "sasl.password=${user#*:}"
+        printf 'sasl.username=%s\n' "${user%%:*}" | sed 's/\\/&&/g'
+        printf 'sasl.password=%s\n' "${user#*:}" | sed 's/[\\[:blank:]]/\\&/g'
       fi
       echo "security.protocol=$protocol"
     } > "$BARNABAS_PROFILE"

@@ -1,8 +1,9 @@
 /** The image's entry point, with a stub for Node that prints its arguments. */
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { parseProperties } from '@barnabas/common/config';
 import { repository } from '../../support/node-process.js';
 
 const SCRIPT = path.join(repository, 'k8s/barnabas.sh');
@@ -62,3 +63,15 @@ test.each(['broker', 'controller', 'gateway'])(
     );
   },
 );
+
+test.each(['k7\\q2\\nx\\', ' a b\t', "%s$HOME`id`'&:=#ü"])('the profile of a pod keeps the password %j', (password) => {
+  for (const end of ['', '\n', '\r\n', ',other:secret\n']) {
+    run(
+      [],
+      { USERS: `admin:${password}${end}`, PROFILE_DIR: directory },
+      path.join(repository, 'k8s/chart/scripts/profile.sh'),
+    );
+    const properties = parseProperties(readFileSync(path.join(directory, 'client.properties'), 'utf8'));
+    expect(properties.find(({ key }) => key === 'sasl.password')?.value).toBe(password);
+  }
+});

@@ -12,7 +12,7 @@ const DEFAULT_CONNECT_URL = 'http://127.0.0.1:8083';
 export function makeConsole(parts: EdgeParts, { config }: EdgeSettings<ConsoleConfig>): Edge {
   const { environment, follow, hosts } = parts;
   const url = config['console.connect.url'];
-  const login = config['console.connect.basic.auth.user.info']?.split(',')[0];
+  const login = config['console.connect.basic.auth.user.info']?.split(/[,\r\n]/)[0];
   const connect = { url: (url ?? DEFAULT_CONNECT_URL).replace(/\/+$/, ''), login, isDefault: url === null };
   const changes = new RecentChanges(environment.clock);
   follow(changes);

@@ -634,7 +634,8 @@ function kerberosOf(name: string, own: ListenerConfig, isForConnections: boolean
 }
 
 function shortUsers(own: ListenerConfig): readonly [string, string][] {
-  const text = own['barnabas.sasl.plain.users'] ?? '';
+  // A Secret that is created from a file ends with the file's line break.
+  const text = (own['barnabas.sasl.plain.users'] ?? '').replace(/[\r\n]+$/, '');
   return text.split(',').flatMap((pair): [string, string][] => {
     const colon = pair.indexOf(':');
     return colon < 1 ? [] : [[pair.slice(0, colon).trim(), pair.slice(colon + 1)]];
