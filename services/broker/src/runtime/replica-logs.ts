@@ -203,13 +203,18 @@ export class ReplicaLogs {
 
   /** Advances the log start offset. The log allows this while in use, so it is not queued as a file operation. */
   followLogStart(partition: ReplicaPartition, logStartOffset: number): void {
-    const { onLogStart, onFault } = this.options;
+    const { onLogStart, onFailed, onFault } = this.options;
     const log = this.#logs.get(partition);
     log?.deleteRecordsBefore(logStartOffset).then(
       () => onLogStart(partition, log.logStartOffset),
-      // A disk failure takes the log offline and is reported that way. After a truncation, the core retries.
       (error: unknown) => {
-        if (error instanceof InvariantError) onFault(error);
+        if (error instanceof InvariantError) return onFault(error);
+        // The core retries only after a truncation or a reopening, and a failed checkpoint leaves the log online.
+        const failure = toBarnabasError(error);
+        const isInUse = this.#logs.get(partition) === log && partition.log.kind === 'online';
+        // The error of a log that was merely closed has no cause.
+        if (isInUse && failure.errorName === 'KAFKA_STORAGE_ERROR' && failure.cause !== undefined)
+          onFailed(partition, failure);
       },
     );
   }
