@@ -17,17 +17,22 @@ export function checkLastCopies(census: Census, kept: readonly LedgerRecord[]): 
   if (lost !== undefined) throw new Violation('last-copy', 'an acknowledged record is on no disk', { ...lost });
 }
 
-/** `records` are those of the election's partition that were readable before it. */
+/**
+ * `records` are those of the election's partition that were readable before it. `destroyed` are its acknowledged records
+ * whose last copy a disk fault has removed: a rollback may have brought them back to the leader.
+ */
 export function checkLeastLoss(
   census: Census,
   records: readonly LedgerRecord[],
   leader: number,
   inspected: readonly number[],
+  destroyed: readonly LedgerRecord[],
 ): void {
   const has = (id: number, { key }: LedgerRecord): boolean => census.get(id)?.live.has(key) === true;
   for (const other of inspected) {
     const lost = records.find((record) => has(other, record) && !has(leader, record));
-    if (lost === undefined || records.some((record) => has(leader, record) && !has(other, record))) continue;
+    if (lost === undefined || [...records, ...destroyed].some((record) => has(leader, record) && !has(other, record)))
+      continue;
     throw new Violation('least-loss', 'another replica would have lost fewer records', { leader, other, ...lost });
   }
 }

@@ -110,6 +110,11 @@ export class Ledger {
     return this.#acknowledged.filter((record) => !record.isDestroyed && !this.#deletions.some((is) => is(record)));
   }
 
+  /** The acknowledged records whose last copy a disk fault has removed. */
+  destroyed(): LedgerRecord[] {
+    return this.#acknowledged.filter(({ isDestroyed }) => isDestroyed);
+  }
+
   /** The acknowledged records that consumers must be able to read. */
   readable(): LedgerRecord[] {
     return this.kept().filter((record) => !this.#namedLosses.some((covers) => covers(record)));

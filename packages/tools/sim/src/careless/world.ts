@@ -194,10 +194,11 @@ export class CarelessWorld extends Cluster {
     } = this.imageAt(controller)?.topics.partition(topicId, partition) ?? {};
     const dataId = partitionDataId(election);
     const records = this.ledger.readable().filter((record) => partitionDataId(record) === dataId);
+    const destroyed = this.ledger.destroyed().filter((record) => partitionDataId(record) === dataId);
     const inspected = replicas.filter((id) => !loss.unaskedBrokers.includes(id));
     this.counters.count('unclean elections');
     this.ledger.onUncleanElection(dataId, !isr.includes(leader), leaderEpoch, loss);
-    void this.#inspect((census) => checkLeastLoss(census, records, leader, inspected));
+    void this.#inspect((census) => checkLeastLoss(census, records, leader, inspected, destroyed));
   }
 
   /** Reads all disks as they are now. Checks run in order, before the next event. Never rejects. */
