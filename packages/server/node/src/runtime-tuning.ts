@@ -28,9 +28,10 @@ const NO_PRETENURING_FLAG = '--no-allocation-site-pretenuring';
 
 /**
  * A request passes once through hundreds of small functions, which Node.js 20 leaves unoptimized for minutes at a few
- * hundred requests a second. Later releases do not have this flag.
+ * hundred requests a second. A still lower value makes the compiler slow down a busy node. Later releases do not have
+ * this flag.
  */
-const EARLY_OPTIMIZATION_FLAG = '--interrupt-budget=10000';
+const EARLY_OPTIMIZATION_FLAG = '--interrupt-budget=30000';
 
 let isTuned = false;
 const retained: object[] = [];
