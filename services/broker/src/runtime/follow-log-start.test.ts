@@ -1,19 +1,21 @@
-import { deferred } from '@barnabas/common';
+import { deferred, silentLogger, VirtualTime } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { ReplicaLogs } from './replica-logs.js';
 
 test.each([
-  ['goes offline, and so retries, if its disk fails', new Error('out of file descriptors'), 1],
-  ['stays online if its log was closed', undefined, 0],
-])('a follower that cannot store the log start offset %s', async (_, cause, failures) => {
+  ['retries if its disk fails', new Error('out of file descriptors'), 1],
+  ['gives up if its log was closed', undefined, 0],
+])('a follower that cannot store the log start offset %s', async (_, cause, successes) => {
   const error = Object.assign(new BarnabasError('KAFKA_STORAGE_ERROR', 'Cannot write the checkpoint'), { cause });
-  const log = { deleteRecordsBefore: () => Promise.reject(error) };
-  const [opened, onFailed] = [deferred<void>(), jest.fn()];
+  const log = { deleteRecordsBefore: jest.fn().mockRejectedValueOnce(error).mockResolvedValue(undefined) };
+  const [opened, onLogStart, timers] = [deferred<void>(), jest.fn(), new VirtualTime()];
   const replicaLogs = new ReplicaLogs({
     logs: { openLog: () => Promise.resolve(log) },
     configs: { logConfig: () => ({}) },
     onOpened: opened.resolve,
-    onFailed,
+    onLogStart,
+    timers,
+    logger: silentLogger,
   } as never);
   const partition = { topicId: 'id', partition: 0, log: { kind: 'opening' } };
   replicaLogs.open(partition as never);
@@ -21,5 +23,7 @@ test.each([
   partition.log.kind = 'online';
   replicaLogs.followLogStart(partition as never, 1);
   await new Promise(setImmediate);
-  expect(onFailed).toHaveBeenCalledTimes(failures);
+  timers.advance(1000);
+  await new Promise(setImmediate);
+  expect(onLogStart).toHaveBeenCalledTimes(successes);
 });

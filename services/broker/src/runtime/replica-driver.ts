@@ -93,6 +93,7 @@ export class ReplicaDriver {
       take: (event) => this.#eventLoop.take(event),
     });
     this.#logs = new ReplicaLogs({
+      timers: options.timers,
       logs,
       configs,
       logger,

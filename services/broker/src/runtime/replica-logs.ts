@@ -5,7 +5,7 @@
  * The core decides what to do, and this class reports the results back.
  */
 import { InvariantError, deferred, present } from '@barnabas/common';
-import type { Deferred, Logger } from '@barnabas/common';
+import type { Deferred, Logger, Timers } from '@barnabas/common';
 import { destructionTarget } from '@barnabas/log';
 import type { CopySource, LogManager, LogSummary, PartitionLog } from '@barnabas/log';
 import { toBarnabasError } from '@barnabas/protocol';
@@ -17,10 +17,13 @@ import type { ReplicaPartition } from './replica-partition.js';
 import type { StrayLogs } from './stray-logs.js';
 import type { TopicConfigs } from './topic-configs.js';
 
+const LOG_START_RETRY_MS = 1_000;
+
 export interface ReplicaLogsOptions {
   readonly logs: LogManager;
   readonly configs: TopicConfigs;
   readonly logger: Logger;
+  readonly timers: Timers;
   readonly aggregatedLog: AggregatingLogger;
   readonly strays: StrayLogs;
   /** The log has been opened, truncated or emptied: its offsets are known, and all of it is stable. */
@@ -202,19 +205,24 @@ export class ReplicaLogs {
   }
 
   /** Advances the log start offset. The log allows this while in use, so it is not queued as a file operation. */
-  followLogStart(partition: ReplicaPartition, logStartOffset: number): void {
-    const { onLogStart, onFailed, onFault } = this.options;
+  followLogStart(partition: ReplicaPartition, logStartOffset: number, isRetry = false): void {
+    const { onLogStart, onFault, logger, timers } = this.options;
+    const { topic, partition: number, leaderEpoch } = partition;
     const log = this.#logs.get(partition);
     log?.deleteRecordsBefore(logStartOffset).then(
       () => onLogStart(partition, log.logStartOffset),
       (error: unknown) => {
         if (error instanceof InvariantError) return onFault(error);
-        // The core retries only after a truncation or a reopening, and a failed checkpoint leaves the log online.
-        const failure = toBarnabasError(error);
-        const isInUse = this.#logs.get(partition) === log && partition.log.kind === 'online';
-        // The error of a log that was merely closed has no cause.
-        if (isInUse && failure.errorName === 'KAFKA_STORAGE_ERROR' && failure.cause !== undefined)
-          onFailed(partition, failure);
+        // The core retries after a truncation or a reopening, but a failed checkpoint leaves the log online. The error
+        // of a closed log has no cause.
+        const { errorName, cause } = toBarnabasError(error);
+        if (errorName !== 'KAFKA_STORAGE_ERROR' || cause === undefined || log.offline !== undefined) return;
+        const action = 'check the disk; the broker retries, and DeleteRecords waits for it';
+        if (!isRetry) logger.warn('Failed to store the log start offset', { topic, partition: number, error, action });
+        timers.after(LOG_START_RETRY_MS, () => {
+          const isCurrent = this.#logs.get(partition) === log && partition.leaderEpoch === leaderEpoch;
+          if (isCurrent && partition.log.kind === 'online') this.followLogStart(partition, logStartOffset, true);
+        });
       },
     );
   }
