@@ -11,7 +11,7 @@ let history: HealingHistory;
 
 function stepAfter(ms: number) {
   history.observe(core.image, core.now);
-  history.observeOfflineReplicas(core.image, core.now);
+  history.observeOfflineReplicas(core.image, new Set(), core.now);
   core.now += ms;
   const { defaults } = core.settings;
   core.run(heal(core.image, { history, rules, defaults, withFailedDisks: new Set(), nowMs: core.now }));
@@ -32,13 +32,21 @@ test('an offline replica of a running broker is recreated elsewhere after the de
   expect(stepAfter(1)).toMatchObject([{ reason: 'gone', from: [2], to: [3] }]);
 });
 
+test('an offline replica that its broker is copying again stays where it is', () => {
+  core.writeTopic('orders', [1, 2]);
+  core.reportOffline(2, 'orders');
+  const replicas = [{ topicId: 'id of orders', partition: 0, sizeBytes: 1 }];
+  history.disks.set(2, [{ totalBytes: 100, usableBytes: 99, replicas }]);
+  expect(stepAfter(delayMs + 1)).toEqual([]);
+});
+
 describe('a balancing move', () => {
   let partition: number;
   beforeEach(() => {
     core.writeTopic('bulk', [1], [1], [2], [2]);
     const [move] = stepAfter(delayMs);
     expect(move).toMatchObject({ reason: 'fill', to: [3] });
-    partition = move!.partition;
+    partition = move?.partition ?? -1;
   });
 
   test('is cancelled for a repair, and is not listed as done', () => {

@@ -209,7 +209,8 @@ class Step {
       if (reason === 'gone' || topic === undefined || partition === undefined) continue;
       const { leader, replicas, isr, addingReplicas, offlineReplicas } = partition;
       if (leader === NO_LEADER || offlineReplicas.length > 0 || replicas.some((id) => this.#dead.has(id))) continue;
-      if (!addingReplicas.some((id) => isr.includes(id))) return { topic, number, partition };
+      if (partition.lostReplicas === undefined && !addingReplicas.some((id) => isr.includes(id)))
+        return { topic, number, partition };
     }
     return undefined;
   }

@@ -82,7 +82,7 @@ export class Healer {
     const step = await submit((latest) => {
       const startedMs = environment.clock.monotonic();
       this.history.observeDepartures(latest, startedMs);
-      this.history.observeOfflineReplicas(latest, startedMs);
+      this.history.observeOfflineReplicas(latest, this.options.withFailedDisks, startedMs);
       const decision = this.#decide(latest);
       this.#stepMs = environment.clock.monotonic() - startedMs;
       return decision;
