@@ -66,7 +66,7 @@ export class ClusterControl {
     const { logDirectoryId, machine, seen, forgotten } = request;
     const isForgotten = seen !== undefined && (forgotten?.isCertain === true || isRolledBack(image, brokerId, seen));
     this.sessions.rollback.recordRegistration(brokerId, isForgotten ? seen.metadataOffset : 0);
-    if (isForgotten) this.sessions.rollback.recordRollback(nowMs);
+    if (isForgotten) this.sessions.rollback.recordRollback();
     if (isForgotten && forgotten !== undefined && (isSameDisk || existing === undefined))
       this.#dropIncompletePeers(plan, brokerId, forgotten);
     const brokerEpoch = plan.nextOffset;
@@ -106,7 +106,7 @@ export class ClusterControl {
     const caughtUp = request.metadataOffset > broker.epoch;
     this.#generations.recordHeartbeat(broker, request.diskGeneration);
     if (request.diskGeneration !== undefined && request.metadataOffset > image.offset) {
-      rollback.recordRollback(nowMs);
+      rollback.recordRollback();
       // A deposed controller may also lag behind a broker, but it cannot commit this record.
       const response = { caughtUp, fenced: broker.fenced, shouldShutDown: false, isMetadataOlder: true };
       return this.#recordGeneration(image, broker, response);

@@ -155,3 +155,14 @@ describe('a broker that has seen only some of the forgotten changes', () => {
     expect(core.partition('a', 0).leader).toBe(1);
   });
 });
+
+test('an eligible leader replica waits for the other brokers, even if it restarts long after a rollback', () => {
+  core.join(2);
+  core.createTopic('strict', { replicationFactor: 2, configs: { 'min.insync.replicas': '2' } });
+  core.sessions.activate(core.image, core.now);
+  core.heartbeat(2, { diskGeneration: 1, metadataOffset: core.image.offset + 5 });
+  core.now += 10 * SESSION_TIMEOUT_MS;
+  core.join(2);
+  expect(core.partition('strict', 0)).toMatchObject({ leader: 1, eligibleLeaderReplicas: [2] });
+  expect(core.broker(2).fenced).toBe(true);
+});

@@ -5,7 +5,7 @@
  * The first broker to register may have seen only the start of the forgotten changes. If it led at once, it would assign
  * offsets again before a broker that has seen the rest could report that its replica is incomplete.
  */
-import { NO_LEADER, completeReplicasOf } from '@barnabas/metadata';
+import { completeReplicasOf } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 
 /** Long enough for a supervisor to restart the brokers, which exit when they meet the older metadata. */
@@ -17,12 +17,13 @@ export class RollbackReports {
   /** By broker id: the end of the forgotten changes that it has seen, or 0 if it registered without any. */
   readonly #seenOffsets = new Map<number, number>();
   readonly #served = new Set<number>();
+  #isRolledBack = false;
   #deadlineMs: number | undefined;
 
   constructor(private readonly sessionTimeoutMs: number) {}
 
-  recordRollback(nowMs: number): void {
-    this.#deadlineMs ??= nowMs + Math.min(WAIT_SESSIONS * this.sessionTimeoutMs, MAX_WAIT_MS);
+  recordRollback(): void {
+    this.#isRolledBack = true;
   }
 
   recordRegistration(brokerId: number, seenOffset: number): void {
@@ -38,14 +39,15 @@ export class RollbackReports {
     return !this.#served.has(peer) && (this.#seenOffsets.get(peer) ?? 0) <= (this.#seenOffsets.get(reporter) ?? 0);
   }
 
-  /** Whether the broker must stay fenced, because it would be elected while a report is outstanding. */
+  /** Whether the broker must stay fenced, because it could be elected while a report is outstanding. */
   mustWait({ brokers, topics }: MetadataImage, brokerId: number, nowMs: number): boolean {
-    if (this.#deadlineMs === undefined || nowMs >= this.#deadlineMs) return false;
-    if ([...brokers.keys()].every((id) => this.#seenOffsets.has(id))) return false;
-    return [...topics.values()].some(({ partitions }) =>
-      partitions.some(
-        (partition) => partition.leader === NO_LEADER && completeReplicasOf(partition).includes(brokerId),
-      ),
+    if (!this.#isRolledBack || [...brokers.keys()].every((id) => this.#seenOffsets.has(id))) return false;
+    const isElectable = [...topics.values()].some(({ partitions }) =>
+      partitions.some((partition) => completeReplicasOf(partition).includes(brokerId)),
     );
+    if (!isElectable) return false;
+    // Counted from the first broker that waits, because the brokers may be restarted long after the rollback.
+    this.#deadlineMs ??= nowMs + Math.min(WAIT_SESSIONS * this.sessionTimeoutMs, MAX_WAIT_MS);
+    return nowMs < this.#deadlineMs;
   }
 }
