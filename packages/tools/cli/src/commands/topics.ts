@@ -62,8 +62,8 @@ export function addTopicsCommands(program: Command, run: Run): void {
     .option('--with-overrides', 'show only topics with configuration overrides, and list the overrides')
     .option('--under-replicated', 'only partitions with an out-of-sync replica')
     .option('--unavailable', 'only partitions that cannot be written to: no leader, or a failed or full disk')
-    .option('--under-min-isr', 'only partitions with fewer in-sync replicas than min.insync.replicas')
-    .option('--at-min-isr', 'only partitions with exactly min.insync.replicas in-sync replicas')
+    .option('--under-min-isr', 'only partitions with fewer in-sync replicas than acks=all requires')
+    .option('--at-min-isr', 'only partitions with exactly the in-sync replicas that acks=all requires')
     .addHelpText(
       'after',
       `
