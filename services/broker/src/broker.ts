@@ -49,6 +49,7 @@ import { brokerStreams } from './replication/broker-streams.js';
 import type { OpenKafkaLink } from './mirror/source-cluster.js';
 import { ReplicaNode } from './replica-node.js';
 import type { ChangeCoordinator, OpenLogs } from './assembly/options.js';
+import { internalTopicGoals } from './coordinator/internal-topic.js';
 import { DiskReports } from './runtime/disk-reports.js';
 import { endpointsOf } from './runtime/endpoints.js';
 import { whenInSync } from './runtime/startup-readiness.js';
@@ -494,6 +495,7 @@ class Broker implements Role {
       haveAllDisksFailed: () => this.#node?.logs.identity?.haveAllFailed === true,
       stalledDisks: () => this.#node?.hungDisks.report(this.#node.driver.partitions()),
       disks: () => this.#node && disks.next(this.#node.logs),
+      internalTopics: internalTopicGoals(config),
       clusterClock: this.#clock,
       heartbeatIntervalMs: config['broker.heartbeat.interval.ms'],
       registrationTimeoutMs: config['initial.broker.registration.timeout.ms'],

@@ -6028,7 +6028,11 @@ func (x *BrokerLogDirs) GetCleanup() *CleanupStatus {
 type CleanupStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty if every task makes progress.
-	Stalled       []*StalledCleanup `protobuf:"bytes,1,rep,name=stalled,proto3" json:"stalled,omitempty"`
+	Stalled []*StalledCleanup `protobuf:"bytes,1,rep,name=stalled,proto3" json:"stalled,omitempty"`
+	// The number of unused logs that are kept until an operator removes them. Absent from earlier releases.
+	SetAsideLogs *int32 `protobuf:"varint,2,opt,name=set_aside_logs,json=setAsideLogs,proto3,oneof" json:"set_aside_logs,omitempty"`
+	// How many of those are strays, whose partition the metadata does not assign to the broker.
+	StrayLogs     *int32 `protobuf:"varint,3,opt,name=stray_logs,json=strayLogs,proto3,oneof" json:"stray_logs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6068,6 +6072,20 @@ func (x *CleanupStatus) GetStalled() []*StalledCleanup {
 		return x.Stalled
 	}
 	return nil
+}
+
+func (x *CleanupStatus) GetSetAsideLogs() int32 {
+	if x != nil && x.SetAsideLogs != nil {
+		return *x.SetAsideLogs
+	}
+	return 0
+}
+
+func (x *CleanupStatus) GetStrayLogs() int32 {
+	if x != nil && x.StrayLogs != nil {
+		return *x.StrayLogs
+	}
+	return 0
 }
 
 // A replica for which a background task makes no progress.
@@ -6579,8 +6597,10 @@ type DescribeHealingResponse struct {
 	Problems []string `protobuf:"bytes,5,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The number of partitions that were placed by hand, and are never moved.
 	ManualPartitions int32 `protobuf:"varint,6,opt,name=manual_partitions,json=manualPartitions,proto3" json:"manual_partitions,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Internal topics with fewer replicas than configured, although more brokers are available; absent if there are none.
+	UnderReplicatedInternalTopics *InternalTopicNames `protobuf:"bytes,7,opt,name=under_replicated_internal_topics,json=underReplicatedInternalTopics,proto3,oneof" json:"under_replicated_internal_topics,omitempty"`
+	unknownFields                 protoimpl.UnknownFields
+	sizeCache                     protoimpl.SizeCache
 }
 
 func (x *DescribeHealingResponse) Reset() {
@@ -6655,6 +6675,59 @@ func (x *DescribeHealingResponse) GetManualPartitions() int32 {
 	return 0
 }
 
+func (x *DescribeHealingResponse) GetUnderReplicatedInternalTopics() *InternalTopicNames {
+	if x != nil {
+		return x.UnderReplicatedInternalTopics
+	}
+	return nil
+}
+
+// Wraps a list so that it can be absent.
+type InternalTopicNames struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Topic names.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InternalTopicNames) Reset() {
+	*x = InternalTopicNames{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InternalTopicNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InternalTopicNames) ProtoMessage() {}
+
+func (x *InternalTopicNames) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InternalTopicNames.ProtoReflect.Descriptor instead.
+func (*InternalTopicNames) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *InternalTopicNames) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // A reassignment that self-healing has started.
 type HealingMove struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6676,7 +6749,7 @@ type HealingMove struct {
 
 func (x *HealingMove) Reset() {
 	*x = HealingMove{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6688,7 +6761,7 @@ func (x *HealingMove) String() string {
 func (*HealingMove) ProtoMessage() {}
 
 func (x *HealingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6701,7 +6774,7 @@ func (x *HealingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealingMove.ProtoReflect.Descriptor instead.
 func (*HealingMove) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{97}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *HealingMove) GetTopic() string {
@@ -6761,7 +6834,7 @@ type AlterHealingRequest struct {
 
 func (x *AlterHealingRequest) Reset() {
 	*x = AlterHealingRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6773,7 +6846,7 @@ func (x *AlterHealingRequest) String() string {
 func (*AlterHealingRequest) ProtoMessage() {}
 
 func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6786,7 +6859,7 @@ func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingRequest.ProtoReflect.Descriptor instead.
 func (*AlterHealingRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{98}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *AlterHealingRequest) GetMode() HealingMode {
@@ -6821,7 +6894,7 @@ type AlterHealingResponse struct {
 
 func (x *AlterHealingResponse) Reset() {
 	*x = AlterHealingResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6833,7 +6906,7 @@ func (x *AlterHealingResponse) String() string {
 func (*AlterHealingResponse) ProtoMessage() {}
 
 func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6846,7 +6919,7 @@ func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingResponse.ProtoReflect.Descriptor instead.
 func (*AlterHealingResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{99}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *AlterHealingResponse) GetMetadataOffset() int64 {
@@ -6867,7 +6940,7 @@ type DescribeMemoryRequest struct {
 
 func (x *DescribeMemoryRequest) Reset() {
 	*x = DescribeMemoryRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6879,7 +6952,7 @@ func (x *DescribeMemoryRequest) String() string {
 func (*DescribeMemoryRequest) ProtoMessage() {}
 
 func (x *DescribeMemoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6892,7 +6965,7 @@ func (x *DescribeMemoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMemoryRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMemoryRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{100}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DescribeMemoryRequest) GetMaxClients() int32 {
@@ -6913,7 +6986,7 @@ type DescribeMemoryResponse struct {
 
 func (x *DescribeMemoryResponse) Reset() {
 	*x = DescribeMemoryResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6925,7 +6998,7 @@ func (x *DescribeMemoryResponse) String() string {
 func (*DescribeMemoryResponse) ProtoMessage() {}
 
 func (x *DescribeMemoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6938,7 +7011,7 @@ func (x *DescribeMemoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMemoryResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMemoryResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{101}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *DescribeMemoryResponse) GetProcesses() []*ProcessMemory {
@@ -6973,7 +7046,7 @@ type ProcessMemory struct {
 
 func (x *ProcessMemory) Reset() {
 	*x = ProcessMemory{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6985,7 +7058,7 @@ func (x *ProcessMemory) String() string {
 func (*ProcessMemory) ProtoMessage() {}
 
 func (x *ProcessMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6998,7 +7071,7 @@ func (x *ProcessMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessMemory.ProtoReflect.Descriptor instead.
 func (*ProcessMemory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{102}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ProcessMemory) GetBrokerId() int32 {
@@ -7070,7 +7143,7 @@ type MemoryUsage struct {
 
 func (x *MemoryUsage) Reset() {
 	*x = MemoryUsage{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7082,7 +7155,7 @@ func (x *MemoryUsage) String() string {
 func (*MemoryUsage) ProtoMessage() {}
 
 func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7095,7 +7168,7 @@ func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUsage.ProtoReflect.Descriptor instead.
 func (*MemoryUsage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{103}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *MemoryUsage) GetUse() string {
@@ -7139,7 +7212,7 @@ type ClientMemory struct {
 
 func (x *ClientMemory) Reset() {
 	*x = ClientMemory{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7151,7 +7224,7 @@ func (x *ClientMemory) String() string {
 func (*ClientMemory) ProtoMessage() {}
 
 func (x *ClientMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7164,7 +7237,7 @@ func (x *ClientMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientMemory.ProtoReflect.Descriptor instead.
 func (*ClientMemory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{104}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ClientMemory) GetProtocol() string {
@@ -7241,7 +7314,7 @@ type StartScrubRequest struct {
 
 func (x *StartScrubRequest) Reset() {
 	*x = StartScrubRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7253,7 +7326,7 @@ func (x *StartScrubRequest) String() string {
 func (*StartScrubRequest) ProtoMessage() {}
 
 func (x *StartScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7266,7 +7339,7 @@ func (x *StartScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrubRequest.ProtoReflect.Descriptor instead.
 func (*StartScrubRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{105}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *StartScrubRequest) GetNodeIds() []int32 {
@@ -7287,7 +7360,7 @@ type StartScrubResponse struct {
 
 func (x *StartScrubResponse) Reset() {
 	*x = StartScrubResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7299,7 +7372,7 @@ func (x *StartScrubResponse) String() string {
 func (*StartScrubResponse) ProtoMessage() {}
 
 func (x *StartScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7312,7 +7385,7 @@ func (x *StartScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrubResponse.ProtoReflect.Descriptor instead.
 func (*StartScrubResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{106}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *StartScrubResponse) GetNodes() []*NodeScrub {
@@ -7333,7 +7406,7 @@ type DescribeScrubRequest struct {
 
 func (x *DescribeScrubRequest) Reset() {
 	*x = DescribeScrubRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7345,7 +7418,7 @@ func (x *DescribeScrubRequest) String() string {
 func (*DescribeScrubRequest) ProtoMessage() {}
 
 func (x *DescribeScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7358,7 +7431,7 @@ func (x *DescribeScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeScrubRequest.ProtoReflect.Descriptor instead.
 func (*DescribeScrubRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{107}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DescribeScrubRequest) GetNodeIds() []int32 {
@@ -7379,7 +7452,7 @@ type DescribeScrubResponse struct {
 
 func (x *DescribeScrubResponse) Reset() {
 	*x = DescribeScrubResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7391,7 +7464,7 @@ func (x *DescribeScrubResponse) String() string {
 func (*DescribeScrubResponse) ProtoMessage() {}
 
 func (x *DescribeScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7404,7 +7477,7 @@ func (x *DescribeScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeScrubResponse.ProtoReflect.Descriptor instead.
 func (*DescribeScrubResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{108}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *DescribeScrubResponse) GetNodes() []*NodeScrub {
@@ -7431,7 +7504,7 @@ type NodeScrub struct {
 
 func (x *NodeScrub) Reset() {
 	*x = NodeScrub{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7443,7 +7516,7 @@ func (x *NodeScrub) String() string {
 func (*NodeScrub) ProtoMessage() {}
 
 func (x *NodeScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7456,7 +7529,7 @@ func (x *NodeScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeScrub.ProtoReflect.Descriptor instead.
 func (*NodeScrub) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{109}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *NodeScrub) GetRole() NodeRole {
@@ -7510,7 +7583,7 @@ type DiskScrub struct {
 
 func (x *DiskScrub) Reset() {
 	*x = DiskScrub{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7522,7 +7595,7 @@ func (x *DiskScrub) String() string {
 func (*DiskScrub) ProtoMessage() {}
 
 func (x *DiskScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7535,7 +7608,7 @@ func (x *DiskScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskScrub.ProtoReflect.Descriptor instead.
 func (*DiskScrub) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{110}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DiskScrub) GetPath() string {
@@ -7999,9 +8072,14 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x129\n" +
 	"\acleanup\x18\x04 \x01(\v2\x1a.barnabas.v1.CleanupStatusH\x00R\acleanup\x88\x01\x01B\n" +
 	"\n" +
-	"\b_cleanup\"F\n" +
+	"\b_cleanup\"\xb7\x01\n" +
 	"\rCleanupStatus\x125\n" +
-	"\astalled\x18\x01 \x03(\v2\x1b.barnabas.v1.StalledCleanupR\astalled\"\x8f\x01\n" +
+	"\astalled\x18\x01 \x03(\v2\x1b.barnabas.v1.StalledCleanupR\astalled\x12)\n" +
+	"\x0eset_aside_logs\x18\x02 \x01(\x05H\x00R\fsetAsideLogs\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"stray_logs\x18\x03 \x01(\x05H\x01R\tstrayLogs\x88\x01\x01B\x11\n" +
+	"\x0f_set_aside_logsB\r\n" +
+	"\v_stray_logs\"\x8f\x01\n" +
 	"\x0eStalledCleanup\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -8037,14 +8115,18 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x19AlterReplicaLogDirsResult\x124\n" +
 	"\areplica\x18\x01 \x01(\v2\x1a.barnabas.v1.ReplicaLogDirR\areplica\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x18\n" +
-	"\x16DescribeHealingRequest\"\x95\x02\n" +
+	"\x16DescribeHealingRequest\"\xa9\x03\n" +
 	"\x17DescribeHealingResponse\x12,\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x18.barnabas.v1.HealingModeR\x04mode\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\tR\x06status\x12.\n" +
 	"\x05moves\x18\x03 \x03(\v2\x18.barnabas.v1.HealingMoveR\x05moves\x12;\n" +
 	"\frecent_moves\x18\x04 \x03(\v2\x18.barnabas.v1.HealingMoveR\vrecentMoves\x12\x1a\n" +
 	"\bproblems\x18\x05 \x03(\tR\bproblems\x12+\n" +
-	"\x11manual_partitions\x18\x06 \x01(\x05R\x10manualPartitions\"\x94\x01\n" +
+	"\x11manual_partitions\x18\x06 \x01(\x05R\x10manualPartitions\x12m\n" +
+	" under_replicated_internal_topics\x18\a \x01(\v2\x1f.barnabas.v1.InternalTopicNamesH\x00R\x1dunderReplicatedInternalTopics\x88\x01\x01B#\n" +
+	"!_under_replicated_internal_topics\"*\n" +
+	"\x12InternalTopicNames\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\x94\x01\n" +
 	"\vHealingMove\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x12\n" +
@@ -8208,7 +8290,7 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 115)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 116)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -8315,47 +8397,48 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(*AlterReplicaLogDirsResult)(nil),           // 102: barnabas.v1.AlterReplicaLogDirsResult
 	(*DescribeHealingRequest)(nil),              // 103: barnabas.v1.DescribeHealingRequest
 	(*DescribeHealingResponse)(nil),             // 104: barnabas.v1.DescribeHealingResponse
-	(*HealingMove)(nil),                         // 105: barnabas.v1.HealingMove
-	(*AlterHealingRequest)(nil),                 // 106: barnabas.v1.AlterHealingRequest
-	(*AlterHealingResponse)(nil),                // 107: barnabas.v1.AlterHealingResponse
-	(*DescribeMemoryRequest)(nil),               // 108: barnabas.v1.DescribeMemoryRequest
-	(*DescribeMemoryResponse)(nil),              // 109: barnabas.v1.DescribeMemoryResponse
-	(*ProcessMemory)(nil),                       // 110: barnabas.v1.ProcessMemory
-	(*MemoryUsage)(nil),                         // 111: barnabas.v1.MemoryUsage
-	(*ClientMemory)(nil),                        // 112: barnabas.v1.ClientMemory
-	(*StartScrubRequest)(nil),                   // 113: barnabas.v1.StartScrubRequest
-	(*StartScrubResponse)(nil),                  // 114: barnabas.v1.StartScrubResponse
-	(*DescribeScrubRequest)(nil),                // 115: barnabas.v1.DescribeScrubRequest
-	(*DescribeScrubResponse)(nil),               // 116: barnabas.v1.DescribeScrubResponse
-	(*NodeScrub)(nil),                           // 117: barnabas.v1.NodeScrub
-	(*DiskScrub)(nil),                           // 118: barnabas.v1.DiskScrub
-	nil,                                         // 119: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 120: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 121: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 122: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 123: barnabas.v1.Error
+	(*InternalTopicNames)(nil),                  // 105: barnabas.v1.InternalTopicNames
+	(*HealingMove)(nil),                         // 106: barnabas.v1.HealingMove
+	(*AlterHealingRequest)(nil),                 // 107: barnabas.v1.AlterHealingRequest
+	(*AlterHealingResponse)(nil),                // 108: barnabas.v1.AlterHealingResponse
+	(*DescribeMemoryRequest)(nil),               // 109: barnabas.v1.DescribeMemoryRequest
+	(*DescribeMemoryResponse)(nil),              // 110: barnabas.v1.DescribeMemoryResponse
+	(*ProcessMemory)(nil),                       // 111: barnabas.v1.ProcessMemory
+	(*MemoryUsage)(nil),                         // 112: barnabas.v1.MemoryUsage
+	(*ClientMemory)(nil),                        // 113: barnabas.v1.ClientMemory
+	(*StartScrubRequest)(nil),                   // 114: barnabas.v1.StartScrubRequest
+	(*StartScrubResponse)(nil),                  // 115: barnabas.v1.StartScrubResponse
+	(*DescribeScrubRequest)(nil),                // 116: barnabas.v1.DescribeScrubRequest
+	(*DescribeScrubResponse)(nil),               // 117: barnabas.v1.DescribeScrubResponse
+	(*NodeScrub)(nil),                           // 118: barnabas.v1.NodeScrub
+	(*DiskScrub)(nil),                           // 119: barnabas.v1.DiskScrub
+	nil,                                         // 120: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 121: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 122: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 123: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 124: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	9,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	11,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	119, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	120, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	10,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
 	13,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	123, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	124, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
 	16,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	120, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	121, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
 	19,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	123, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	124, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
 	21,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
 	11,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	23,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	123, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	124, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
 	24,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
 	27,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
 	24,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
 	28,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	123, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	124, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
 	29,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
 	30,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
@@ -8366,25 +8449,25 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
 	35,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
 	24,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	123, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	124, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
 	37,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
 	39,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	123, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	124, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
 	40,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	43,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
 	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
 	40,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	46,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	123, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	124, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
 	47,  // 40: barnabas.v1.ElectLeadersResult.loss:type_name -> barnabas.v1.ElectionLoss
 	48,  // 41: barnabas.v1.ElectionLoss.lost_offsets:type_name -> barnabas.v1.LostOffsets
 	40,  // 42: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	51,  // 43: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
 	53,  // 44: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	123, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	124, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
 	52,  // 46: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	123, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	123, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	124, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	124, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
 	39,  // 49: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
 	60,  // 50: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
 	60,  // 51: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
@@ -8396,10 +8479,10 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	76,  // 57: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
 	5,   // 58: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
 	80,  // 59: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	123, // 60: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	124, // 60: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
 	83,  // 61: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
 	84,  // 62: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	121, // 63: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	122, // 63: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
 	10,  // 64: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
 	6,   // 65: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
 	85,  // 66: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
@@ -8407,93 +8490,94 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	88,  // 68: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
 	90,  // 69: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
 	91,  // 70: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	122, // 71: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	123, // 71: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
 	94,  // 72: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
 	97,  // 73: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	123, // 74: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	124, // 74: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
 	95,  // 75: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
 	96,  // 76: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
 	98,  // 77: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
 	100, // 78: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
 	102, // 79: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
 	100, // 80: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	123, // 81: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	124, // 81: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
 	7,   // 82: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
-	105, // 83: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
-	105, // 84: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
-	7,   // 85: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
-	110, // 86: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
-	111, // 87: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
-	112, // 88: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
-	123, // 89: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
-	117, // 90: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
-	117, // 91: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
-	4,   // 92: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
-	118, // 93: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
-	123, // 94: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
-	8,   // 95: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	17,  // 96: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	20,  // 97: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	25,  // 98: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	31,  // 99: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	87,  // 100: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	14,  // 101: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	36,  // 102: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	41,  // 103: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	44,  // 104: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	49,  // 105: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	54,  // 106: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	56,  // 107: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	103, // 108: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
-	106, // 109: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
-	58,  // 110: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	61,  // 111: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	63,  // 112: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	65,  // 113: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	67,  // 114: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
-	72,  // 115: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	75,  // 116: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	78,  // 117: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	81,  // 118: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	92,  // 119: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	99,  // 120: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	108, // 121: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
-	113, // 122: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
-	115, // 123: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
-	12,  // 124: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	18,  // 125: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	22,  // 126: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	26,  // 127: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	34,  // 128: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	89,  // 129: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	15,  // 130: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	38,  // 131: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	42,  // 132: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	45,  // 133: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	50,  // 134: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	55,  // 135: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	57,  // 136: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	104, // 137: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
-	107, // 138: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
-	59,  // 139: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	62,  // 140: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	64,  // 141: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	66,  // 142: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	68,  // 143: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
-	73,  // 144: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	77,  // 145: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	79,  // 146: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	82,  // 147: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	93,  // 148: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	101, // 149: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	109, // 150: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
-	114, // 151: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
-	116, // 152: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
-	124, // [124:153] is the sub-list for method output_type
-	95,  // [95:124] is the sub-list for method input_type
-	95,  // [95:95] is the sub-list for extension type_name
-	95,  // [95:95] is the sub-list for extension extendee
-	0,   // [0:95] is the sub-list for field type_name
+	106, // 83: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
+	106, // 84: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
+	105, // 85: barnabas.v1.DescribeHealingResponse.under_replicated_internal_topics:type_name -> barnabas.v1.InternalTopicNames
+	7,   // 86: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
+	111, // 87: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
+	112, // 88: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
+	113, // 89: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
+	124, // 90: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
+	118, // 91: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	118, // 92: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	4,   // 93: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
+	119, // 94: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
+	124, // 95: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
+	8,   // 96: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	17,  // 97: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	20,  // 98: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	25,  // 99: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	31,  // 100: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	87,  // 101: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	14,  // 102: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	36,  // 103: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	41,  // 104: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	44,  // 105: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	49,  // 106: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	54,  // 107: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	56,  // 108: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	103, // 109: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
+	107, // 110: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
+	58,  // 111: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	61,  // 112: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	63,  // 113: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	65,  // 114: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	67,  // 115: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	72,  // 116: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	75,  // 117: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	78,  // 118: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	81,  // 119: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	92,  // 120: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	99,  // 121: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	109, // 122: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
+	114, // 123: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
+	116, // 124: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
+	12,  // 125: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	18,  // 126: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	22,  // 127: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	26,  // 128: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	34,  // 129: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	89,  // 130: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	15,  // 131: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	38,  // 132: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	42,  // 133: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	45,  // 134: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	50,  // 135: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	55,  // 136: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	57,  // 137: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	104, // 138: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
+	108, // 139: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
+	59,  // 140: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	62,  // 141: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	64,  // 142: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	66,  // 143: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	68,  // 144: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	73,  // 145: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	77,  // 146: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	79,  // 147: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	82,  // 148: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	93,  // 149: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	101, // 150: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	110, // 151: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
+	115, // 152: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
+	117, // 153: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
+	125, // [125:154] is the sub-list for method output_type
+	96,  // [96:125] is the sub-list for method input_type
+	96,  // [96:96] is the sub-list for extension type_name
+	96,  // [96:96] is the sub-list for extension extendee
+	0,   // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -8521,14 +8605,16 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[83].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[84].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[86].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[87].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[89].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[96].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   115,
+			NumMessages:   116,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

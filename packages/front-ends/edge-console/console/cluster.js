@@ -6,13 +6,11 @@ import { fetchJson, change } from './gateway.js';
 
 export async function overviewPage(_, { signal, reload }) {
   const [all, { range, parts }] = await Promise.all([fetchJson('overview', {}, signal), activity(signal)]);
-  const { offline, underReplicated, brokers, quorum, notPreferred } = all;
-  const fencedIds = brokers.filter((broker) => broker.fenced).map(({ id }) => id);
+  const { verdict, findings, brokers, quorum, notPreferred } = all;
   const canDescribeCluster = 'value' in quorum || quorum.error !== 'CLUSTER_AUTHORIZATION_FAILED';
-  const leaderless = 'value' in quorum && quorum.value.leaderId < 0;
   return [
     heading('Cluster', { within: element('span', { class: 'data' }, all.clusterId), actions: [range] }),
-    healthBanner({ offline, underReplicated, fencedIds, leaderless, canDescribeCluster, brokers: brokers.length }, all),
+    healthBanner({ verdict, findings, canDescribeCluster, brokers: brokers.length }, all),
     all.topics === 0 && brokers.length > 0 && canDescribeCluster && gettingStarted(),
     parts,
     element('h2', {}, 'Brokers'),
@@ -134,25 +132,15 @@ function healthBanner(state, { topics, ownPartitions }) {
   return health;
 }
 
-function assessHealth({ offline, underReplicated, fencedIds, leaderless, canDescribeCluster, brokers }) {
-  if (brokers === 0) return notice('bad', 'No broker has registered. Records cannot be produced or consumed.');
-  if (leaderless)
-    return notice('bad', 'The controller quorum has no leader. Topics and partition leaders cannot change.');
-  if (offline > 0)
-    return notice(
-      'bad',
-      `${count(offline)} ${offline === 1 ? 'partition is' : 'partitions are'} offline. Start the brokers that host the replicas, or check their disks.`,
+const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+function assessHealth({ verdict, findings, canDescribeCluster }) {
+  if (verdict !== 'healthy') {
+    const lines = findings.map(({ text, advice }) =>
+      element('div', {}, capitalize(text), element('div', { class: 'soft' }, `Remedy: ${advice}`)),
     );
-  const partitionPhrase = `${pluralize(underReplicated, 'partition')} ${underReplicated === 1 ? 'is' : 'are'}`;
-  if (fencedIds.length > 0) {
-    const brokerPhrase = fencedIds.length === 1 ? `Broker ${fencedIds[0]} is` : `Brokers ${fencedIds.join(', ')} are`;
-    const suffix = underReplicated > 0 ? `, and ${partitionPhrase} under-replicated` : '';
-    return notice(
-      'warn',
-      `${brokerPhrase} not responding${suffix}. Restart ${fencedIds.length === 1 ? 'it' : 'them'} or check the logs.`,
-    );
+    return notice(verdict === 'unhealthy' ? 'bad' : 'warn', element('div', {}, lines));
   }
-  if (underReplicated > 0) return notice('warn', `${partitionPhrase} under-replicated.`);
   if (!canDescribeCluster)
     return notice('good', 'Healthy: no problems in the part of the cluster that you are authorized to see.');
   return notice('good', 'Healthy: every partition has a leader, and all replicas are in sync.');

@@ -211,7 +211,7 @@ function partitionColumns(topic) {
     ['Replicas', ({ replicas }) => replicas.join(', '), 'wide'],
     [
       'In-sync replicas',
-      ({ isr, replicas }) => (isr.length < replicas.length ? badge('warn', isr.join(', ') || 'none') : isr.join(', ')),
+      ({ isr, isUnderReplicated }) => (isUnderReplicated ? badge('warn', isr.join(', ') || 'none') : isr.join(', ')),
     ],
     ['Start offset', ({ logStartOffset }) => count(logStartOffset), 'number wide'],
     ['End offset', ({ highWatermark }) => count(highWatermark), 'number', ({ highWatermark }) => highWatermark],

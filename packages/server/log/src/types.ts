@@ -376,6 +376,8 @@ export interface LogManagerStats {
   readonly offlineLogs: number;
   /** Copies of logs that are out of use and never expire. */
   readonly setAsideLogs: number;
+  /** Those of them whose partition is not assigned to this broker. */
+  readonly strayLogs: number;
 }
 
 export type { AcceptedLoss };

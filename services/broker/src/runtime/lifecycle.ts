@@ -55,6 +55,7 @@ export interface LifecycleOptions {
   readonly stalledDisks?: () => internal.StalledDisks | undefined;
   /** The state of the disks, for the heartbeats in which it is due. */
   readonly disks?: () => internal.DiskReports | undefined;
+  readonly internalTopics?: internal.InternalTopicGoals;
   /** Heartbeats compare it with the clocks of the other nodes. */
   readonly clusterClock?: Pick<ClusterClock, 'systemNow' | 'compare'>;
   readonly heartbeatIntervalMs: number;
@@ -289,6 +290,7 @@ export class BrokerLifecycle {
       wantShutDown: this.#leaving,
       ...(usages.length > 0 && { tenants: { usages } }),
       ...(disks && { disks }),
+      ...(this.options.internalTopics && { internalTopics: this.options.internalTopics }),
       ...(stalledDisks && { stalledDisks }),
       ...(this.options.clusterClock && { timeMs: this.options.clusterClock.systemNow() }),
       ...(full.length > 0 && { fullReplicas: { topics: full } }),

@@ -116,6 +116,7 @@ async function brokerHeartbeat(
   runtime.clocks.recordHeartbeat(broker.id, request.timeMs, now);
   runtime.tenants.recordHeartbeat(broker.id, request.tenants?.usages ?? []);
   if (request.disks !== undefined) runtime.healer.history.disks.set(broker.id, request.disks.disks);
+  runtime.healer.history.internalTopics.recordHeartbeat(broker.id, request.internalTopics?.goals ?? []);
   runtime.cluster.stalledDisks.recordHeartbeat(broker.id, request.stalledDisks?.disks ?? [], now);
   const hasNoDisk = request.haveAllDisksFailed === true || request.stalledDisks?.areAllHung === true;
   runtime.full.recordHeartbeat(broker.id, request.fullReplicas?.topics ?? [], hasNoDisk);
@@ -125,6 +126,7 @@ async function brokerHeartbeat(
     timeoutOf(context),
   );
   runtime.watchSessions();
+  runtime.logRollbackHolds();
   const names = runtime.tenants.full(image);
   const clocks = runtime.clocks.othersOf(broker, image.brokers.values(), runtime.readClock(), runtime.now());
   return {

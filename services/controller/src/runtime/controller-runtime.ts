@@ -236,6 +236,15 @@ export class ControllerRuntime implements StateMachine {
     this.#watch.arm();
   }
 
+  logRollbackHolds(): void {
+    for (const hold of this.sessions.rollback.takeNewHolds()) {
+      this.#logger.warn('Keeping a broker fenced after a metadata rollback until the other brokers have registered', {
+        ...hold,
+        action: 'start the brokers in waitingFor, which may know of newer records; the wait ends after maxWaitMs',
+      });
+    }
+  }
+
   // The following methods are called by Raft.
 
   apply(entries: readonly AppliedEntry[]): void {

@@ -1,7 +1,8 @@
 /** Console API for the cluster, its brokers and controllers, and its links to other clusters. */
-import { listOfflinePartitions } from '@barnabas/client';
 import type { Admin, TopicDescription } from '@barnabas/client';
+import { clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
 import { supportTopicsAmong } from '@barnabas/client/internals';
+import { isUnderReplicated } from '@barnabas/common';
 import { z } from 'zod';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
@@ -42,14 +43,16 @@ export const changes: Readonly<Record<string, Change>> = {
 };
 
 async function overview(admin: Admin) {
-  const [cluster, quorum, healing, nodes, topics, offline] = await Promise.all([
+  const [cluster, quorum, healing, nodes, facts] = await Promise.all([
     admin.describeCluster(),
     part(admin.describeQuorum()),
     part(admin.describeHealing()),
     part(admin.describeNodes()),
-    admin.listTopics({ internal: true }),
-    offlineOf(admin),
+    clusterFacts(admin),
   ]);
+  const { topics, offline = [] } = facts;
+  // The banner explains a missing permission, which is normal for a console user.
+  const findings = diagnose(facts).filter(({ check }) => check !== 'unauthorized');
   const partitions = topics.flatMap((topic) => topic.partitions);
   const support = await supportTopicsAmong(
     admin,
@@ -79,25 +82,19 @@ async function overview(admin: Admin) {
     partitions: partitions.length,
     ownPartitions: userTopics.reduce((sum, item) => sum + item.partitions.length, 0),
     notPreferred: partitions.filter(({ leader, replicas }) => leader >= 0 && leader !== replicas[0]).length,
-    ...health(topics, offline),
+    ...health(topics, new Set(offline.map(({ topic, partition }) => nameOf(topic, partition)))),
+    verdict: healthStatusOf(findings),
+    findings: findings.map(({ check, text, advice }) => ({ check, text, advice })),
   };
-}
-
-/** The partitions that their leaders report as offline. Empty if the caller is not authorized to query them. */
-export async function offlineOf(admin: Admin): Promise<ReadonlySet<string>> {
-  const offlinePartitions = await part(listOfflinePartitions(admin));
-  return new Set(
-    'value' in offlinePartitions ? offlinePartitions.value.map(({ topic, partition }) => nameOf(topic, partition)) : [],
-  );
 }
 
 /** Counts the problems by kind. */
 export function health(topics: readonly TopicDescription[], offline: ReadonlySet<string>) {
   const counts = { offline: 0, underReplicated: 0 };
   for (const { name, partitions } of topics) {
-    for (const { partition, leader, isr, replicas } of partitions) {
+    for (const { partition, leader, ...lists } of partitions) {
       if (leader < 0 || offline.has(nameOf(name, partition))) counts.offline += 1;
-      else if (isr.length < replicas.length) counts.underReplicated += 1;
+      else if (isUnderReplicated(lists)) counts.underReplicated += 1;
     }
   }
   return counts;

@@ -3,6 +3,7 @@ import { listEachOffset, offlineReason } from '@barnabas/client';
 import type { Admin, BarnabasClient, PartitionReplicas, TopicDescription } from '@barnabas/client';
 import { countRecordsFrom, supportTopicsAmong } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
+import { isUnderReplicated } from '@barnabas/common';
 import { z } from 'zod';
 import type { CallerView } from '../gateway-access.js';
 import { historyOf } from '../metric-history.js';
@@ -175,7 +176,7 @@ async function topic(admin: Admin, topicName: string) {
   const partitionIds = unknown.map((item) => item.partition);
   const ends = partitionIds.length === 0 ? undefined : await part(endsOf(admin, topicName, partitionIds));
   const states = ends === undefined || before.size === 0 ? before : await replicasOf(admin, topicName);
-  const partitions = positions.map(({ partition: at, leader, leaderEpoch, isr, replicas }) => {
+  const partitions = positions.map(({ partition: at, leader, leaderEpoch, isr, replicas, addingReplicas }) => {
     const state = states.get(at);
     const known = ends !== undefined && 'value' in ends ? ends.value.get(at) : undefined;
     return {
@@ -190,6 +191,7 @@ async function topic(admin: Admin, topicName: string) {
       sizeBytes: state?.sizeBytes,
       lags: (state?.replicas ?? []).map(({ brokerId, lag }) => ({ brokerId, lag })),
       error: (state?.error ?? state?.writeError)?.message,
+      isUnderReplicated: isUnderReplicated({ isr, replicas, addingReplicas }),
       isOffline: leader < 0 || (state !== undefined && offlineReason(state) !== undefined),
     };
   });

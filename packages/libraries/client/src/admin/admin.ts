@@ -479,8 +479,16 @@ export class Admin {
 
   /** Reports what self-healing is doing, and why. */
   async describeHealing(options: AdminCallOptions = {}): Promise<HealingDescription> {
-    const { mode, ...rest } = await this.#admin((stub, call) => stub.describeHealing({}, call), options);
-    return { mode: mode === v1.HealingMode.ON ? 'on' : mode === v1.HealingMode.PAUSED ? 'paused' : 'off', ...rest };
+    const {
+      mode,
+      underReplicatedInternalTopics: topics,
+      ...rest
+    } = await this.#admin((stub, call) => stub.describeHealing({}, call), options);
+    return {
+      mode: mode === v1.HealingMode.ON ? 'on' : mode === v1.HealingMode.PAUSED ? 'paused' : 'off',
+      ...rest,
+      ...(topics && { underReplicatedInternalTopics: topics.names }),
+    };
   }
 
   /** Pauses or resumes self-healing, or lets it move the partitions of topics that were placed by hand. */

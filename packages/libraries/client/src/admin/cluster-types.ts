@@ -241,4 +241,6 @@ export interface HealingDescription {
   readonly problems: readonly string[];
   /** The number of partitions that were placed by hand, and are never moved. */
   readonly manualPartitions: number;
+  /** Internal topics with fewer replicas than configured, although more brokers are available. Absent if none. */
+  readonly underReplicatedInternalTopics?: readonly string[];
 }

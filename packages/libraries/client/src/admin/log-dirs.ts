@@ -9,7 +9,15 @@ export interface BrokerLogDirs {
   /** The error if the broker did not respond. */
   readonly error: BarnabasError | undefined;
   /** Present only with the option `cleanupOnly`. */
-  readonly cleanup?: { readonly stalled: readonly StalledCleanup[] } | undefined;
+  readonly cleanup?:
+    | {
+        readonly stalled: readonly StalledCleanup[];
+        /** The number of unused logs that are kept until an operator removes them. */
+        readonly setAsideLogs?: number | undefined;
+        /** How many of those belong to partitions that are not assigned to the broker. */
+        readonly strayLogs?: number | undefined;
+      }
+    | undefined;
 }
 
 /** A replica for which a background task makes no progress. */

@@ -265,6 +265,7 @@ class LogDisks implements LogManager {
       tailCacheBytes: sum(({ tailCacheBytes }) => tailCacheBytes),
       offlineLogs: sum(({ offlineLogs }) => offlineLogs),
       setAsideLogs: sum(({ setAsideLogs }) => setAsideLogs),
+      strayLogs: sum(({ strayLogs }) => strayLogs),
     };
   }
 

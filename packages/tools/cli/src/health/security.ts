@@ -1,7 +1,7 @@
 /** Finds security settings that undermine each other, for `barnabas doctor`. */
 import type { BarnabasClient } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { Finding } from './diagnose.js';
+import type { Finding } from '@barnabas/client/health';
 
 const TIMEOUT_MS = 8_000;
 

@@ -1083,6 +1083,12 @@ export interface BrokerLogDirs {
 export interface CleanupStatus {
   /** Empty if every task makes progress. */
   stalled: StalledCleanup[];
+  /** The number of unused logs that are kept until an operator removes them. Absent from earlier releases. */
+  setAsideLogs?:
+    | number
+    | undefined;
+  /** How many of those are strays, whose partition the metadata does not assign to the broker. */
+  strayLogs?: number | undefined;
 }
 
 /** A replica for which a background task makes no progress. */
@@ -1181,6 +1187,14 @@ export interface DescribeHealingResponse {
   problems: string[];
   /** The number of partitions that were placed by hand, and are never moved. */
   manualPartitions: number;
+  /** Internal topics with fewer replicas than configured, although more brokers are available; absent if there are none. */
+  underReplicatedInternalTopics?: InternalTopicNames | undefined;
+}
+
+/** Wraps a list so that it can be absent. */
+export interface InternalTopicNames {
+  /** Topic names. */
+  names: string[];
 }
 
 /** A reassignment that self-healing has started. */
@@ -7426,13 +7440,19 @@ export const BrokerLogDirs = {
 };
 
 function createBaseCleanupStatus(): CleanupStatus {
-  return { stalled: [] };
+  return { stalled: [], setAsideLogs: undefined, strayLogs: undefined };
 }
 
 export const CleanupStatus = {
   encode(message: CleanupStatus, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.stalled) {
       StalledCleanup.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.setAsideLogs !== undefined) {
+      writer.uint32(16).int32(message.setAsideLogs);
+    }
+    if (message.strayLogs !== undefined) {
+      writer.uint32(24).int32(message.strayLogs);
     }
     return writer;
   },
@@ -7451,6 +7471,20 @@ export const CleanupStatus = {
 
           message.stalled.push(StalledCleanup.decode(reader, reader.uint32()));
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.setAsideLogs = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.strayLogs = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7466,6 +7500,8 @@ export const CleanupStatus = {
   fromPartial(object: DeepPartial<CleanupStatus>): CleanupStatus {
     const message = createBaseCleanupStatus();
     message.stalled = object.stalled?.map((e) => StalledCleanup.fromPartial(e)) || [];
+    message.setAsideLogs = object.setAsideLogs ?? undefined;
+    message.strayLogs = object.strayLogs ?? undefined;
     return message;
   },
 };
@@ -7987,7 +8023,15 @@ export const DescribeHealingRequest = {
 };
 
 function createBaseDescribeHealingResponse(): DescribeHealingResponse {
-  return { mode: 0, status: "", moves: [], recentMoves: [], problems: [], manualPartitions: 0 };
+  return {
+    mode: 0,
+    status: "",
+    moves: [],
+    recentMoves: [],
+    problems: [],
+    manualPartitions: 0,
+    underReplicatedInternalTopics: undefined,
+  };
 }
 
 export const DescribeHealingResponse = {
@@ -8009,6 +8053,9 @@ export const DescribeHealingResponse = {
     }
     if (message.manualPartitions !== 0) {
       writer.uint32(48).int32(message.manualPartitions);
+    }
+    if (message.underReplicatedInternalTopics !== undefined) {
+      InternalTopicNames.encode(message.underReplicatedInternalTopics, writer.uint32(58).fork()).ldelim();
     }
     return writer;
   },
@@ -8062,6 +8109,13 @@ export const DescribeHealingResponse = {
 
           message.manualPartitions = reader.int32();
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.underReplicatedInternalTopics = InternalTopicNames.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -8082,6 +8136,55 @@ export const DescribeHealingResponse = {
     message.recentMoves = object.recentMoves?.map((e) => HealingMove.fromPartial(e)) || [];
     message.problems = object.problems?.map((e) => e) || [];
     message.manualPartitions = object.manualPartitions ?? 0;
+    message.underReplicatedInternalTopics =
+      (object.underReplicatedInternalTopics !== undefined && object.underReplicatedInternalTopics !== null)
+        ? InternalTopicNames.fromPartial(object.underReplicatedInternalTopics)
+        : undefined;
+    return message;
+  },
+};
+
+function createBaseInternalTopicNames(): InternalTopicNames {
+  return { names: [] };
+}
+
+export const InternalTopicNames = {
+  encode(message: InternalTopicNames, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): InternalTopicNames {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseInternalTopicNames();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<InternalTopicNames>): InternalTopicNames {
+    return InternalTopicNames.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InternalTopicNames>): InternalTopicNames {
+    const message = createBaseInternalTopicNames();
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };

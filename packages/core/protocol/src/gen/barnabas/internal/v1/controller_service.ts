@@ -161,7 +161,27 @@ export interface BrokerHeartbeatRequest {
     | number
     | undefined;
   /** The disks that are not responsive. Absent if there are none, or if the broker does not report this. */
-  stalledDisks?: StalledDisks | undefined;
+  stalledDisks?:
+    | StalledDisks
+    | undefined;
+  /** How the broker is configured to replicate the coordinators' topics. Absent from earlier releases. */
+  internalTopics?: InternalTopicGoals | undefined;
+}
+
+/** Wraps a list so that it can be absent. */
+export interface InternalTopicGoals {
+  /** One entry per topic, whether or not it exists. */
+  goals: InternalTopicGoal[];
+}
+
+/** The replication of an internal topic in a cluster with enough brokers. */
+export interface InternalTopicGoal {
+  /** The topic name. */
+  name: string;
+  /** The number of replicas of each partition. */
+  replicationFactor: number;
+  /** The topic's min.insync.replicas; 0 if the default for all topics applies. */
+  minInSyncReplicas: number;
 }
 
 /** The disks of a broker that are not responsive. */
@@ -643,7 +663,7 @@ export interface DiskReports {
 
 /** The disk of a log directory. */
 export interface DiskReport {
-  /** The size of the file system in bytes. */
+  /** The used and usable bytes of the file system, without the free space that it reserves. */
   totalBytes: number;
   /** The free bytes. */
   usableBytes: number;
@@ -1218,6 +1238,7 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     disks: undefined,
     timeMs: undefined,
     stalledDisks: undefined,
+    internalTopics: undefined,
   };
 }
 
@@ -1261,6 +1282,9 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.stalledDisks !== undefined) {
       StalledDisks.encode(message.stalledDisks, writer.uint32(402).fork()).ldelim();
+    }
+    if (message.internalTopics !== undefined) {
+      InternalTopicGoals.encode(message.internalTopics, writer.uint32(442).fork()).ldelim();
     }
     return writer;
   },
@@ -1363,6 +1387,13 @@ export const BrokerHeartbeatRequest = {
 
           message.stalledDisks = StalledDisks.decode(reader, reader.uint32());
           continue;
+        case 55:
+          if (tag !== 442) {
+            break;
+          }
+
+          message.internalTopics = InternalTopicGoals.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1398,6 +1429,121 @@ export const BrokerHeartbeatRequest = {
     message.stalledDisks = (object.stalledDisks !== undefined && object.stalledDisks !== null)
       ? StalledDisks.fromPartial(object.stalledDisks)
       : undefined;
+    message.internalTopics = (object.internalTopics !== undefined && object.internalTopics !== null)
+      ? InternalTopicGoals.fromPartial(object.internalTopics)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseInternalTopicGoals(): InternalTopicGoals {
+  return { goals: [] };
+}
+
+export const InternalTopicGoals = {
+  encode(message: InternalTopicGoals, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.goals) {
+      InternalTopicGoal.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): InternalTopicGoals {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseInternalTopicGoals();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.goals.push(InternalTopicGoal.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<InternalTopicGoals>): InternalTopicGoals {
+    return InternalTopicGoals.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InternalTopicGoals>): InternalTopicGoals {
+    const message = createBaseInternalTopicGoals();
+    message.goals = object.goals?.map((e) => InternalTopicGoal.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseInternalTopicGoal(): InternalTopicGoal {
+  return { name: "", replicationFactor: 0, minInSyncReplicas: 0 };
+}
+
+export const InternalTopicGoal = {
+  encode(message: InternalTopicGoal, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.replicationFactor !== 0) {
+      writer.uint32(16).int32(message.replicationFactor);
+    }
+    if (message.minInSyncReplicas !== 0) {
+      writer.uint32(24).int32(message.minInSyncReplicas);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): InternalTopicGoal {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseInternalTopicGoal();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.replicationFactor = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.minInSyncReplicas = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<InternalTopicGoal>): InternalTopicGoal {
+    return InternalTopicGoal.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InternalTopicGoal>): InternalTopicGoal {
+    const message = createBaseInternalTopicGoal();
+    message.name = object.name ?? "";
+    message.replicationFactor = object.replicationFactor ?? 0;
+    message.minInSyncReplicas = object.minInSyncReplicas ?? 0;
     return message;
   },
 };

@@ -1,30 +1,46 @@
-/** Diagnoses cluster problems from the state that the nodes report, and suggests remedies. Pure. */
-import { requiredIsrOf } from '@barnabas/common';
-import { machineOf } from '@barnabas/common';
+/**
+ * The definition of cluster health, which `cluster health`, `doctor` and the console share. Pure: it turns the state that
+ * the nodes report (cluster-facts.ts) into problems with remedies. The gauges behind the alerts read the same state.
+ *
+ * Invariants, once the cluster has settled (checked by the simulator's `healing` scenario):
+ *   H1  without findings, every partition accepts writes at full replication
+ *   H2  every finding is real
+ */
+import { isUnderReplicated, machineOf, requiredIsrOf } from '@barnabas/common';
 import type {
   BrokerDescription,
+  HealingDescription,
   NodeDescription,
   OfflinePartition,
   PartitionDescription,
   QuorumDescription,
-  StalledCleanup,
   TopicDescription,
-} from '@barnabas/client';
-import { count } from '../text/quantities.js';
-import { isUnderReplicated } from '../topics/replication-state.js';
+} from '../admin/cluster-types.js';
+import type { StalledCleanup } from '../admin/log-dirs.js';
+import { about, isCritical } from './findings.js';
+import type { Finding } from './findings.js';
 
-/** `critical`: something is failing now. `warning`: it works, but one more failure may break it. */
-export type Severity = 'critical' | 'warning';
-
-export interface Finding {
-  /** A machine-readable identifier. */
-  readonly check: string;
-  readonly severity: Severity;
-  readonly text: string;
-  readonly advice: string;
-  /** Names of brokers, controllers or partitions. */
-  readonly items: readonly string[];
-}
+/** Each check, and the chart's alert for the same condition. Null if Prometheus has no equivalent. */
+export const ALERT_BY_CHECK = {
+  quorum: 'BarnabasNoActiveController',
+  controllers: 'BarnabasControllerDown',
+  'fenced-brokers': 'BarnabasBrokerFenced',
+  'offline-partitions': 'BarnabasPartitionsOffline',
+  'under-min-isr': 'BarnabasPartitionsUnderMinIsr',
+  'under-replicated': 'BarnabasPartitionsUnderReplicated',
+  'internal-topics': 'BarnabasInternalTopicsUnderReplicated',
+  'healing-stuck': 'BarnabasHealingStuck',
+  'stray-logs': 'BarnabasStrayLogs',
+  'set-aside-logs': 'BarnabasDataSetAside',
+  'hung-disks': 'BarnabasDiskHung',
+  'retention-stalled': 'BarnabasCleanupStalled',
+  'compaction-stalled': 'BarnabasCleanupStalled',
+  'tiering-stalled': 'BarnabasCleanupStalled',
+  brokers: null,
+  'one-machine': null,
+  incomplete: null,
+  unauthorized: null,
+} as const;
 
 export interface ClusterFacts {
   readonly brokers: readonly BrokerDescription[];
@@ -40,11 +56,18 @@ export interface ClusterFacts {
   readonly nodes?: readonly NodeDescription[];
   /** Stalled background work. Absent if the brokers could not be queried. */
   readonly stalled?: readonly (StalledCleanup & { readonly brokerId: number })[];
+  /** The logs that each broker keeps because they may be the last copy. `setAsideLogs` includes the strays. */
+  readonly kept?: readonly { readonly brokerId: number; readonly setAsideLogs: number; readonly strayLogs: number }[];
+  /** Absent if the controllers could not be queried. */
+  readonly healing?: Pick<HealingDescription, 'problems' | 'underReplicatedInternalTopics'> | undefined;
+  /** The queries that failed, and may therefore hide a problem. */
+  readonly failedQueries?: readonly { readonly subject: string; readonly reason: string }[];
+  /** The caller may not describe the cluster, and sees only the brokers and its own topics. */
+  readonly isUnauthorized?: boolean;
 }
 
 /** A controller that has been silent for this long counts as down. */
 const SILENT_MS = 10_000;
-const MAX_SHOWN_ITEMS = 5;
 
 /** Returns the findings, most severe first. */
 export function diagnose(facts: ClusterFacts): readonly Finding[] {
@@ -62,7 +85,7 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
   const unwritable = (facts.offline ?? []).filter((item) => !leaderless.has(`${item.topic}-${item.partition}`));
   const findings = [
     ...hungDiskFindings(facts),
-    ...quorumFindings(facts),
+    ...(facts.isUnauthorized === true ? [unauthorized] : quorumFindings(facts)),
     ...(brokers.length > 0 ? [] : [noBrokers]),
     ...about([...leaderless], 'partition', {
       check: 'offline-partitions',
@@ -102,6 +125,8 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
           'wait for the replicas to catch up, or start their brokers; see "barnabas topics describe --under-replicated"',
       },
     ),
+    ...keptLogFindings(facts),
+    ...healingFindings(facts),
     ...stallFindings(facts),
     ...about(named(sharesMachine(brokers)), 'partition', {
       check: 'one-machine',
@@ -119,6 +144,7 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
         advice: 'start the brokers, or remove permanently lost ones with "barnabas brokers unregister"',
       },
     ),
+    ...failedQueryFindings(facts),
   ];
   return [...findings.filter(isCritical), ...findings.filter((item) => !isCritical(item))];
 }
@@ -131,9 +157,13 @@ const noBrokers: Finding = {
   items: [],
 };
 
-export function isCritical({ severity }: Finding): boolean {
-  return severity === 'critical';
-}
+const unauthorized: Finding = {
+  check: 'unauthorized',
+  severity: 'warning',
+  text: 'controllers and disks were not checked: you are not authorized to describe the cluster',
+  advice: 'authenticate as a user with the DESCRIBE permission on the cluster',
+  items: [],
+};
 
 function isOffline({ leader }: PartitionDescription): boolean {
   return leader < 0;
@@ -165,6 +195,51 @@ function hungDiskFindings({ nodes = [], quorum }: ClusterFacts): readonly Findin
       severity: blocksQuorum ? 'critical' : 'warning',
       text: `hung: no response for ${seconds} s${blocksQuorum ? ', so topics and leaders cannot change' : ''}`,
       advice: 'check the disks and the kernel log; a node recovers automatically when its disk responds',
+    },
+  );
+}
+
+function keptLogFindings({ kept = [] }: ClusterFacts): readonly Finding[] {
+  const idsOf = (brokers: typeof kept): string[] => brokers.map(({ brokerId }) => String(brokerId));
+  return [
+    ...about(idsOf(kept.filter(({ strayLogs }) => strayLogs > 0)), 'broker', {
+      check: 'stray-logs',
+      severity: 'warning',
+      text: 'with stray logs that may be the last copy of their records: clients cannot read them',
+      advice: 'if topics are missing, recover the metadata; see docs/runbooks.md#barnabasstraylogs',
+    }),
+    ...about(idsOf(kept.filter(({ setAsideLogs, strayLogs }) => setAsideLogs > strayLogs)), 'broker', {
+      check: 'set-aside-logs',
+      severity: 'warning',
+      text: 'with truncated or damaged logs that were set aside, and may be the last copy of their records',
+      advice: 'inspect them, and then delete them; see docs/runbooks.md#barnabasdatasetaside',
+    }),
+  ];
+}
+
+function healingFindings({ healing }: ClusterFacts): readonly Finding[] {
+  const findings = about(healing?.underReplicatedInternalTopics ?? [], 'internal topic', {
+    check: 'internal-topics',
+    severity: 'warning',
+    text: 'with fewer replicas than configured, although more brokers are available',
+    advice: 'self-healing adds the replicas; "barnabas healing status" shows when, or why it cannot',
+  });
+  const [problem] = healing?.problems ?? [];
+  if (problem === undefined) return findings;
+  const text = `self-healing is stuck: ${problem}`;
+  const advice = 'run "barnabas healing status" for all of its problems';
+  return [...findings, { check: 'healing-stuck', severity: 'warning', text, advice, items: [] }];
+}
+
+function failedQueryFindings({ failedQueries = [] }: ClusterFacts): readonly Finding[] {
+  return about(
+    failedQueries.map(({ subject }) => subject),
+    'component',
+    {
+      check: 'incomplete',
+      severity: 'warning',
+      text: `could not be checked: ${failedQueries[0]?.reason ?? ''}`,
+      advice: 'retry, and check that the nodes are running and can reach each other',
     },
   );
 }
@@ -211,15 +286,4 @@ function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding
       advice: 'start the controllers, or remove them from the quorum with "barnabas quorum remove-voter"',
     },
   );
-}
-
-/** Builds a finding about the items, or none if there are no items. */
-export function about(
-  items: readonly string[],
-  noun: string,
-  { text, ...rest }: Omit<Finding, 'items'>,
-): readonly Finding[] {
-  if (items.length === 0) return [];
-  const displayed = items.slice(0, MAX_SHOWN_ITEMS).join(', ') + (items.length > MAX_SHOWN_ITEMS ? ', …' : '');
-  return [{ ...rest, text: `${count(items.length, noun)} (${displayed}) ${text}`, items }];
 }

@@ -1,5 +1,5 @@
-import type { QuorumReplica } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
+import type { QuorumReplica } from '../admin/cluster-types.js';
 import { diagnose } from './diagnose.js';
 import type { ClusterFacts } from './diagnose.js';
 
@@ -114,4 +114,20 @@ test('a hung disk is named, and is critical if the metadata cannot change', () =
   expect(checks(hung('controller', 2))).toEqual(['warning hung-disks']);
   expect(checks(hung('controller', 1))).toEqual(['critical hung-disks']);
   expect(checks(hung('controller', 2, 3))).toEqual(['critical hung-disks']);
+});
+
+test('stray logs and other logs that were set aside are reported separately', () => {
+  const kept = (setAsideLogs: number, strayLogs: number) =>
+    checks({ kept: [{ brokerId: 1, setAsideLogs, strayLogs }] });
+  expect([kept(0, 0), kept(1, 1), kept(1, 0)]).toEqual([[], ['warning stray-logs'], ['warning set-aside-logs']]);
+});
+
+test('stuck healing and internal topics that lack replicas are reported', () => {
+  const healing = { problems: ['t-0 needs another broker.'], underReplicatedInternalTopics: ['_schemas'] };
+  expect(checks({ healing })).toEqual(['warning internal-topics', 'warning healing-stuck']);
+});
+
+test('a cluster that could not be checked is neither healthy nor said to have lost its quorum', () => {
+  expect(checks({ failedQueries: [{ subject: 'broker 1', reason: 'timeout' }] })).toEqual(['warning incomplete']);
+  expect(checks({ quorum: undefined, isUnauthorized: true })).toEqual(['warning unauthorized']);
 });
