@@ -72,6 +72,8 @@ auth:
   # Metrics contain the names of all topics and groups. With requireCredentials, brokers and gateways serve them only to
   # users with DESCRIBE on the cluster. The PodMonitor takes its user from secretName, with the keys username and password.
   metrics: { requireCredentials: false, secretName: "" }
+  # Accept the service account tokens that pods project for this audience (docs/security.md#workload-identity).
+  serviceAccounts: { enabled: false, audience: "" }
   # Accept client certificates as well as passwords. The operator issues them to users with authentication.type tls.
   certificates:
     enabled: false

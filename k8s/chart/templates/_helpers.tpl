@@ -170,6 +170,12 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- $_ := set $own "super.users" $values.auth.superUsers -}}
 {{- end -}}
 {{- end -}}
+{{- if and (ne .role "controller") (dig "serviceAccounts" "enabled" false $values.auth) -}}
+{{- if not $values.auth.enabled -}}{{ fail "auth.serviceAccounts.enabled requires auth.enabled" }}{{- end -}}
+{{- $_ := set $own "sasl.enabled.mechanisms" (append (splitList "," (nospace $values.auth.mechanisms)) "OAUTHBEARER" | uniq | join ",") -}}
+{{- $_ := set $own "barnabas.sasl.kubernetes.audience" (required "auth.serviceAccounts.enabled requires auth.serviceAccounts.audience, such as barnabas" $values.auth.serviceAccounts.audience) -}}
+{{- $_ := set $own "barnabas.sasl.kubernetes.credentials.location" "/etc/barnabas-kubernetes" -}}
+{{- end -}}
 {{- if and (ne .role "controller") (dig "metrics" "requireCredentials" false $values.auth) -}}
 {{- if not $values.auth.enabled -}}{{ fail "auth.metrics.requireCredentials requires auth.enabled" }}{{- end -}}
 {{- $_ := set $own "http.metrics.require.credentials" true -}}

@@ -29,6 +29,7 @@ because the controllers are away would not help.
 {{- $encrypts := and $root.Values.encryption.secretName (has .role (list "controller" "broker" "all-in-one")) }}
 {{- $clientsCa := ternary "" (include "barnabas.clientsCa" $root) (has .role (list "controller" "all-in-one")) }}
 {{- $hasUsers := and $root.Values.auth.enabled (ne .role "controller") (ne .role "all-in-one") }}
+{{- $verifiesPods := and $hasUsers (dig "serviceAccounts" "enabled" false $root.Values.auth) }}
 {{- /* The root file system is read-only. A directory that the values already mount at /tmp takes precedence. */}}
 {{- $addsTmp := true }}
 {{- range $values.volumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}{{ $addsTmp = false }}{{ end }}{{ end }}
@@ -183,6 +184,11 @@ spec:
           mountPath: /etc/barnabas-tls
           readOnly: true
         {{- end }}
+        {{- if $verifiesPods }}
+        - name: barnabas-kubernetes
+          mountPath: /etc/barnabas-kubernetes
+          readOnly: true
+        {{- end }}
         {{- if $clientsCa }}
         - name: clients
           mountPath: /etc/barnabas-clients
@@ -220,6 +226,14 @@ spec:
       secret:
         secretName: {{ include "barnabas.tlsSecret" $root }}
         defaultMode: 0440
+    {{- end }}
+    {{- if $verifiesPods }}
+    # Credentials for the API server's public keys, which every service account may read by default.
+    - name: barnabas-kubernetes
+      projected:
+        sources:
+          - serviceAccountToken: { path: token }
+          - configMap: { name: kube-root-ca.crt, items: [{ key: ca.crt, path: ca.crt }] }
     {{- end }}
     {{- with $clientsCa }}
     # The operator makes it, and pods wait for it. Its key is for the operator alone.

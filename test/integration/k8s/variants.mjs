@@ -28,6 +28,8 @@ export const variants = {
       ...[
         'auth.metrics.requireCredentials=true',
         'auth.metrics.secretName=scraper',
+        'auth.serviceAccounts.enabled=true',
+        'auth.serviceAccounts.audience=log',
         'monitoring.podMonitor.enabled=true',
       ],
     ],
@@ -35,6 +37,10 @@ export const variants = {
       assert.match(text, /http\.metrics\.require\.credentials: true/);
       assert.match(text, /console\.oidc\.issuer\.url: https:\/\/id\.example\.com/);
       assert.match(text, /BARNABAS_CONSOLE_OIDC_SESSION_SECRET/);
+      assert.match(
+        text,
+        /kubernetes\.audience: log[^]*SCRAM-SHA-512,OAUTHBEARER[^]*mountPath: \/etc\/barnabas-kubernetes/,
+      );
       assert.match(text, /basicAuth:\s+username: \{ name: "scraper", key: username \}/);
     },
   },

@@ -24,7 +24,7 @@ export interface Caller {
   readonly isNode?: boolean;
   /** The caller authenticated with one of its principal's delegation tokens. */
   readonly isByToken?: boolean;
-  /** The groups that the caller's OAuth token claims. Groups assigned in the cluster are looked up by principal. */
+  /** The groups that the caller's credentials carry. Groups assigned in the cluster are looked up by principal. */
   readonly groups?: readonly string[];
 }
 

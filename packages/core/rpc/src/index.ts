@@ -1,5 +1,5 @@
-export { isCertified, principalOfPeer } from './admission.js';
-export type { Authenticator, Identity, ListenerIdentity, PeerFacts } from './admission.js';
+export { groupsOfPeer, isCertified, principalOfPeer } from './admission.js';
+export type { Authenticator, CertificateMapping, Identity, ListenerIdentity, PeerFacts } from './admission.js';
 export { ANONYMOUS_PRINCIPAL, forwardingHeaders, NODE_HEADERS, REQUEST_ID_HEADER } from './caller.js';
 export type { Caller } from './caller.js';
 export * from './types.js';
@@ -23,7 +23,7 @@ export { CIPHER_SUITES, TLS_VERSIONS } from './tls/cipher-suites.js';
 export type { CipherSuite, TlsVersion } from './tls/cipher-suites.js';
 export { contextOptions } from './tls/credentials.js';
 export type { ChannelTls, ClientAuth, ListenerTls } from './tls/credentials.js';
-export { PrincipalMapper } from './tls/principal-mapper.js';
+export { GroupMapper, PrincipalMapper } from './tls/principal-mapper.js';
 export { CredentialsAuthenticator } from './sasl/credentials-authenticator.js';
 export type { Mechanism } from './sasl/credentials-authenticator.js';
 export { bearerLogin, plainLogin } from './sasl/connection-login.js';

@@ -10,12 +10,14 @@ import {
   forwardingHeaders,
   certificateFacts,
   createConnector,
+  groupsOfPeer,
   LocalNetwork,
   principalOfPeer,
 } from '@barnabas/rpc';
 import type {
   Authenticator,
   Caller,
+  CertificateMapping,
   Channel,
   Connector,
   Environment,
@@ -26,13 +28,11 @@ import type { Access } from '@barnabas/metadata/acls';
 import { BarnabasError } from '@barnabas/protocol';
 
 /** The authentication and authorization of the node's gRPC listeners, which also apply to all other callers. */
-export interface CallerAccess {
+export interface CallerAccess extends CertificateMapping {
   /** Checks the `authorization` header. If undefined, callers are anonymous. */
   readonly authenticator?: Authenticator | undefined;
   /** If set, the reason why callers are rejected, for example that a listener requires certificates which they lack. */
   readonly refusal?: string | undefined;
-  /** Maps a certificate's subject to a principal, enabling mutual TLS over HTTP. `authorization` takes precedence. */
-  readonly principalOf?: ((subject: string) => string) | undefined;
   /** Wraps the node's services with ACLs and quotas, and adds the user and ACL services. */
   readonly secure: (services: readonly ServiceRegistration[]) => readonly ServiceRegistration[];
   /** Throws if the ACLs deny the caller. Absent if ACLs are disabled. */
@@ -82,16 +82,23 @@ export const addressOfHttpCaller = ({ socket }: HttpCaller): string =>
 
 /** Throws SASL_AUTHENTICATION_FAILED if credentials are required and are missing or invalid. */
 export async function identifyHttpCaller(
-  { authenticator, refusal, principalOf }: CallerAccess,
+  { authenticator, refusal, principalOf, groupsOf }: CallerAccess,
   request: HttpCaller,
-): Promise<Pick<Admitted, 'identity' | 'principal'> & Pick<Caller, 'address'>> {
+): Promise<Pick<Admitted, 'identity' | 'principal'> & Pick<Caller, 'address' | 'groups'>> {
   const { authorization } = request.headers;
   const address = addressOfHttpCaller(request);
   const { certificate } = principalOf === undefined ? {} : certificateFacts(request.socket);
   // A caller with an untrusted certificate can still authenticate with credentials.
   const isLogin = authenticator === undefined || (authorization === undefined && certificate?.isTrusted === true);
   if (certificate !== undefined && isLogin) {
-    return { identity: undefined, principal: principalOfPeer({ principalOf }, { address, certificate }), address };
+    const peer = { address, certificate };
+    const groups = groupsOfPeer({ groupsOf }, peer);
+    return {
+      identity: undefined,
+      principal: principalOfPeer({ principalOf }, peer),
+      address,
+      ...(groups && { groups }),
+    };
   }
   if (refusal !== undefined) throw new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', refusal);
   const identity = await authenticator?.authenticate(authorization, address);
@@ -129,7 +136,10 @@ export class LocalServer {
   open({
     identity,
     ...who
-  }: Pick<Admitted, 'identity'> & Pick<Caller, 'principal' | 'address' | 'clientId' | 'groups'>): Admitted {
+  }: Pick<Admitted, 'identity'> &
+    Pick<Caller, 'principal' | 'address' | 'clientId'> & {
+      readonly groups?: readonly string[] | undefined;
+    }): Admitted {
     const { principal, address, clientId, groups = identity?.groups } = who;
     const caller: Caller = {
       principal,

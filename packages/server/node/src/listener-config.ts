@@ -89,7 +89,11 @@ export const listenerConfig = defineConfig({
   }),
   'ssl.principal.mapping.rules': key(string({ minLength: 1 }), {
     default: 'DEFAULT',
-    doc: 'Comma-separated rules that map the subject of a client certificate to a principal: RULE:pattern/replacement/[LU] or DEFAULT. The first matching rule applies.',
+    doc: 'Comma-separated rules that map a client certificate to a principal: RULE:pattern/replacement/[LU] or DEFAULT for its subject, and the same with URI or DNS in place of either word for its alternative names. The first matching rule applies.',
+  }),
+  'barnabas.ssl.groups.mapping.rules': key(string({ minLength: 1 }), {
+    default: null,
+    doc: 'Rules that map a client certificate to groups, in the syntax of ssl.principal.mapping.rules. Each match of each rule adds a group. They apply when the certificate determines the principal.',
   }),
   'sasl.enabled.mechanisms': key(list(enumeration(SASL_MECHANISMS), { min: 1, unique: true }), {
     default: ['PLAIN'],
@@ -145,6 +149,18 @@ export const listenerConfig = defineConfig({
   'barnabas.sasl.oauthbearer.required.scopes': key(list(string({ minLength: 1 })), {
     default: [],
     doc: 'Scopes that a token must have.',
+  }),
+  'barnabas.sasl.kubernetes.audience': key(string({ minLength: 1 }), {
+    default: null,
+    doc: 'If set, OAUTHBEARER accepts Kubernetes service account tokens that are projected for this audience (docs/security.md#workload-identity). Choose one that no other application uses.',
+  }),
+  'barnabas.sasl.kubernetes.jwks.url': key(string({ minLength: 1 }), {
+    default: null,
+    doc: 'Location of the JWKS that verifies service account tokens: an https or file URL, or a path. Default: `https://kubernetes.default.svc/openid/v1/jwks`.',
+  }),
+  'barnabas.sasl.kubernetes.credentials.location': key(string({ minLength: 1 }), {
+    default: null,
+    doc: 'A directory with the files ca.crt and token, used to fetch that JWKS over https. Default: the pod’s service account if barnabas.sasl.kubernetes.jwks.url is not set, and otherwise none.',
   }),
   'sasl.kerberos.service.name': key(string({ minLength: 1 }), {
     default: null,

@@ -20,27 +20,21 @@ import {
   CertificateStore,
   contextOptions,
   CredentialsAuthenticator,
+  groupsOfPeer,
   isCertified,
   loginOf,
   parseJaas,
   plainLogin,
   PlainMechanism,
-  PrincipalMapper,
   principalOfPeer,
   SCRAM_MECHANISMS,
   ScramService,
   service as serviceOf,
   usersOf,
 } from '@barnabas/rpc';
-import {
-  gssapiLogin,
-  KerberosAcceptor,
-  KerberosNames,
-  KerberosService,
-  Keytab,
-  OauthBearerMechanism,
-} from '@barnabas/auth';
+import { gssapiLogin, KerberosAcceptor, KerberosNames, KerberosService, Keytab } from '@barnabas/auth';
 import type {
+  CertificateMapping,
   ChannelTls,
   ClientInterceptor,
   ConnectionAge,
@@ -59,6 +53,7 @@ import { AuditTopic } from './audit-topic.js';
 import { RejectionLog } from './rejection-log.js';
 import { listenerConfigOf } from './listener-config.js';
 import type { ListenerConfig, NodeWideConfig, SplitLayers } from './listener-config.js';
+import { bearerMechanism, certificateMapping } from './listener-identities.js';
 import type { RoleName } from './role-set.js';
 import { FollowedUsers } from './users.js';
 import type { MetadataSource } from './users.js';
@@ -210,7 +205,7 @@ export class NodeSecurity {
     const forwarding = new Set(config['barnabas.forwarding.principals']);
     const nodes = new Set(config['barnabas.node.principals']);
     const clientAuth = ownConfig['ssl.client.auth'];
-    const mapper = new PrincipalMapper(ownConfig['ssl.principal.mapping.rules']);
+    const mapping = certificateMapping(ownConfig);
     return {
       protocol,
       tls: protocol.endsWith('SSL')
@@ -226,7 +221,7 @@ export class NodeSecurity {
         name,
         ...(clientAuth !== 'none' &&
         (protocol === 'SSL' || (protocol === 'SASL_SSL' && ownConfig['barnabas.ssl.login.enable']))
-          ? { principalOf: (subject: string) => mapper.principalOf(subject) }
+          ? mapping
           : {}),
         authenticator: authentication?.authenticator,
         // A caller admitted on an internal listener has full access, which includes acting on behalf of others.
@@ -281,7 +276,7 @@ export class NodeSecurity {
     // This listener is not exposed, so it must not trigger the warning about unauthenticated listeners.
     const { services, guard } = this.listener({ ...chosen, host: '127.0.0.1' }, use);
     const secure: CallerAccess['secure'] = (own) => [...own, ...services].map(guard);
-    const principalOf = this.#certificateAuthenticator(withPasswords);
+    const mapping = this.#certificateAuthenticator(withPasswords);
     const hasRules = this.options.config['authorizer.class.name'] !== null;
     const require: CallerAccess['require'] = hasRules
       ? (...requested) => this.#access.require(...requested)
@@ -293,7 +288,7 @@ export class NodeSecurity {
       const ownConfig = this.#configOf(withPasswords.name);
       return {
         authenticator: this.#authenticationOf(withPasswords.name, withBasic(ownConfig), this.users).authenticator,
-        principalOf,
+        ...mapping,
         secure,
         require,
         permits,
@@ -307,7 +302,7 @@ export class NodeSecurity {
       'client certificates are accepted over gRPC, and over HTTP with http.ssl.enable; present one, or add a SASL listener to the gateway';
     return {
       ...(acceptsClientCertificates && { refusal: rejection }),
-      principalOf,
+      ...mapping,
       secure,
       require,
       permits,
@@ -318,14 +313,13 @@ export class NodeSecurity {
   /**
    * Client certificate authentication over HTTP. Undefined if there is no certificate, or a password is also required.
    */
-  #certificateAuthenticator(withPasswords: Listener | undefined): CallerAccess['principalOf'] {
+  #certificateAuthenticator(withPasswords: Listener | undefined): CertificateMapping | undefined {
     const ownConfig = this.#configOf(HTTP);
     if (!this.options.config['http.ssl.enable'] || ownConfig['ssl.client.auth'] === 'none') return undefined;
     if (withPasswords !== undefined && this.#configOf(withPasswords.name)['ssl.client.auth'] === 'required') {
       return undefined;
     }
-    const mapper = new PrincipalMapper(ownConfig['ssl.principal.mapping.rules']);
-    return (subject) => mapper.principalOf(subject);
+    return certificateMapping(ownConfig);
   }
 
   #firstSaslListener(listeners: readonly Listener[]): Listener | undefined {
@@ -397,6 +391,7 @@ export class NodeSecurity {
         if (!requiresSasl || isCertified(identity, peer)) return principalOfPeer(identity, peer);
         throw new BarnabasError('SASL_AUTHENTICATION_FAILED', `Listener ${name} requires authentication`);
       },
+      groupsOf: (peer) => groupsOfPeer(identity, peer),
       isOpen: !requiresSasl && !(protocol === 'SSL' && tls?.clientAuth === 'required'),
       maxIdleMs: connectionAge.maxIdleMs,
     };
@@ -569,7 +564,14 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
     logins.push(plainLogin((value) => passwords.authenticate(`Basic ${value}`)));
   }
   if (enabled.includes('OAUTHBEARER')) {
-    const bearer = oauthBearer(name, own);
+    const bearer = bearerMechanism(own);
+    if (bearer === undefined) {
+      throw listenerError(
+        name,
+        'OAUTHBEARER',
+        'set sasl.oauthbearer.jwks.endpoint.url or barnabas.sasl.kubernetes.audience',
+      );
+    }
     mechanisms.push(bearer);
     logins.push(bearerLogin((token) => bearer.authenticate(token)));
   }
@@ -596,22 +598,6 @@ function withBasic(own: ListenerConfig): ListenerConfig {
 }
 
 const NO_USERS: ScramDirectory = { credentialsOf: () => [], users: () => [] };
-
-function oauthBearer(name: string, own: ListenerConfig): OauthBearerMechanism {
-  const jwksUrl = own['sasl.oauthbearer.jwks.endpoint.url'];
-  if (jwksUrl === null) throw listenerError(name, 'OAUTHBEARER', 'set sasl.oauthbearer.jwks.endpoint.url');
-  return new OauthBearerMechanism({
-    jwksUrl,
-    expectedAudience: own['sasl.oauthbearer.expected.audience'],
-    expectedIssuer: own['sasl.oauthbearer.expected.issuer'] ?? undefined,
-    principalClaim: own['sasl.oauthbearer.sub.claim.name'],
-    groupsClaim: own['barnabas.sasl.oauthbearer.groups.claim.name'] ?? undefined,
-    scopeClaim: own['sasl.oauthbearer.scope.claim.name'],
-    requiredScopes: own['barnabas.sasl.oauthbearer.required.scopes'],
-    clockSkewSeconds: own['sasl.oauthbearer.clock.skew.seconds'],
-    jwksRefreshMs: own['sasl.oauthbearer.jwks.endpoint.refresh.ms'],
-  });
-}
 
 interface KerberosUse {
   /** For calls over gRPC. */

@@ -69,6 +69,7 @@ export function alterConfigs(
       }
       if (changed.type === 'tenant') checkTenant(before, changed.name, after);
       if (changed.type === 'user') {
+        checkUserName(changed.name, after);
         if (after.has(USER_GROUPS)) checkVersion(before, ACCESS_METADATA_VERSION, 'Groups of users');
         // Tokens first, each as a unit: a user may have more of them than fit in one.
         const removed = new Map<string, internal.MetadataRecord[]>();
@@ -137,8 +138,8 @@ function requireResource(image: MetadataImage, resource: v1.ConfigResource | und
       );
     case v1.ConfigResourceType.USER:
       checkVersion(image, USERS_METADATA_VERSION, 'Users and ACLs');
-      if (isUserName(resource.name)) return { type: 'user', name: resource.name };
-      throw new BarnabasError('INVALID_REQUEST', 'A user name must have 1 to 255 characters and no colons or commas');
+      if (/^[^\s\p{Cc}]\P{Cc}{0,254}$/u.test(resource.name)) return { type: 'user', name: resource.name };
+      throw new BarnabasError('INVALID_REQUEST', 'A user name must have 1 to 255 printable characters');
     case v1.ConfigResourceType.MIRROR:
       checkVersion(image, MIRRORS_METADATA_VERSION, 'Cluster links');
       if (/^[a-zA-Z0-9._-]{1,100}$/.test(resource.name)) return { type: 'mirror', name: resource.name };
@@ -196,9 +197,13 @@ function checkVersion(image: MetadataImage, needed: number, feature: string): vo
   );
 }
 
-/** Colons are excluded because a colon separates the name from the password. */
-function isUserName(name: string): boolean {
-  return /^[^\s:,=\p{Cc}][^:,=\p{Cc}]{0,254}$/u.test(name);
+/** PLAIN and SCRAM use these characters as separators. Certificates and service accounts have them in their names. */
+function checkUserName(name: string, entries: ReadonlyMap<string, string>): void {
+  if (!/[:,=]/.test(name) || [...entries.keys()].every((key) => key === USER_GROUPS)) return;
+  throw new BarnabasError(
+    'INVALID_REQUEST',
+    'The name of a user with a password must have no colons or commas, and no "="',
+  );
 }
 
 function isKnownBroker(image: MetadataImage, name: string): boolean {
