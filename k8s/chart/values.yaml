@@ -33,6 +33,8 @@ containerSpec: {}
 clusterId: ""
 
 clusterDomain: cluster.local
+# How long DNS responses are cached, including negative ones. A rolling restart waits this long for each broker and controller.
+dnsCacheSeconds: 30
 logLevel: info
 
 # Configuration keys, by their Kafka names, applied to every role that supports them (docs/configuration.md).

@@ -77,6 +77,7 @@ metadata:
     app.kubernetes.io/component: controller
 data:
   barnabas.yaml: |
+    barnabas.dns.cache.ms: 33000
     cluster.id: 78e4fae7c2469932b3db1b
     controller.quorum.bootstrap.servers: barnabas-controller-0.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-1.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-2.barnabas-controller.barnabas.svc.cluster.local:7800
     controller.quorum.voters: 0@barnabas-controller-0.barnabas-controller.barnabas.svc.cluster.local:7800,1@barnabas-controller-1.barnabas-controller.barnabas.svc.cluster.local:7800,2@barnabas-controller-2.barnabas-controller.barnabas.svc.cluster.local:7800
@@ -97,6 +98,9 @@ metadata:
     app.kubernetes.io/component: broker
 data:
   barnabas.yaml: |
+    barnabas.dns.cache.ms: 33000
+    barnabas.ready.timeout.ms: "2000000000"
+    barnabas.shutdown.wait.ms: 50000
     controller.quorum.bootstrap.servers: barnabas-controller-0.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-1.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-2.barnabas-controller.barnabas.svc.cluster.local:7800
     default.replication.factor: 3
     min.insync.replicas: 2
@@ -323,7 +327,7 @@ spec:
             httpGet:
               path: /readyz
               port: http
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 3
           livenessProbe:
             httpGet:
@@ -394,7 +398,7 @@ spec:
         app.kubernetes.io/instance: barnabas
         app.kubernetes.io/component: broker
       annotations:
-        checksum/config: 5e30536d1c9abbd4130ff5d9823bf50e69c824a962dd78ed591585a1c44f00ce
+        checksum/config: cd749da257dca68f2a4282e93ff78e7455c034004075c8f2f9cb3a31312edd82
         prometheus.io/scrape: "true"
         prometheus.io/port: "7780"
     spec:
@@ -469,7 +473,7 @@ spec:
             httpGet:
               path: /readyz
               port: http
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 3
           livenessProbe:
             httpGet:
@@ -545,7 +549,7 @@ spec:
         app.kubernetes.io/instance: barnabas
         app.kubernetes.io/component: controller
       annotations:
-        checksum/config: 5e30536d1c9abbd4130ff5d9823bf50e69c824a962dd78ed591585a1c44f00ce
+        checksum/config: 3e23a078203a9ce72f53ea488e8ed1c9d08350a4a6cdd686bc29b572eb300b6d
         prometheus.io/scrape: "true"
         prometheus.io/port: "7880"
     spec:
@@ -615,7 +619,7 @@ spec:
             httpGet:
               path: /readyz
               port: http
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 3
           livenessProbe:
             httpGet:

@@ -148,6 +148,14 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- $own := dict -}}
 {{- if has .role (list "controller" "broker") -}}
 {{- $_ := set $own "default.replication.factor" (min 3 (int $values.broker.replicas)) -}}
+{{- /* Kubernetes needs a moment to publish a new pod's address, and peers to look it up. */ -}}
+{{- with int (ternary $values.dnsCacheSeconds 30 (hasKey $values "dnsCacheSeconds")) -}}
+{{- $_ := set $own "barnabas.dns.cache.ms" (mul 1000 (add . 3)) -}}
+{{- end -}}
+{{- if eq .role "broker" -}}
+{{- $_ := set $own "barnabas.ready.timeout.ms" "2000000000" -}}
+{{- $_ := set $own "barnabas.shutdown.wait.ms" 50000 -}}
+{{- end -}}
 {{- if ge (int $values.broker.replicas) 3 -}}
 {{- $_ := set $own "min.insync.replicas" 2 -}}
 {{- end -}}

@@ -12,9 +12,8 @@ The pod of one role. Call with a dict:
 Its configuration is mounted, and read when a pod starts. The checksum covers what the operator has set, so that a
 change for one role restarts that role alone; addresses of controllers and the first voters are not in it.
 
-Probes. A node listens from its first moment, and is ready once it has caught up; a broker, once its replicas are in
-sync (for barnabas.ready.timeout.ms at most), so that a rolling restart takes no partition below
-min.insync.replicas. Liveness only asks whether the process still answers, which one that hangs does not: killing a broker
+Readiness follows docs/operations.md#readiness.
+Liveness only asks whether the process still answers, which one that hangs does not: killing a broker
 because the controllers are away would not help.
 */}}
 {{- define "barnabas.pod" -}}
@@ -149,7 +148,7 @@ spec:
           {{- if eq $scheme "https" }}
           scheme: HTTPS
           {{- end }}
-        periodSeconds: 5
+        periodSeconds: 2
         timeoutSeconds: 3
       livenessProbe:
         httpGet:

@@ -75,7 +75,7 @@ export class BarnabasClient {
         clientId,
         interceptors: [...secured.interceptors, ...interceptors],
         tls: secured.tls,
-        limits: limitsOf(options),
+        limits: { ...limitsOf(options), ...(bootstrap.length > 1 && { firstHandshakeMs: 500 }) },
         logger,
       });
     this.#ownsConnector = connector === undefined;

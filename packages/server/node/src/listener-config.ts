@@ -310,6 +310,10 @@ export const nodeConfig = defineConfig({
     default: '127.0.0.1',
     doc: 'The interface on which HTTP is served: /metrics, /healthz and /readyz.',
   }),
+  'barnabas.dns.cache.ms': key(integer({ min: 0 }), {
+    default: 0,
+    doc: 'How long DNS caches may hold the previous address of a restarted broker or controller. For this long after startup the node is not ready, and a broker rejoins only if a partition is unavailable without it.',
+  }),
   'broker.http.port': key(port(), {
     default: 7780,
     doc: 'HTTP port of a process that runs a broker but no gateway.',

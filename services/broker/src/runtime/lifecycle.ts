@@ -89,6 +89,7 @@ export class BrokerLifecycle {
   #brokerEpoch: number | undefined;
   /** The latest broker epoch since which no data has been lost, or -1 after a crash. */
   #previousEpoch = -1;
+  #failingSinceMs: number | undefined;
   #leaving = false;
   #over = false;
   /** The next heartbeat has something to report that cannot wait for the regular interval. */
@@ -122,6 +123,12 @@ export class BrokerLifecycle {
   get brokerEpoch(): number {
     if (this.#brokerEpoch !== undefined) return this.#brokerEpoch;
     throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is registering with the controller. Retry the call.');
+  }
+
+  /** Whether heartbeats have been failing for so long that the broker may have been fenced without knowing it. */
+  get isOutOfContact(): boolean {
+    const { clock, heartbeatIntervalMs } = this.options;
+    return clock.monotonic() - (this.#failingSinceMs ?? Infinity) > LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
   }
 
   /** See ConfirmLeadership. */
@@ -300,6 +307,7 @@ export class BrokerLifecycle {
     this.#restores?.advanceIfDue();
     try {
       const response = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
+      this.#failingSinceMs = undefined;
       if (response.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
       this.options.clusterClock?.compare(response.clocks ?? { readings: [], awaited: 0 }, sentAtMs);
       tenants?.setFullTenants(response.fullTenants?.names ?? []);
@@ -313,6 +321,7 @@ export class BrokerLifecycle {
         return true;
       }
       const error = toBarnabasError(caught);
+      this.#failingSinceMs ??= sentAtMs;
       if (isUnknownToController(error)) {
         logger.warn("Controller no longer recognizes this broker's registration", {
           action:
