@@ -112,7 +112,7 @@ export class BarnabasClient {
   }
 
   consumer(options: ConsumerOptions = {}): Consumer {
-    this.#checkOpen();
+    this.#checkOpen(this.#closing !== undefined);
     const consumer: Consumer = new Consumer(this.router, options, {
       clientId: this.#clientId,
       onClosed: () => this.#consumers.delete(consumer),
@@ -169,7 +169,10 @@ export class BarnabasClient {
     return keyHistory(this.router, topic, key, options);
   }
 
-  /** Closes consumers, producers (once their records are acknowledged) and connections, all within `timeoutMs`. */
+  /**
+   * Stops consuming, waits for running handlers and loop bodies, which may still send, then waits for pending records
+   * and closes the connections, all within `timeoutMs`.
+   */
   close(timeoutMs?: number): Promise<void> {
     this.#closing ??= this.#close(timeoutMs);
     return this.#closing;
@@ -178,15 +181,15 @@ export class BarnabasClient {
   async #close(timeoutMs: number | undefined): Promise<void> {
     this.#telemetry?.close();
     const remainingMs = countdown(this.router.environment.clock, timeoutMs ?? Number.POSITIVE_INFINITY);
-    // Flush lingering records while the consumers shut down. Their handlers may still send, so producers close last.
+    // Flush lingering records while the consumers shut down. Their handlers may still send, so senders close last.
     for (const producer of this.#producers) void producer.flush();
     await Promise.all([
       ...[...this.#consumers].map((consumer) => consumer.close(timeoutMs)),
-      ...[...this.#queues].map((queue) => queue.close(timeoutMs)),
-      ...[...this.#tables].map((table) => table.close(timeoutMs)),
+      ...[...this.#queues].map((queue) => queue.stopConsuming(timeoutMs)),
     ]);
     this.#areProducersClosed = true;
-    await Promise.all([...this.#producers].map((producer) => producer.close(remainingMs())));
+    const senders = [...this.#queues, ...this.#tables, ...this.#producers];
+    await Promise.all(senders.map((sender) => sender.close(timeoutMs === undefined ? undefined : remainingMs())));
     this.router.close();
     this.#metadata.close();
     this.#pool.close();
@@ -195,8 +198,9 @@ export class BarnabasClient {
     clearInterval(this.#keepAlive);
   }
 
-  #checkOpen(): void {
-    if (this.#closing !== undefined) throw new BarnabasError('INVALID_REQUEST', 'The client is closed');
+  /** Handlers that `close` is waiting for may still use the client. */
+  #checkOpen(isClosed = this.#areProducersClosed): void {
+    if (isClosed) throw new BarnabasError('INVALID_REQUEST', 'The client is closed');
   }
 }
 

@@ -200,7 +200,7 @@ export class Table {
       onChange: (change) => {
         for (const listener of this.#listeners) listener(change);
       },
-      onFailure: (error) => this.#fail(error),
+      onFailure: (error) => this.#onReadFailed(error),
     });
     this.#partitions[partition] = created;
     return created.start();
@@ -211,7 +211,7 @@ export class Table {
     const count = this.#router.view.topic(this.name)?.partitions.length ?? 0;
     if (this.#partitions.length === 0 || this.#failure !== undefined) return;
     for (let partition = this.#partitions.length; partition < count; partition++) {
-      this.#begin(partition).catch((error: BarnabasError) => this.#fail(error));
+      this.#begin(partition).catch((error: BarnabasError) => this.#onReadFailed(error));
     }
   }
 
@@ -237,6 +237,17 @@ export class Table {
 
   #checkHealthy(): void {
     if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  /** An application that only listens for changes makes no call that could throw the error. */
+  #onReadFailed(error: BarnabasError): void {
+    if (this.#failure === undefined) {
+      this.#router.environment.logger.error(`Table ${this.name} has stopped updating`, {
+        error,
+        action: 'fix the cause, which may be an onChange listener, and open the table again',
+      });
+    }
+    this.#fail(error);
   }
 
   #fail(error: BarnabasError): void {
