@@ -12,7 +12,7 @@ function member(options: ConsumerOptions = {}): Consumer {
   return created;
 }
 
-const warnings = () => jest.spyOn(harness.environment.logger, 'warn');
+const warnings = () => jest.spyOn(harness.environment.logger, 'warn').mockClear();
 
 type Style = (from: Consumer, handle: (offset: number) => Promise<void>) => Promise<void>;
 const STYLES: Record<string, Style> = {
