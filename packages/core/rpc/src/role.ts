@@ -18,10 +18,15 @@ import type { FaultListener, Handlers, MessageStream, MethodDefinition, ServiceD
 
 /** The dependencies that a role or a client gets from outside: time, randomness, logging, metrics and tracing. */
 export interface Environment {
+  /** The source of wall-clock and monotonic time. */
   readonly clock: Clock;
+  /** Schedules timeouts and delays. */
   readonly timers: Timers;
+  /** The source of random numbers. */
   readonly random: Random;
+  /** Receives log messages. */
   readonly logger: Logger;
+  /** The registry in which metrics are created. */
   readonly metrics: Metrics;
   /** Absent if tracing is disabled. */
   readonly tracer?: Tracer | undefined;

@@ -58,6 +58,7 @@ export class BarnabasClient {
   #areProducersClosed = false;
   #closing: Promise<void> | undefined;
 
+  /** Creates a client, without waiting for a connection. Throws if an option is invalid. */
   constructor(given: ClientOptions) {
     const { bootstrap, connector, clientId, interceptors, tls, security, environment, ...rest } =
       resolveClientOptions(given);
@@ -92,6 +93,7 @@ export class BarnabasClient {
     this.#keepAlive = environment?.timers === undefined ? setInterval(() => undefined, KEEP_ALIVE_MS) : undefined;
   }
 
+  /** Creates a producer, which is closed with the client. Reuse it, so that records are batched. */
   producer(options: ProducerOptions = {}): Producer {
     this.#checkOpen();
     if (this.#producers.size >= MAX_IDLE_PRODUCERS) this.#suspendIdleProducers();
@@ -111,6 +113,7 @@ export class BarnabasClient {
     }
   }
 
+  /** Creates a consumer, which is closed with the client. Call `subscribe` or `assign` before reading. */
   consumer(options: ConsumerOptions = {}): Consumer {
     this.#checkOpen(this.#closing !== undefined);
     const consumer: Consumer = new Consumer(this.router, options, {
@@ -155,6 +158,7 @@ export class BarnabasClient {
     return runSql(this.router, text, options) as AsyncGenerator<Row, void, undefined>;
   }
 
+  /** Returns an interface for administering the cluster. It need not be closed. */
   admin(): Admin {
     this.#checkOpen();
     return new Admin(this.router);

@@ -17,7 +17,9 @@ import { keptUntilMs } from './delayed-records.js';
 /** Kafka's default for max.message.bytes and for the producer's max.request.size. */
 export const DEFAULT_MAX_BATCH_BYTES = 1024 * 1024;
 
+/** Options of a `BatchBuilder`. */
 export interface BatchBuilderOptions {
+  /** The compression codec. Default `none`. */
   readonly compression?: CompressionType;
   /** The compression level, for gzip and zstd. */
   readonly compressionLevel?: number;
@@ -38,8 +40,11 @@ export interface BatchBuilderOptions {
   readonly grow?: (buffer: Buffer, neededBytes: number) => Buffer | undefined;
 }
 
+/** The header fields that are set when a batch is built. */
 export interface BatchFields extends ProducerState {
+  /** Whether the batch belongs to a transaction. */
   readonly isTransactional?: boolean;
+  /** Whether the batch holds a control record, such as a transaction marker. */
   readonly isControl?: boolean;
   /** Left at 0 by producers: the leader assigns it. */
   readonly baseOffset?: number;
@@ -84,6 +89,7 @@ export class BatchBuilder {
   #keptUntilMs = -1;
   #isBuilt = false;
 
+  /** Creates an empty batch. */
   constructor(options: BatchBuilderOptions) {
     const { compression = 'none', maxBytes, maxBatchBytes = DEFAULT_MAX_BATCH_BYTES } = options;
     // Validates the codec and level now, instead of failing when the batch is sent.
@@ -98,6 +104,7 @@ export class BatchBuilder {
     assert(this.#buffer.length >= layout.RECORDS_AT, 'the buffer has space for the batch header');
   }
 
+  /** The number of records appended so far. */
   get recordCount(): number {
     return this.#recordCount;
   }

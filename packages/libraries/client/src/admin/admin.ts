@@ -146,6 +146,7 @@ export class Admin {
     return new DelegationTokenAdmin(this.#router, this.#timeoutMs(options));
   }
 
+  /** Creates topics. Rejects with TOPIC_ALREADY_EXISTS if a name is taken. */
   async createTopics(
     topics: readonly NewTopic[],
     options: ValidateOptions & QuotaOptions = {},
@@ -214,6 +215,7 @@ export class Admin {
     );
   }
 
+  /** Returns the cluster's id, brokers and controllers. */
   async describeCluster(options: AdminCallOptions = {}): Promise<ClusterDescription> {
     const response = await this.#metadata((stub, call) => stub.describeCluster({}, call), options);
     return {

@@ -36,11 +36,13 @@ import type { RebalanceListener, SubscribedTopics } from './subscription.js';
 
 /** The consumer's identity in its group. */
 export interface ConsumerGroupMetadata {
+  /** The group id. */
   readonly groupId: string;
   /** Empty while the consumer is not a member. */
   readonly memberId: string;
   /** Kafka's generation id; -1 while the consumer is not a member. */
   readonly memberEpoch: number;
+  /** The static member's instance id; empty for other members. */
   readonly groupInstanceId: string;
   /** The member's incarnation number, which increases each time it starts over. */
   readonly incarnation?: number;
@@ -50,6 +52,7 @@ export interface ConsumerGroupMetadata {
 export interface ConsumerMetrics {
   /** Total size of the batches delivered to the application, as fetched. */
   readonly bytesConsumedTotal: number;
+  /** The number of currently assigned partitions. */
   readonly assignedPartitions: number;
   /** The highest `currentLag` among the assigned partitions; undefined until one is known. */
   readonly recordsLagMax: number | undefined;
@@ -267,6 +270,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#reading.changed();
   }
 
+  /** Resumes fetching and delivering records from paused partitions. Throws if one is not assigned. */
   resume(partitions: readonly TopicPartition[]): void {
     for (const assigned of partitions.map((partition) => this.#find(partition))) assigned.resume();
     this.#reading.changed();

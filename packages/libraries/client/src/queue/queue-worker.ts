@@ -15,6 +15,7 @@ import type { QueueRecord } from './queue-records.js';
 
 /** Throw this from a handler to reject a record that can never be processed, so that it is not redelivered. */
 export class RejectRecord extends Error {
+  /** The name of the error class. */
   override readonly name = 'RejectRecord';
 }
 

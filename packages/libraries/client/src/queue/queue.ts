@@ -14,6 +14,7 @@ import { QueueWorker } from './queue-worker.js';
 import type { QueueHandler } from './queue-worker.js';
 import { Replies } from './replies.js';
 
+/** Options of `Queue.process`. */
 export interface ProcessOptions {
   /** Maximum number of records processed concurrently. Default 10. */
   readonly concurrency?: number;
@@ -23,6 +24,7 @@ export interface ProcessOptions {
   readonly lowerPriority?: readonly string[];
 }
 
+/** Options of `Queue.consumer`. */
 export interface ReceiveOptions {
   /** Maximum number of unacknowledged records that the consumer may hold. Default 100. */
   readonly maxRecords?: number;
@@ -30,6 +32,7 @@ export interface ReceiveOptions {
   readonly lowerPriority?: readonly string[];
 }
 
+/** Options of `Queue.request`. */
 export interface QueueRequestOptions {
   /** How long to wait for the reply. ms, default 30,000. */
   readonly timeoutMs?: number;

@@ -20,6 +20,7 @@ export interface EncodeOptions {
 
 /** Encodes values synchronously with one registered schema. Get one from `SchemaSerde.writer`. */
 export interface SchemaWriter {
+  /** The registered schema that the records are written with. */
   readonly schema: RegisteredSchema;
   /** Encodes a value. Throws an Error that names the field if the value does not match the schema. */
   encode(value: unknown): Buffer;
@@ -27,6 +28,7 @@ export interface SchemaWriter {
 
 /** Decodes records synchronously with one registered schema. Get one from `SchemaSerde.reader`. */
 export interface SchemaReader {
+  /** The registered schema that the records are written with. */
   readonly schema: RegisteredSchema;
   /** Decodes a key or value, including its schema id prefix. */
   decode(bytes: Uint8Array, options?: DecodeOptions): unknown;
@@ -54,6 +56,7 @@ export class SchemaSerde {
   readonly #readers = new Map<number, Promise<SchemaReader>>();
   readonly #writers = new Map<string, { readonly writer: Promise<SchemaWriter>; readonly untilMs: number }>();
 
+  /** Creates a serde that uses the schema registry of the client's cluster. */
   constructor(client: {
     readonly router: Pick<BarnabasClient['router'], 'environment'>;
     admin(): Pick<Admin, 'schemas'>;
