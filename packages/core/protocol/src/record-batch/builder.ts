@@ -163,10 +163,23 @@ export class BatchBuilder {
 
   /** Fills in the header and returns the batch. The builder cannot be used afterwards. */
   build(fields: BatchFields = NO_PRODUCER): Buffer {
+    return this.#build(fields, undefined);
+  }
+
+  /** Like `build`, with a function that compresses the records elsewhere, such as in a worker thread. */
+  async buildWith(
+    compressor: (type: CompressionType, data: Uint8Array) => Promise<Uint8Array>,
+    fields: BatchFields,
+  ): Promise<Buffer> {
+    const records = this.#buffer.subarray(layout.RECORDS_AT, this.#position);
+    return this.#build(fields, await compressor(this.#compression, records));
+  }
+
+  #build(fields: BatchFields, compressed: Uint8Array | undefined): Buffer {
     assert(!this.#isBuilt, 'a builder builds only one batch');
     assert(this.#recordCount > 0, 'a batch has records');
     this.#isBuilt = true;
-    const batch = this.#batchWithoutHeader();
+    const batch = this.#batchWithoutHeader(compressed);
     patchBatch(batch, 0, {
       baseOffset: fields.baseOffset ?? 0,
       partitionLeaderEpoch: fields.partitionLeaderEpoch ?? -1,
@@ -220,10 +233,10 @@ export class BatchBuilder {
     this.#position = position;
   }
 
-  #batchWithoutHeader(): Buffer {
+  #batchWithoutHeader(given: Uint8Array | undefined): Buffer {
     if (this.#compression === 'none') return this.#buffer.subarray(0, this.#position);
     const records = this.#buffer.subarray(layout.RECORDS_AT, this.#position);
-    const compressed = compress(this.#compression, records, this.#level);
+    const compressed = given ?? compress(this.#compression, records, this.#level);
     const batch = Buffer.allocUnsafeSlow(layout.RECORDS_AT + compressed.length);
     batch.set(compressed, layout.RECORDS_AT);
     return batch;
