@@ -29,6 +29,8 @@ because the controllers are away would not help.
 {{- $clientsCa := ternary "" (include "barnabas.clientsCa" $root) (has .role (list "controller" "all-in-one")) }}
 {{- $hasUsers := and $root.Values.auth.enabled (ne .role "controller") (ne .role "all-in-one") }}
 {{- $verifiesPods := and $hasUsers (dig "serviceAccounts" "enabled" false $root.Values.auth) }}
+{{- /* Only commands read this file, so a new password does not restart the controllers. */}}
+{{- $mountsUsers := and $root.Values.auth.enabled (eq .role "controller") }}
 {{- /* The root file system is read-only. A directory that the values already mount at /tmp takes precedence. */}}
 {{- $addsTmp := true }}
 {{- range $values.volumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}{{ $addsTmp = false }}{{ end }}{{ end }}
@@ -188,6 +190,11 @@ spec:
           mountPath: /etc/barnabas-kubernetes
           readOnly: true
         {{- end }}
+        {{- if $mountsUsers }}
+        - name: barnabas-users
+          mountPath: /etc/barnabas-users
+          readOnly: true
+        {{- end }}
         {{- if $clientsCa }}
         - name: clients
           mountPath: /etc/barnabas-clients
@@ -233,6 +240,12 @@ spec:
         sources:
           - serviceAccountToken: { path: token }
           - configMap: { name: kube-root-ca.crt, items: [{ key: ca.crt, path: ca.crt }] }
+    {{- end }}
+    {{- if $mountsUsers }}
+    - name: barnabas-users
+      secret:
+        secretName: {{ $root.Values.auth.secretName }}
+        defaultMode: 0440
     {{- end }}
     {{- with $clientsCa }}
     # The operator makes it, and pods wait for it. Its key is for the operator alone.

@@ -126,7 +126,7 @@ export class Cluster {
         if (!resource.name.includes('/')) this.#resources.set(`${root} ${resource.kind}`, resource.name);
       }
     }
-    const isClusterScoped = kind.startsWith('Cluster') || kind === 'CustomResourceDefinition';
+    const isClusterScoped = /^(Cluster|ValidatingAdmission)/.test(kind) || kind === 'CustomResourceDefinition';
     return `${root}${isClusterScoped ? '' : `/namespaces/${namespace}`}/${this.#resources.get(`${root} ${kind}`)}`;
   }
 }

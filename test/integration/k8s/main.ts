@@ -72,7 +72,7 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
     });
   const jobsOf = (manifests: readonly Manifest[]) =>
     manifests
-      .filter(({ kind }) => kind === 'Job')
+      .filter(({ kind, metadata }) => kind === 'Job' && JSON.stringify(metadata.annotations).includes('-upgrade'))
       .map(({ spec }) => spec?.template?.spec.containers?.[0]?.command?.slice(4).join(' '))
       .sort()
       .join(', ');
@@ -97,16 +97,21 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
     after,
   );
 
-  const shrunk = renderChart(3);
-  expect('brokers that go are emptied and forgotten', jobsOf(shrunk) === '3 4 empty 1, 3 4 forget 1', jobsOf(shrunk));
-  // Helm leaves a resource behind if it timed out.
-  await cluster.apply(
-    namespace,
-    shrunk.filter(({ metadata }) => metadata.name === 'barnabas-broker-empty'),
+  const expectHooks = (what: string, replicas: number): void => {
+    const jobs = jobsOf(renderChart(replicas));
+    const target = `${namespace} barnabas ${replicas} 1 3`;
+    expect(what, jobs === `empty ${target}, forget ${target}`, jobs);
+  };
+  expect('an ordinary upgrade runs no hook', jobsOf(renderChart(5)) === '', jobsOf(renderChart(5)));
+  expectHooks('removed brokers are drained and unregistered', 3);
+  const draining = JSON.stringify({ metadata: { annotations: { 'barnabas.internal/draining': '[3,4]' } } });
+  await server.request(
+    'PATCH',
+    `/apis/apps/v1/namespaces/${namespace}/statefulsets/barnabas-broker`,
+    draining,
+    'application/merge-patch+json',
   );
-  expect('the same upgrade goes on', jobsOf(renderChart(3)) === jobsOf(shrunk), jobsOf(renderChart(3)));
-  expect('another keeps them after all', jobsOf(renderChart(5)) === '3 4 keep 1', jobsOf(renderChart(5)));
-  expect('or some', jobsOf(renderChart(4)) === '3 3 keep 1, 4 4 empty 1, 4 4 forget 1', jobsOf(renderChart(4)));
+  expectHooks('an upgrade that keeps them runs the hooks to cancel the drain', 5);
   return problems;
 }
 

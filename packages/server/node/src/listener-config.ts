@@ -112,7 +112,7 @@ export const listenerConfig = defineConfig({
     sensitive: true,
     doc:
       'Users that may authenticate with PLAIN, as a shorter alternative to sasl.jaas.config: ' +
-      '`alice:secret,bob:hush`.',
+      '`alice:secret,bob:hush`. If a password ends with a comma or has a colon after one, use JSON: `{"alice": "a,b:c"}`.',
   }),
   'sasl.oauthbearer.jwks.endpoint.url': key(string({ minLength: 1 }), {
     default: null,

@@ -10,8 +10,8 @@ import { hostname } from 'node:os';
 import type { Logger, Metrics } from '@barnabas/common';
 import type { CallerAccess, PortAccess } from '@barnabas/api';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { ConfigError, isLoopback } from '@barnabas/common/config';
-import type { Assignments, Listener, NamedAddress, SecurityProtocol } from '@barnabas/common/config';
+import { ConfigError, isLoopback, parseUserList } from '@barnabas/common/config';
+import type { Assignments, Listener, NamedAddress, SecurityProtocol, UserList } from '@barnabas/common/config';
 import { systemClock, systemTimers } from '@barnabas/common/node';
 import type { HttpTls } from '@barnabas/common/node';
 import {
@@ -619,13 +619,12 @@ function kerberosOf(name: string, own: ListenerConfig, isForConnections: boolean
   return isForConnections ? { login } : { login, kerberos: new KerberosService({ service, keytab: file, names }) };
 }
 
-function shortUsers(own: ListenerConfig): readonly [string, string][] {
-  // A Secret that is created from a file ends with the file's line break.
-  const text = (own['barnabas.sasl.plain.users'] ?? '').replace(/[\r\n]+$/, '');
-  return text.split(',').flatMap((pair): [string, string][] => {
-    const colon = pair.indexOf(':');
-    return colon < 1 ? [] : [[pair.slice(0, colon).trim(), pair.slice(colon + 1)]];
-  });
+function shortUsers(own: ListenerConfig): UserList {
+  const key = 'barnabas.sasl.plain.users';
+  const users = parseUserList(own[key] ?? '');
+  if (users !== undefined) return users;
+  const allowed = 'USER:PASSWORD pairs, or a JSON object with string values';
+  throw new ConfigError({ key, allowed, text: `${key} is malformed. Use ${allowed}.` });
 }
 
 function listenerError(name: string, protocol: string, why: string): ConfigError {

@@ -59,7 +59,8 @@ export class SingleSignOn {
       issuerUrl,
       clientId,
       redirectUrl,
-      clientSecret: config['console.oidc.client.secret'] ?? undefined,
+      // A Secret that is created from a file ends with a line break.
+      clientSecret: config['console.oidc.client.secret']?.replace(/[\r\n]+$/, ''),
       scopes: config['console.oidc.scopes'],
       userClaim: config['console.oidc.sub.claim.name'],
       groupsClaim: config['console.oidc.groups.claim.name'],
