@@ -820,8 +820,10 @@ type CreateTopicsResponse struct {
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	// Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateTopicsResponse) Reset() {
@@ -873,6 +875,13 @@ func (x *CreateTopicsResponse) GetThrottleTimeMs() int32 {
 		return *x.ThrottleTimeMs
 	}
 	return 0
+}
+
+func (x *CreateTopicsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one topic.
@@ -1232,8 +1241,10 @@ type DeleteTopicsResponse struct {
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	// Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteTopicsResponse) Reset() {
@@ -1285,6 +1296,13 @@ func (x *DeleteTopicsResponse) GetThrottleTimeMs() int32 {
 		return *x.ThrottleTimeMs
 	}
 	return 0
+}
+
+func (x *DeleteTopicsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one topic.
@@ -1488,8 +1506,10 @@ type CreatePartitionsResponse struct {
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	// Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreatePartitionsResponse) Reset() {
@@ -1541,6 +1561,13 @@ func (x *CreatePartitionsResponse) GetThrottleTimeMs() int32 {
 		return *x.ThrottleTimeMs
 	}
 	return 0
+}
+
+func (x *CreatePartitionsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one topic.
@@ -2218,8 +2245,10 @@ type IncrementalAlterConfigsResponse struct {
 	Results []*IncrementalAlterConfigsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IncrementalAlterConfigsResponse) Reset() {
@@ -2264,6 +2293,13 @@ func (x *IncrementalAlterConfigsResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *IncrementalAlterConfigsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one resource.
@@ -2467,8 +2503,10 @@ type AlterPartitionReassignmentsResponse struct {
 	Results []*PartitionReassignmentResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlterPartitionReassignmentsResponse) Reset() {
@@ -2513,6 +2551,13 @@ func (x *AlterPartitionReassignmentsResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *AlterPartitionReassignmentsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one partition.
@@ -2879,8 +2924,10 @@ type ElectLeadersResponse struct {
 	Results []*ElectLeadersResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ElectLeadersResponse) Reset() {
@@ -2925,6 +2972,13 @@ func (x *ElectLeadersResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *ElectLeadersResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one partition.
@@ -3622,8 +3676,10 @@ type DecommissionBrokerResponse struct {
 	Stuck []*PartitionReassignmentResult `protobuf:"bytes,2,rep,name=stuck,proto3" json:"stuck,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,3,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DecommissionBrokerResponse) Reset() {
@@ -3675,6 +3731,13 @@ func (x *DecommissionBrokerResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *DecommissionBrokerResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests the removal of a broker's registration.
@@ -3738,8 +3801,10 @@ type UnregisterBrokerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The change is visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UnregisterBrokerResponse) Reset() {
@@ -3777,6 +3842,13 @@ func (x *UnregisterBrokerResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *UnregisterBrokerResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests a description of the controller quorum.
@@ -4297,7 +4369,9 @@ func (x *TransferQuorumLeadershipRequest) GetTimeoutMs() int32 {
 type TransferQuorumLeadershipResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node.id of the current leader.
-	LeaderId      int32 `protobuf:"varint,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	LeaderId int32 `protobuf:"varint,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4337,6 +4411,13 @@ func (x *TransferQuorumLeadershipResponse) GetLeaderId() int32 {
 		return x.LeaderId
 	}
 	return 0
+}
+
+func (x *TransferQuorumLeadershipResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests the versions of all nodes.
@@ -4897,8 +4978,10 @@ type UpdateFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateFeaturesResponse) Reset() {
@@ -4936,6 +5019,13 @@ func (x *UpdateFeaturesResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *UpdateFeaturesResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Changes mirror topics of one link.
@@ -5018,8 +5108,10 @@ type AlterMirrorsResponse struct {
 	Results []*AlterMirrorsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlterMirrorsResponse) Reset() {
@@ -5064,6 +5156,13 @@ func (x *AlterMirrorsResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *AlterMirrorsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one topic.
@@ -6496,7 +6595,9 @@ type AlterReplicaLogDirsResult struct {
 	// The replica and directory from the request.
 	Replica *ReplicaLogDir `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
 	// LOG_DIR_NOT_FOUND and others; absent on success.
-	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6543,6 +6644,13 @@ func (x *AlterReplicaLogDirsResult) GetError() *Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *AlterReplicaLogDirsResult) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests the state of self-healing.
@@ -6888,8 +6996,10 @@ type AlterHealingResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A metadata offset from which the change is visible.
 	MetadataOffset int64 `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlterHealingResponse) Reset() {
@@ -6927,6 +7037,13 @@ func (x *AlterHealingResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *AlterHealingResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests the use of memory budgets.
@@ -7691,12 +7808,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\btopic_id\x18\x03 \x01(\tR\atopicId\x12\x1a\n" +
 	"\bclusters\x18\x04 \x03(\tR\bclusters\"/\n" +
 	"\x11ReplicaAssignment\x12\x1a\n" +
-	"\breplicas\x18\x01 \x03(\x05R\breplicas\"\xbe\x01\n" +
+	"\breplicas\x18\x01 \x03(\x05R\breplicas\"\xef\x01\n" +
 	"\x14CreateTopicsResponse\x129\n" +
 	"\aresults\x18\x01 \x03(\v2\x1f.barnabas.v1.CreateTopicsResultR\aresults\x12'\n" +
 	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12-\n" +
-	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01B\x13\n" +
-	"\x11_throttle_time_ms\"\xbc\x01\n" +
+	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x01R\tunchanged\x88\x01\x01B\x13\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_unchanged\"\xbc\x01\n" +
 	"\x12CreateTopicsResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1e\n" +
@@ -7728,12 +7848,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x13DeleteTopicsRequest\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"\xbe\x01\n" +
+	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"\xef\x01\n" +
 	"\x14DeleteTopicsResponse\x129\n" +
 	"\aresults\x18\x01 \x03(\v2\x1f.barnabas.v1.DeleteTopicsResultR\aresults\x12'\n" +
 	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12-\n" +
-	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01B\x13\n" +
-	"\x11_throttle_time_ms\"m\n" +
+	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x01R\tunchanged\x88\x01\x01B\x13\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_unchanged\"m\n" +
 	"\x12DeleteTopicsResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12(\n" +
@@ -7747,12 +7870,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vtotal_count\x18\x02 \x01(\x05R\n" +
 	"totalCount\x12@\n" +
-	"\vassignments\x18\x03 \x03(\v2\x1e.barnabas.v1.ReplicaAssignmentR\vassignments\"\xc6\x01\n" +
+	"\vassignments\x18\x03 \x03(\v2\x1e.barnabas.v1.ReplicaAssignmentR\vassignments\"\xf7\x01\n" +
 	"\x18CreatePartitionsResponse\x12=\n" +
 	"\aresults\x18\x01 \x03(\v2#.barnabas.v1.CreatePartitionsResultR\aresults\x12'\n" +
 	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12-\n" +
-	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01B\x13\n" +
-	"\x11_throttle_time_ms\"V\n" +
+	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x01R\tunchanged\x88\x01\x01B\x13\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_unchanged\"V\n" +
 	"\x16CreatePartitionsResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"Y\n" +
@@ -7794,10 +7920,13 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\rAlterConfigOp\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x1e.barnabas.v1.AlterConfigOpTypeR\x04type\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\tR\x05value\"\x90\x01\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\"\xc1\x01\n" +
 	"\x1fIncrementalAlterConfigsResponse\x12D\n" +
 	"\aresults\x18\x01 \x03(\v2*.barnabas.v1.IncrementalAlterConfigsResultR\aresults\x12'\n" +
-	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"\x82\x01\n" +
+	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x82\x01\n" +
 	"\x1dIncrementalAlterConfigsResult\x127\n" +
 	"\bresource\x18\x01 \x01(\v2\x1b.barnabas.v1.ConfigResourceR\bresource\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x8c\x02\n" +
@@ -7813,10 +7942,13 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x15PartitionReassignment\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
-	"\breplicas\x18\x03 \x03(\x05R\breplicas\"\x92\x01\n" +
+	"\breplicas\x18\x03 \x03(\x05R\breplicas\"\xc3\x01\n" +
 	"#AlterPartitionReassignmentsResponse\x12B\n" +
 	"\aresults\x18\x01 \x03(\v2(.barnabas.v1.PartitionReassignmentResultR\aresults\x12'\n" +
-	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"{\n" +
+	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"{\n" +
 	"\x1bPartitionReassignmentResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12(\n" +
@@ -7840,10 +7972,13 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x04type\x18\x01 \x01(\x0e2\x19.barnabas.v1.ElectionTypeR\x04type\x124\n" +
 	"\x06topics\x18\x02 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\x06topics\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"z\n" +
+	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"\xab\x01\n" +
 	"\x14ElectLeadersResponse\x129\n" +
 	"\aresults\x18\x01 \x03(\v2\x1f.barnabas.v1.ElectLeadersResultR\aresults\x12'\n" +
-	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"\xc7\x01\n" +
+	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\xc7\x01\n" +
 	"\x12ElectLeadersResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -7903,17 +8038,23 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x16\n" +
 	"\x06cancel\x18\x02 \x01(\bR\x06cancel\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"\xb8\x01\n" +
+	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"\xe9\x01\n" +
 	"\x1aDecommissionBrokerResponse\x121\n" +
 	"\x14remaining_partitions\x18\x01 \x01(\x05R\x13remainingPartitions\x12>\n" +
 	"\x05stuck\x18\x02 \x03(\v2(.barnabas.v1.PartitionReassignmentResultR\x05stuck\x12'\n" +
-	"\x0fmetadata_offset\x18\x03 \x01(\x03R\x0emetadataOffset\"U\n" +
+	"\x0fmetadata_offset\x18\x03 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"U\n" +
 	"\x17UnregisterBrokerRequest\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"C\n" +
+	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"t\n" +
 	"\x18UnregisterBrokerResponse\x12'\n" +
-	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\"\x17\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x17\n" +
 	"\x15DescribeQuorumRequest\"\xb5\x02\n" +
 	"\x16DescribeQuorumResponse\x12\x1d\n" +
 	"\n" +
@@ -7949,9 +8090,12 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x1fTransferQuorumLeadershipRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\x05R\x02to\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"?\n" +
+	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"p\n" +
 	" TransferQuorumLeadershipResponse\x12\x1b\n" +
-	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\"\x16\n" +
+	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x16\n" +
 	"\x14DescribeNodesRequest\"G\n" +
 	"\x15DescribeNodesResponse\x12.\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"\xc7\x01\n" +
@@ -7985,18 +8129,24 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\rFeatureUpdate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12'\n" +
-	"\x0fallow_downgrade\x18\x03 \x01(\bR\x0eallowDowngrade\"A\n" +
+	"\x0fallow_downgrade\x18\x03 \x01(\bR\x0eallowDowngrade\"r\n" +
 	"\x16UpdateFeaturesResponse\x12'\n" +
-	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\"\x93\x01\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x93\x01\n" +
 	"\x13AlterMirrorsRequest\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\tR\x04link\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x121\n" +
 	"\x06action\x18\x03 \x01(\x0e2\x19.barnabas.v1.MirrorActionR\x06action\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"z\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xab\x01\n" +
 	"\x14AlterMirrorsResponse\x129\n" +
 	"\aresults\x18\x01 \x03(\v2\x1f.barnabas.v1.AlterMirrorsResultR\aresults\x12'\n" +
-	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"T\n" +
+	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"T\n" +
 	"\x12AlterMirrorsResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\".\n" +
@@ -8111,10 +8261,13 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\tbroker_id\x18\x03 \x01(\x05R\bbrokerId\x12\x17\n" +
 	"\alog_dir\x18\x04 \x01(\tR\x06logDir\"_\n" +
 	"\x1bAlterReplicaLogDirsResponse\x12@\n" +
-	"\aresults\x18\x01 \x03(\v2&.barnabas.v1.AlterReplicaLogDirsResultR\aresults\"{\n" +
+	"\aresults\x18\x01 \x03(\v2&.barnabas.v1.AlterReplicaLogDirsResultR\aresults\"\xac\x01\n" +
 	"\x19AlterReplicaLogDirsResult\x124\n" +
 	"\areplica\x18\x01 \x01(\v2\x1a.barnabas.v1.ReplicaLogDirR\areplica\x12(\n" +
-	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x18\n" +
+	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x18\n" +
 	"\x16DescribeHealingRequest\"\xa9\x03\n" +
 	"\x17DescribeHealingResponse\x12,\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x18.barnabas.v1.HealingModeR\x04mode\x12\x16\n" +
@@ -8138,9 +8291,12 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x04mode\x18\x01 \x01(\x0e2\x18.barnabas.v1.HealingModeR\x04mode\x12%\n" +
 	"\x0erelease_topics\x18\x02 \x03(\tR\rreleaseTopics\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"?\n" +
+	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"p\n" +
 	"\x14AlterHealingResponse\x12'\n" +
-	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\"8\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"8\n" +
 	"\x15DescribeMemoryRequest\x12\x1f\n" +
 	"\vmax_clients\x18\x01 \x01(\x05R\n" +
 	"maxClients\"R\n" +
@@ -8591,11 +8747,19 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[10].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[14].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[20].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[26].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[28].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[30].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[37].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[38].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[43].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[44].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[47].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[49].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[58].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[61].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[69].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[71].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[75].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[77].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[80].OneofWrappers = []any{
@@ -8607,7 +8771,9 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[86].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[87].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[89].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[94].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[96].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[100].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -2999,8 +2999,10 @@ type DeleteRecordsResult struct {
 	// The number of deleted records that were delayed queue messages not yet due. They will never be delivered. Absent if
 	// there were none.
 	WaitingRecords *int64 `protobuf:"varint,5,opt,name=waiting_records,json=waitingRecords,proto3,oneof" json:"waiting_records,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteRecordsResult) Reset() {
@@ -3066,6 +3068,13 @@ func (x *DeleteRecordsResult) GetWaitingRecords() int64 {
 		return *x.WaitingRecords
 	}
 	return 0
+}
+
+func (x *DeleteRecordsResult) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests the records of one key.
@@ -3513,14 +3522,17 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12#\n" +
 	"\rbefore_offset\x18\x03 \x01(\x03R\fbeforeOffset\"S\n" +
 	"\x15DeleteRecordsResponse\x12:\n" +
-	"\aresults\x18\x01 \x03(\v2 .barnabas.v1.DeleteRecordsResultR\aresults\"\xdf\x01\n" +
+	"\aresults\x18\x01 \x03(\v2 .barnabas.v1.DeleteRecordsResultR\aresults\"\x90\x02\n" +
 	"\x13DeleteRecordsResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12(\n" +
 	"\x10log_start_offset\x18\x03 \x01(\x03R\x0elogStartOffset\x12(\n" +
 	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12,\n" +
-	"\x0fwaiting_records\x18\x05 \x01(\x03H\x00R\x0ewaitingRecords\x88\x01\x01B\x12\n" +
-	"\x10_waiting_records\"\xe8\x01\n" +
+	"\x0fwaiting_records\x18\x05 \x01(\x03H\x00R\x0ewaitingRecords\x88\x01\x01\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x01R\tunchanged\x88\x01\x01B\x12\n" +
+	"\x10_waiting_recordsB\f\n" +
+	"\n" +
+	"_unchanged\"\xe8\x01\n" +
 	"\x0eReadKeyRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\x05H\x00R\tpartition\x88\x01\x01\x12\x10\n" +

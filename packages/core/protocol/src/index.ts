@@ -48,3 +48,4 @@ export {
   validateProducerBatch,
 } from './record-batch/header.js';
 export { markWaiting } from './record-batch/mark-delayed-records.js';
+export type { AuditOutcome, AuditRecord } from './audit-record.js';

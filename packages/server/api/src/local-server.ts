@@ -38,7 +38,7 @@ export interface CallerAccess extends CertificateMapping {
   /** Throws if the ACLs deny the caller. Absent if ACLs are disabled. */
   readonly require?: ((caller: Caller, needs: readonly Access[], method: string) => void) | undefined;
   /** Whether the ACLs allow the access. Absent if ACLs are disabled. */
-  readonly permits?: ((caller: Caller, access: Access) => boolean) | undefined;
+  readonly permits?: ((caller: Caller, access: Access, method?: string) => boolean) | undefined;
   /** For events that are not calls of the node's services. Those are recorded anyway. */
   readonly audit?: EdgeAudit | undefined;
 }
@@ -48,7 +48,13 @@ export interface EdgeAudit {
   /** Records a change, or with `error` its failure. */
   changed(
     caller: Caller,
-    change: { readonly action: string; readonly resourceType: string; readonly resources: readonly string[] },
+    change: {
+      readonly action: string;
+      readonly resourceType: string;
+      readonly resources: readonly string[];
+      readonly details?: Readonly<Record<string, unknown>>;
+      readonly isUnchanged?: boolean;
+    },
     error?: unknown,
   ): void;
   failedLogin(listener: string, user: string | undefined, address: string): void;
@@ -70,8 +76,8 @@ export interface Admitted {
   /** The caller as the node's services see it. */
   readonly caller?: Caller;
   readonly channel: Channel;
-  /** Checks a permission, for clients that query what they may do. */
-  readonly permits: (access: Access) => boolean;
+  /** Checks a permission, for clients that query what they may do. With `method`, a denial is audited. */
+  readonly permits: (access: Access, method?: string) => boolean;
   /** The receiver of this object must close the connector. */
   readonly connector: Connector;
 }
@@ -153,7 +159,7 @@ export class LocalServer {
     const { logger } = this.environment;
     const headers = forwardingHeaders(caller);
     const connector = createConnector({ local: this.#local, logger, interceptors: [{ headers: () => headers }] });
-    const permits = (access: Access): boolean => this.access.permits?.(caller, access) ?? true;
+    const permits = (access: Access, method?: string): boolean => this.access.permits?.(caller, access, method) ?? true;
     return { identity, principal, caller, channel: connector.channel(LOCAL_ADDRESS), permits, connector };
   }
 

@@ -464,7 +464,7 @@ export interface LogManager {
    * Moves a log to another directory of this broker in the background, while it stays in use. A log that does not exist
    * yet will be created there. Throws LOG_DIR_NOT_FOUND.
    */
-  moveLog(partition: TopicPartition, directory: string): void;
+  moveLog(partition: TopicPartition, directory: string): 'requested' | 'unchanged';
   /** The directory that a log is in or would be created in. Absent if logs are not stored on disk. */
   directoryOf?(topicId: string, partition: number): string;
   /** The current disk space of one of the directories. */

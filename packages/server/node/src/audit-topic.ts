@@ -3,7 +3,13 @@
  * leader. It needs only the metadata that a broker or gateway of the node follows.
  */
 import { formatAddress } from '@barnabas/common/config';
-import { ACCESS_METADATA_VERSION, AUDIT_TOPIC, METADATA_VERSION, nodeEndpointOf } from '@barnabas/metadata';
+import {
+  ACCESS_METADATA_VERSION,
+  AUDIT_RETENTION,
+  AUDIT_TOPIC,
+  METADATA_VERSION,
+  nodeEndpointOf,
+} from '@barnabas/metadata';
 import type { MetadataImage, MetadataPublisher } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import { BarnabasError, errorFromProto, internal } from '@barnabas/protocol';
@@ -27,8 +33,8 @@ const TOPIC = {
     'cleanup.policy': 'delete',
     'min.insync.replicas': '2',
     'max.message.bytes': String(1024 * 1024),
-    'retention.ms': String(90 * 86_400_000),
-    'retention.bytes': String(10 * 1024 ** 3),
+    'retention.ms': String(AUDIT_RETENTION.ms),
+    'retention.bytes': String(AUDIT_RETENTION.bytes),
   },
 };
 
@@ -39,7 +45,13 @@ export class AuditTopic implements AuditSink {
   constructor(private readonly image: () => MetadataImage | undefined) {}
 
   isSupported(): boolean {
-    return this.routes !== undefined && (this.image()?.features.get(METADATA_VERSION) ?? 0) >= ACCESS_METADATA_VERSION;
+    if (this.routes === undefined) return false;
+    const image = this.image();
+    // Once the topic exists, a downgrade of metadata.version does not stop the log.
+    return (
+      image?.topics.named(AUDIT_TOPIC) !== undefined ||
+      (image?.features.get(METADATA_VERSION) ?? 0) >= ACCESS_METADATA_VERSION
+    );
   }
 
   async append(requestId: string, records: readonly string[], signal: AbortSignal): Promise<void> {

@@ -299,6 +299,10 @@ export const nodeConfig = defineConfig({
     default: null,
     doc: 'Whether this node records changes, denials and failed logins in the topic __audit_log (docs/audit.md). If not set, it does when authorizer.class.name is set.',
   }),
+  'audit.log.connect.topics': key(list(string({ minLength: 1 })), {
+    default: [],
+    doc: 'Connect’s configuration, offset and status topics, so that the audit log records writes to them. Names such as connect-configs or prod-connect-cluster-status need not be listed.',
+  }),
   'encryption.keys.location': key(string({ minLength: 1 }), {
     default: null,
     doc:

@@ -123,6 +123,7 @@ export class NodeSecurity {
       isEnabled: config['audit.log.enable'] ?? config['authorizer.class.name'] !== null,
       node: options.nodeName ?? hostname(),
       sink: this.auditTopic,
+      connectTopics: config['audit.log.connect.topics'],
       image: this.users.image,
       clock: systemClock,
       timers: systemTimers,

@@ -349,10 +349,12 @@ async function startRoles(
     },
     async stop(graceMs) {
       // First, while this node's broker may still lead the audit topic.
-      await audit.close(Math.min(graceMs, AUDIT_FLUSH_MS));
+      await audit.flush(Math.min(graceMs, AUDIT_FLUSH_MS));
       await encryption.stopRenewal();
       await kafka?.close(graceMs);
       await runner.stop(graceMs);
+      // The calls that finished during the shutdown.
+      await audit.close(Math.min(graceMs, AUDIT_FLUSH_MS));
       await close();
       directory?.release();
     },

@@ -47,7 +47,7 @@ export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: Log
     move: ({ topic, partition, logDir }) => {
       const topicId = source.image.topics.named(topic)?.id;
       if (topicId === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} does not exist`);
-      requireLogManager().moveLog({ topic, topicId, partition }, logDir);
+      return requireLogManager().moveLog({ topic, topicId, partition }, logDir);
     },
   };
 }

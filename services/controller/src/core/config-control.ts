@@ -8,7 +8,9 @@
  */
 import {
   ACCESS_METADATA_VERSION,
+  AUDIT_TOPIC,
   CLIENT_METRICS_METADATA_VERSION,
+  checkAuditTopicConfig,
   checkedConfigValue,
   checkGroupConfig,
   checkGroupLimits,
@@ -63,6 +65,7 @@ export function alterConfigs(
       const after = entriesAfter(before, changed, records);
       if (changed.type === 'mirror') checkLink(before, changed.name, after);
       if (changed.type === 'topic') checkTiering(after);
+      if (changed.type === 'topic' && changed.name === AUDIT_TOPIC) checkAuditTopicConfig(changesOf(records));
       if (changed.type === 'group') {
         checkGroupLimits(changesOf(records), groupLimits);
         checkGroupConfig(after);

@@ -215,7 +215,11 @@ export interface CreateTopicsResponse {
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
   /** Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one topic. */
@@ -289,7 +293,11 @@ export interface DeleteTopicsResponse {
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
   /** Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one topic. */
@@ -329,7 +337,11 @@ export interface CreatePartitionsResponse {
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
   /** Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one topic. */
@@ -446,6 +458,8 @@ export interface IncrementalAlterConfigsResponse {
   results: IncrementalAlterConfigsResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one resource. */
@@ -492,6 +506,8 @@ export interface AlterPartitionReassignmentsResponse {
   results: PartitionReassignmentResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one partition. */
@@ -554,6 +570,8 @@ export interface ElectLeadersResponse {
   results: ElectLeadersResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one partition. */
@@ -694,6 +712,8 @@ export interface DecommissionBrokerResponse {
   stuck: PartitionReassignmentResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the removal of a broker's registration. */
@@ -711,6 +731,8 @@ export interface UnregisterBrokerRequest {
 export interface UnregisterBrokerResponse {
   /** The change is visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests a description of the controller quorum. */
@@ -803,6 +825,8 @@ export interface TransferQuorumLeadershipRequest {
 export interface TransferQuorumLeadershipResponse {
   /** The node.id of the current leader. */
   leaderId: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the versions of all nodes. */
@@ -898,6 +922,8 @@ export interface FeatureUpdate {
 export interface UpdateFeaturesResponse {
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Changes mirror topics of one link. */
@@ -918,6 +944,8 @@ export interface AlterMirrorsResponse {
   results: AlterMirrorsResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one topic. */
@@ -1166,7 +1194,11 @@ export interface AlterReplicaLogDirsResult {
     | ReplicaLogDir
     | undefined;
   /** LOG_DIR_NOT_FOUND and others; absent on success. */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the state of self-healing. */
@@ -1227,6 +1259,8 @@ export interface AlterHealingRequest {
 export interface AlterHealingResponse {
   /** A metadata offset from which the change is visible. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the use of memory budgets. */
@@ -1721,7 +1755,7 @@ export const ReplicaAssignment = {
 };
 
 function createBaseCreateTopicsResponse(): CreateTopicsResponse {
-  return { results: [], metadataOffset: 0, throttleTimeMs: undefined };
+  return { results: [], metadataOffset: 0, throttleTimeMs: undefined, unchanged: undefined };
 }
 
 export const CreateTopicsResponse = {
@@ -1734,6 +1768,9 @@ export const CreateTopicsResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(24).int32(message.throttleTimeMs);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -1766,6 +1803,13 @@ export const CreateTopicsResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1783,6 +1827,7 @@ export const CreateTopicsResponse = {
     message.results = object.results?.map((e) => CreateTopicsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -2230,7 +2275,7 @@ export const DeleteTopicsRequest = {
 };
 
 function createBaseDeleteTopicsResponse(): DeleteTopicsResponse {
-  return { results: [], metadataOffset: 0, throttleTimeMs: undefined };
+  return { results: [], metadataOffset: 0, throttleTimeMs: undefined, unchanged: undefined };
 }
 
 export const DeleteTopicsResponse = {
@@ -2243,6 +2288,9 @@ export const DeleteTopicsResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(24).int32(message.throttleTimeMs);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -2275,6 +2323,13 @@ export const DeleteTopicsResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2292,6 +2347,7 @@ export const DeleteTopicsResponse = {
     message.results = object.results?.map((e) => DeleteTopicsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -2498,7 +2554,7 @@ export const NewPartitions = {
 };
 
 function createBaseCreatePartitionsResponse(): CreatePartitionsResponse {
-  return { results: [], metadataOffset: 0, throttleTimeMs: undefined };
+  return { results: [], metadataOffset: 0, throttleTimeMs: undefined, unchanged: undefined };
 }
 
 export const CreatePartitionsResponse = {
@@ -2511,6 +2567,9 @@ export const CreatePartitionsResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(24).int32(message.throttleTimeMs);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -2543,6 +2602,13 @@ export const CreatePartitionsResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2560,6 +2626,7 @@ export const CreatePartitionsResponse = {
     message.results = object.results?.map((e) => CreatePartitionsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -3273,7 +3340,7 @@ export const AlterConfigOp = {
 };
 
 function createBaseIncrementalAlterConfigsResponse(): IncrementalAlterConfigsResponse {
-  return { results: [], metadataOffset: 0 };
+  return { results: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const IncrementalAlterConfigsResponse = {
@@ -3283,6 +3350,9 @@ export const IncrementalAlterConfigsResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(16).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -3308,6 +3378,13 @@ export const IncrementalAlterConfigsResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3324,6 +3401,7 @@ export const IncrementalAlterConfigsResponse = {
     const message = createBaseIncrementalAlterConfigsResponse();
     message.results = object.results?.map((e) => IncrementalAlterConfigsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -3544,7 +3622,7 @@ export const PartitionReassignment = {
 };
 
 function createBaseAlterPartitionReassignmentsResponse(): AlterPartitionReassignmentsResponse {
-  return { results: [], metadataOffset: 0 };
+  return { results: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const AlterPartitionReassignmentsResponse = {
@@ -3554,6 +3632,9 @@ export const AlterPartitionReassignmentsResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(16).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -3579,6 +3660,13 @@ export const AlterPartitionReassignmentsResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3595,6 +3683,7 @@ export const AlterPartitionReassignmentsResponse = {
     const message = createBaseAlterPartitionReassignmentsResponse();
     message.results = object.results?.map((e) => PartitionReassignmentResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -4017,7 +4106,7 @@ export const ElectLeadersRequest = {
 };
 
 function createBaseElectLeadersResponse(): ElectLeadersResponse {
-  return { results: [], metadataOffset: 0 };
+  return { results: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const ElectLeadersResponse = {
@@ -4027,6 +4116,9 @@ export const ElectLeadersResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(16).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -4052,6 +4144,13 @@ export const ElectLeadersResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4068,6 +4167,7 @@ export const ElectLeadersResponse = {
     const message = createBaseElectLeadersResponse();
     message.results = object.results?.map((e) => ElectLeadersResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -4839,7 +4939,7 @@ export const DecommissionBrokerRequest = {
 };
 
 function createBaseDecommissionBrokerResponse(): DecommissionBrokerResponse {
-  return { remainingPartitions: 0, stuck: [], metadataOffset: 0 };
+  return { remainingPartitions: 0, stuck: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const DecommissionBrokerResponse = {
@@ -4852,6 +4952,9 @@ export const DecommissionBrokerResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(24).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -4884,6 +4987,13 @@ export const DecommissionBrokerResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4901,6 +5011,7 @@ export const DecommissionBrokerResponse = {
     message.remainingPartitions = object.remainingPartitions ?? 0;
     message.stuck = object.stuck?.map((e) => PartitionReassignmentResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -4962,13 +5073,16 @@ export const UnregisterBrokerRequest = {
 };
 
 function createBaseUnregisterBrokerResponse(): UnregisterBrokerResponse {
-  return { metadataOffset: 0 };
+  return { metadataOffset: 0, unchanged: undefined };
 }
 
 export const UnregisterBrokerResponse = {
   encode(message: UnregisterBrokerResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.metadataOffset !== 0) {
       writer.uint32(8).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -4987,6 +5101,13 @@ export const UnregisterBrokerResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5002,6 +5123,7 @@ export const UnregisterBrokerResponse = {
   fromPartial(object: DeepPartial<UnregisterBrokerResponse>): UnregisterBrokerResponse {
     const message = createBaseUnregisterBrokerResponse();
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -5543,13 +5665,16 @@ export const TransferQuorumLeadershipRequest = {
 };
 
 function createBaseTransferQuorumLeadershipResponse(): TransferQuorumLeadershipResponse {
-  return { leaderId: 0 };
+  return { leaderId: 0, unchanged: undefined };
 }
 
 export const TransferQuorumLeadershipResponse = {
   encode(message: TransferQuorumLeadershipResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.leaderId !== 0) {
       writer.uint32(8).int32(message.leaderId);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -5568,6 +5693,13 @@ export const TransferQuorumLeadershipResponse = {
 
           message.leaderId = reader.int32();
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5583,6 +5715,7 @@ export const TransferQuorumLeadershipResponse = {
   fromPartial(object: DeepPartial<TransferQuorumLeadershipResponse>): TransferQuorumLeadershipResponse {
     const message = createBaseTransferQuorumLeadershipResponse();
     message.leaderId = object.leaderId ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -6150,13 +6283,16 @@ export const FeatureUpdate = {
 };
 
 function createBaseUpdateFeaturesResponse(): UpdateFeaturesResponse {
-  return { metadataOffset: 0 };
+  return { metadataOffset: 0, unchanged: undefined };
 }
 
 export const UpdateFeaturesResponse = {
   encode(message: UpdateFeaturesResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.metadataOffset !== 0) {
       writer.uint32(8).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -6175,6 +6311,13 @@ export const UpdateFeaturesResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6190,6 +6333,7 @@ export const UpdateFeaturesResponse = {
   fromPartial(object: DeepPartial<UpdateFeaturesResponse>): UpdateFeaturesResponse {
     const message = createBaseUpdateFeaturesResponse();
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -6273,7 +6417,7 @@ export const AlterMirrorsRequest = {
 };
 
 function createBaseAlterMirrorsResponse(): AlterMirrorsResponse {
-  return { results: [], metadataOffset: 0 };
+  return { results: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const AlterMirrorsResponse = {
@@ -6283,6 +6427,9 @@ export const AlterMirrorsResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(16).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -6308,6 +6455,13 @@ export const AlterMirrorsResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6324,6 +6478,7 @@ export const AlterMirrorsResponse = {
     const message = createBaseAlterMirrorsResponse();
     message.results = object.results?.map((e) => AlterMirrorsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -7931,7 +8086,7 @@ export const AlterReplicaLogDirsResponse = {
 };
 
 function createBaseAlterReplicaLogDirsResult(): AlterReplicaLogDirsResult {
-  return { replica: undefined, error: undefined };
+  return { replica: undefined, error: undefined, unchanged: undefined };
 }
 
 export const AlterReplicaLogDirsResult = {
@@ -7941,6 +8096,9 @@ export const AlterReplicaLogDirsResult = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -7966,6 +8124,13 @@ export const AlterReplicaLogDirsResult = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7984,6 +8149,7 @@ export const AlterReplicaLogDirsResult = {
       ? ReplicaLogDir.fromPartial(object.replica)
       : undefined;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -8381,13 +8547,16 @@ export const AlterHealingRequest = {
 };
 
 function createBaseAlterHealingResponse(): AlterHealingResponse {
-  return { metadataOffset: 0 };
+  return { metadataOffset: 0, unchanged: undefined };
 }
 
 export const AlterHealingResponse = {
   encode(message: AlterHealingResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.metadataOffset !== 0) {
       writer.uint32(8).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -8406,6 +8575,13 @@ export const AlterHealingResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -8421,6 +8597,7 @@ export const AlterHealingResponse = {
   fromPartial(object: DeepPartial<AlterHealingResponse>): AlterHealingResponse {
     const message = createBaseAlterHealingResponse();
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };

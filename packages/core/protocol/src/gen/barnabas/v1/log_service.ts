@@ -724,7 +724,11 @@ export interface DeleteRecordsResult {
    * The number of deleted records that were delayed queue messages not yet due. They will never be delivered. Absent if
    * there were none.
    */
-  waitingRecords?: number | undefined;
+  waitingRecords?:
+    | number
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the records of one key. */
@@ -3781,7 +3785,14 @@ export const DeleteRecordsResponse = {
 };
 
 function createBaseDeleteRecordsResult(): DeleteRecordsResult {
-  return { topic: "", partition: 0, logStartOffset: 0, error: undefined, waitingRecords: undefined };
+  return {
+    topic: "",
+    partition: 0,
+    logStartOffset: 0,
+    error: undefined,
+    waitingRecords: undefined,
+    unchanged: undefined,
+  };
 }
 
 export const DeleteRecordsResult = {
@@ -3800,6 +3811,9 @@ export const DeleteRecordsResult = {
     }
     if (message.waitingRecords !== undefined) {
       writer.uint32(40).int64(message.waitingRecords);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -3846,6 +3860,13 @@ export const DeleteRecordsResult = {
 
           message.waitingRecords = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3865,6 +3886,7 @@ export const DeleteRecordsResult = {
     message.logStartOffset = object.logStartOffset ?? 0;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
     message.waitingRecords = object.waitingRecords ?? undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
