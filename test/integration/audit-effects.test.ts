@@ -9,7 +9,7 @@ import { present } from '@barnabas/common';
 import { AUDIT_TOPIC } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import type { AuditRecord } from '@barnabas/protocol';
-import type { MessageStream } from '@barnabas/rpc';
+import type { Channel, MessageStream } from '@barnabas/rpc';
 import { RPCS, SERVICES, TOPIC } from '../../packages/server/node/src/test-kit/rpc-table.js';
 import { addressOf, Nodes, until } from '../support/nodes.js';
 import { basic, SecuredNode } from '../support/secured-node.js';
@@ -19,8 +19,9 @@ const METHODS = SERVICES.filter(({ fullName }) => !fullName.includes('.internal.
 );
 const nodes = new Nodes();
 const disks = ['a', 'b'].map((name) => path.join(nodes.root, name));
+const channels = new Map<string, Channel>();
 let secured: SecuredNode;
-let [seenOffset, markers, tokenId] = [-1, 0, ''];
+let [seenOffset, seenMs, markers, tokenId] = [-1, 0, 0, ''];
 const admin = () => secured.client().admin();
 
 beforeAll(async () => {
@@ -41,7 +42,9 @@ async function call(name: string, fields: object = {}, user = 'admin'): Promise<
     METHODS.find((one) => one.method.name === name),
     name,
   );
-  const client = secured.channel(basic(user)).client(service) as Record<string, (...args: unknown[]) => unknown>;
+  const channel = channels.get(user) ?? secured.channel(basic(user));
+  channels.set(user, channel);
+  const client = channel.client(service) as Record<string, (...args: unknown[]) => unknown>;
   const open = present(client[key], name);
   const request = (method.requestType as unknown as { create(base: object): unknown }).create(fields);
   const options = { timeoutMs: 30_000, headers: { 'barnabas-request-id': 'same' } };
@@ -60,11 +63,12 @@ async function newEvents(): Promise<AuditRecord[]> {
   const marker = `marker-${++markers}`;
   await call('DeleteTopics', { names: [marker] });
   const [last, ...events] = await until(async () => {
-    const page = await readAuditEvents(secured.client(), { principal: 'User:' });
+    const page = await readAuditEvents(secured.client(), { principal: 'User:', sinceMs: seenMs });
     const fresh = page.events.filter(({ offset, outcome }) => offset > seenOffset && outcome !== 'omitted');
     return fresh[0]?.resources[0] === marker && fresh;
   });
   seenOffset = present(last, 'the marker').offset;
+  seenMs = Date.parse(present(last, 'the marker').time);
   return events.reverse();
 }
 
@@ -150,7 +154,11 @@ const CHANGES: Readonly<Record<string, Change>> = {
   AbortTransaction: {
     request: after(
       async () => {
-        const producer = await call('InitTransactions', { transactionalId: 'open', transactionTimeoutMs: 600_000 });
+        const producer = await call('InitTransactions', {
+          transactionalId: 'open',
+          transactionTimeoutMs: 600_000,
+          keepsEpoch: true,
+        });
         await call('AddParticipants', { ...(producer as object), transactionalId: 'open', partitions: [kept] });
       },
       { transactionalId: 'open' },

@@ -51,6 +51,13 @@ groups:
         annotations:
           summary: "{{ $value }} internal topic(s) have fewer replicas than configured, although more brokers are available."
           runbook: docs/runbooks.md#barnabasinternaltopicsunderreplicated
+      - alert: BarnabasAuditLogFailing
+        expr: barnabas_audit_failing > 0 or increase(barnabas_audit_dropped_records_total[10m]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the audit log, or has dropped audit records."
+          runbook: docs/runbooks.md#barnabasauditlogfailing
       - alert: BarnabasHealingStuck
         expr: max by (namespace) (barnabas_controller_healing_problems) > 0
         for: 5m

@@ -11,6 +11,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { endWith } from '../../support/suite-helpers.js';
 import { reservePorts } from '../../support/ports.js';
+import { auditDrills } from './audit-drills.js';
 import { clientDrills } from './client-drills.js';
 import { clusterDrills } from './cluster-drills.js';
 import { destructionDrills } from './destruction-drills.js';
@@ -54,6 +55,7 @@ async function main(): Promise<number> {
     ...clientDrills,
     ...edgeDrills,
     ...processDrills,
+    ...auditDrills,
   ];
   const undrilled = alertNames.filter((name) => !all.some(({ alerts }) => alerts.includes(name)));
   if (undrilled.length > 0) throw new Error(`No drill fires ${undrilled.join(', ')}. Add one.`);

@@ -307,3 +307,10 @@ tests:
       - { series: 'barnabas_memory_used_bytes{instance="b0",use="cache"}', values: '55x90' }
     promql_expr_test:
       - { expr: 'ALERTS', eval_time: 80m, exp_samples: [] }
+  - interval: 1m
+    input_series:
+      - { series: 'barnabas_audit_failing{namespace="n"}', values: '1x30' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasAuditLogFailing",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="BarnabasAuditLogFailing"}', value: 1 }]

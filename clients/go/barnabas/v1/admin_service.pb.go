@@ -4517,7 +4517,9 @@ type NodeVersion struct {
 	// that it follows runs a release that does not report versions.
 	Version string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	// The node's disks that have not responded for barnabas.disk.timeout.ms; absent if there are none.
-	HungDisks     *HungDisks `protobuf:"bytes,5,opt,name=hung_disks,json=hungDisks,proto3,oneof" json:"hung_disks,omitempty"`
+	HungDisks *HungDisks `protobuf:"bytes,5,opt,name=hung_disks,json=hungDisks,proto3,oneof" json:"hung_disks,omitempty"`
+	// The failing audit logs that nodes have reported to this one, the active controller. Absent if there are none.
+	AuditFailures *AuditFailures `protobuf:"bytes,15,opt,name=audit_failures,json=auditFailures,proto3,oneof" json:"audit_failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4587,6 +4589,114 @@ func (x *NodeVersion) GetHungDisks() *HungDisks {
 	return nil
 }
 
+func (x *NodeVersion) GetAuditFailures() *AuditFailures {
+	if x != nil {
+		return x.AuditFailures
+	}
+	return nil
+}
+
+// The nodes whose audit log is failing.
+type AuditFailures struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each process.
+	Failures      []*AuditFailure `protobuf:"bytes,1,rep,name=failures,proto3" json:"failures,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditFailures) Reset() {
+	*x = AuditFailures{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditFailures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditFailures) ProtoMessage() {}
+
+func (x *AuditFailures) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditFailures.ProtoReflect.Descriptor instead.
+func (*AuditFailures) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *AuditFailures) GetFailures() []*AuditFailure {
+	if x != nil {
+		return x.Failures
+	}
+	return nil
+}
+
+// A node whose audit records do not reach the audit topic, or are not kept there.
+type AuditFailure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node's name in audit records.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The cause, for operators.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditFailure) Reset() {
+	*x = AuditFailure{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditFailure) ProtoMessage() {}
+
+func (x *AuditFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditFailure.ProtoReflect.Descriptor instead.
+func (*AuditFailure) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *AuditFailure) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *AuditFailure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Wraps a list so that it can be absent.
 type HungDisks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4598,7 +4708,7 @@ type HungDisks struct {
 
 func (x *HungDisks) Reset() {
 	*x = HungDisks{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4610,7 +4720,7 @@ func (x *HungDisks) String() string {
 func (*HungDisks) ProtoMessage() {}
 
 func (x *HungDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4623,7 +4733,7 @@ func (x *HungDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HungDisks.ProtoReflect.Descriptor instead.
 func (*HungDisks) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *HungDisks) GetDisks() []*HungDisk {
@@ -4646,7 +4756,7 @@ type HungDisk struct {
 
 func (x *HungDisk) Reset() {
 	*x = HungDisk{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4658,7 +4768,7 @@ func (x *HungDisk) String() string {
 func (*HungDisk) ProtoMessage() {}
 
 func (x *HungDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4671,7 +4781,7 @@ func (x *HungDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HungDisk.ProtoReflect.Descriptor instead.
 func (*HungDisk) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *HungDisk) GetDirectory() string {
@@ -4697,7 +4807,7 @@ type DescribeFeaturesRequest struct {
 
 func (x *DescribeFeaturesRequest) Reset() {
 	*x = DescribeFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4709,7 +4819,7 @@ func (x *DescribeFeaturesRequest) String() string {
 func (*DescribeFeaturesRequest) ProtoMessage() {}
 
 func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4722,7 +4832,7 @@ func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
 }
 
 // The cluster's features.
@@ -4736,7 +4846,7 @@ type DescribeFeaturesResponse struct {
 
 func (x *DescribeFeaturesResponse) Reset() {
 	*x = DescribeFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4748,7 +4858,7 @@ func (x *DescribeFeaturesResponse) String() string {
 func (*DescribeFeaturesResponse) ProtoMessage() {}
 
 func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4761,7 +4871,7 @@ func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DescribeFeaturesResponse) GetFeatures() []*Feature {
@@ -4788,7 +4898,7 @@ type Feature struct {
 
 func (x *Feature) Reset() {
 	*x = Feature{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +4910,7 @@ func (x *Feature) String() string {
 func (*Feature) ProtoMessage() {}
 
 func (x *Feature) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4813,7 +4923,7 @@ func (x *Feature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feature.ProtoReflect.Descriptor instead.
 func (*Feature) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Feature) GetName() string {
@@ -4859,7 +4969,7 @@ type UpdateFeaturesRequest struct {
 
 func (x *UpdateFeaturesRequest) Reset() {
 	*x = UpdateFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4871,7 +4981,7 @@ func (x *UpdateFeaturesRequest) String() string {
 func (*UpdateFeaturesRequest) ProtoMessage() {}
 
 func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4884,7 +4994,7 @@ func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *UpdateFeaturesRequest) GetUpdates() []*FeatureUpdate {
@@ -4923,7 +5033,7 @@ type FeatureUpdate struct {
 
 func (x *FeatureUpdate) Reset() {
 	*x = FeatureUpdate{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4935,7 +5045,7 @@ func (x *FeatureUpdate) String() string {
 func (*FeatureUpdate) ProtoMessage() {}
 
 func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4948,7 +5058,7 @@ func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureUpdate.ProtoReflect.Descriptor instead.
 func (*FeatureUpdate) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FeatureUpdate) GetName() string {
@@ -4986,7 +5096,7 @@ type UpdateFeaturesResponse struct {
 
 func (x *UpdateFeaturesResponse) Reset() {
 	*x = UpdateFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4998,7 +5108,7 @@ func (x *UpdateFeaturesResponse) String() string {
 func (*UpdateFeaturesResponse) ProtoMessage() {}
 
 func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5011,7 +5121,7 @@ func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *UpdateFeaturesResponse) GetMetadataOffset() int64 {
@@ -5045,7 +5155,7 @@ type AlterMirrorsRequest struct {
 
 func (x *AlterMirrorsRequest) Reset() {
 	*x = AlterMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5057,7 +5167,7 @@ func (x *AlterMirrorsRequest) String() string {
 func (*AlterMirrorsRequest) ProtoMessage() {}
 
 func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5070,7 +5180,7 @@ func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AlterMirrorsRequest) GetLink() string {
@@ -5116,7 +5226,7 @@ type AlterMirrorsResponse struct {
 
 func (x *AlterMirrorsResponse) Reset() {
 	*x = AlterMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5128,7 +5238,7 @@ func (x *AlterMirrorsResponse) String() string {
 func (*AlterMirrorsResponse) ProtoMessage() {}
 
 func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5141,7 +5251,7 @@ func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AlterMirrorsResponse) GetResults() []*AlterMirrorsResult {
@@ -5178,7 +5288,7 @@ type AlterMirrorsResult struct {
 
 func (x *AlterMirrorsResult) Reset() {
 	*x = AlterMirrorsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5190,7 +5300,7 @@ func (x *AlterMirrorsResult) String() string {
 func (*AlterMirrorsResult) ProtoMessage() {}
 
 func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5203,7 +5313,7 @@ func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResult.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AlterMirrorsResult) GetTopic() string {
@@ -5231,7 +5341,7 @@ type DescribeMirrorsRequest struct {
 
 func (x *DescribeMirrorsRequest) Reset() {
 	*x = DescribeMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5243,7 +5353,7 @@ func (x *DescribeMirrorsRequest) String() string {
 func (*DescribeMirrorsRequest) ProtoMessage() {}
 
 func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5256,7 +5366,7 @@ func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DescribeMirrorsRequest) GetLinks() []string {
@@ -5279,7 +5389,7 @@ type DescribeMirrorsResponse struct {
 
 func (x *DescribeMirrorsResponse) Reset() {
 	*x = DescribeMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5291,7 +5401,7 @@ func (x *DescribeMirrorsResponse) String() string {
 func (*DescribeMirrorsResponse) ProtoMessage() {}
 
 func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5304,7 +5414,7 @@ func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DescribeMirrorsResponse) GetLinks() []*MirrorLink {
@@ -5343,7 +5453,7 @@ type MirrorLink struct {
 
 func (x *MirrorLink) Reset() {
 	*x = MirrorLink{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5355,7 +5465,7 @@ func (x *MirrorLink) String() string {
 func (*MirrorLink) ProtoMessage() {}
 
 func (x *MirrorLink) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5368,7 +5478,7 @@ func (x *MirrorLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorLink.ProtoReflect.Descriptor instead.
 func (*MirrorLink) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MirrorLink) GetName() string {
@@ -5432,7 +5542,7 @@ type MirrorTopic struct {
 
 func (x *MirrorTopic) Reset() {
 	*x = MirrorTopic{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5444,7 +5554,7 @@ func (x *MirrorTopic) String() string {
 func (*MirrorTopic) ProtoMessage() {}
 
 func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5457,7 +5567,7 @@ func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
 func (*MirrorTopic) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *MirrorTopic) GetTopic() string {
@@ -5515,7 +5625,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5527,7 +5637,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5540,7 +5650,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *MirrorPartition) GetSourceEpochs() []*SourceEpoch {
@@ -5591,7 +5701,7 @@ type SourceEpoch struct {
 
 func (x *SourceEpoch) Reset() {
 	*x = SourceEpoch{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5603,7 +5713,7 @@ func (x *SourceEpoch) String() string {
 func (*SourceEpoch) ProtoMessage() {}
 
 func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5616,7 +5726,7 @@ func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceEpoch.ProtoReflect.Descriptor instead.
 func (*SourceEpoch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SourceEpoch) GetLeaderEpoch() int32 {
@@ -5646,7 +5756,7 @@ type DescribeClientQuotasRequest struct {
 
 func (x *DescribeClientQuotasRequest) Reset() {
 	*x = DescribeClientQuotasRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5768,7 @@ func (x *DescribeClientQuotasRequest) String() string {
 func (*DescribeClientQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5781,7 @@ func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DescribeClientQuotasRequest) GetFilters() []*ClientQuotaFilter {
@@ -5706,7 +5816,7 @@ type ClientQuotaFilter struct {
 
 func (x *ClientQuotaFilter) Reset() {
 	*x = ClientQuotaFilter{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +5828,7 @@ func (x *ClientQuotaFilter) String() string {
 func (*ClientQuotaFilter) ProtoMessage() {}
 
 func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5731,7 +5841,7 @@ func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaFilter.ProtoReflect.Descriptor instead.
 func (*ClientQuotaFilter) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ClientQuotaFilter) GetEntityType() string {
@@ -5795,7 +5905,7 @@ type DescribeClientQuotasResponse struct {
 
 func (x *DescribeClientQuotasResponse) Reset() {
 	*x = DescribeClientQuotasResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5807,7 +5917,7 @@ func (x *DescribeClientQuotasResponse) String() string {
 func (*DescribeClientQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5820,7 +5930,7 @@ func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DescribeClientQuotasResponse) GetQuotas() []*ClientQuota {
@@ -5843,7 +5953,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5855,7 +5965,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5868,7 +5978,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ClientQuota) GetEntity() []*ClientQuotaEntityPart {
@@ -5898,7 +6008,7 @@ type ClientQuotaEntityPart struct {
 
 func (x *ClientQuotaEntityPart) Reset() {
 	*x = ClientQuotaEntityPart{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5910,7 +6020,7 @@ func (x *ClientQuotaEntityPart) String() string {
 func (*ClientQuotaEntityPart) ProtoMessage() {}
 
 func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5923,7 +6033,7 @@ func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaEntityPart.ProtoReflect.Descriptor instead.
 func (*ClientQuotaEntityPart) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ClientQuotaEntityPart) GetEntityType() string {
@@ -5955,7 +6065,7 @@ type DescribeLogDirsRequest struct {
 
 func (x *DescribeLogDirsRequest) Reset() {
 	*x = DescribeLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5967,7 +6077,7 @@ func (x *DescribeLogDirsRequest) String() string {
 func (*DescribeLogDirsRequest) ProtoMessage() {}
 
 func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5980,7 +6090,7 @@ func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DescribeLogDirsRequest) GetBrokerIds() []int32 {
@@ -6015,7 +6125,7 @@ type DescribeLogDirsResponse struct {
 
 func (x *DescribeLogDirsResponse) Reset() {
 	*x = DescribeLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6027,7 +6137,7 @@ func (x *DescribeLogDirsResponse) String() string {
 func (*DescribeLogDirsResponse) ProtoMessage() {}
 
 func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6040,7 +6150,7 @@ func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DescribeLogDirsResponse) GetBrokers() []*BrokerLogDirs {
@@ -6067,7 +6177,7 @@ type BrokerLogDirs struct {
 
 func (x *BrokerLogDirs) Reset() {
 	*x = BrokerLogDirs{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6079,7 +6189,7 @@ func (x *BrokerLogDirs) String() string {
 func (*BrokerLogDirs) ProtoMessage() {}
 
 func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6092,7 +6202,7 @@ func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerLogDirs.ProtoReflect.Descriptor instead.
 func (*BrokerLogDirs) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *BrokerLogDirs) GetBrokerId() int32 {
@@ -6138,7 +6248,7 @@ type CleanupStatus struct {
 
 func (x *CleanupStatus) Reset() {
 	*x = CleanupStatus{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6150,7 +6260,7 @@ func (x *CleanupStatus) String() string {
 func (*CleanupStatus) ProtoMessage() {}
 
 func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6163,7 +6273,7 @@ func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CleanupStatus.ProtoReflect.Descriptor instead.
 func (*CleanupStatus) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CleanupStatus) GetStalled() []*StalledCleanup {
@@ -6206,7 +6316,7 @@ type StalledCleanup struct {
 
 func (x *StalledCleanup) Reset() {
 	*x = StalledCleanup{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6218,7 +6328,7 @@ func (x *StalledCleanup) String() string {
 func (*StalledCleanup) ProtoMessage() {}
 
 func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6231,7 +6341,7 @@ func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StalledCleanup.ProtoReflect.Descriptor instead.
 func (*StalledCleanup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{88}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *StalledCleanup) GetTask() string {
@@ -6288,7 +6398,7 @@ type LogDir struct {
 
 func (x *LogDir) Reset() {
 	*x = LogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6300,7 +6410,7 @@ func (x *LogDir) String() string {
 func (*LogDir) ProtoMessage() {}
 
 func (x *LogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6313,7 +6423,7 @@ func (x *LogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDir.ProtoReflect.Descriptor instead.
 func (*LogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{89}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LogDir) GetPath() string {
@@ -6368,7 +6478,7 @@ type LogDirReplica struct {
 
 func (x *LogDirReplica) Reset() {
 	*x = LogDirReplica{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6380,7 +6490,7 @@ func (x *LogDirReplica) String() string {
 func (*LogDirReplica) ProtoMessage() {}
 
 func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6393,7 +6503,7 @@ func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDirReplica.ProtoReflect.Descriptor instead.
 func (*LogDirReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{90}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *LogDirReplica) GetTopic() string {
@@ -6435,7 +6545,7 @@ type AlterReplicaLogDirsRequest struct {
 
 func (x *AlterReplicaLogDirsRequest) Reset() {
 	*x = AlterReplicaLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6447,7 +6557,7 @@ func (x *AlterReplicaLogDirsRequest) String() string {
 func (*AlterReplicaLogDirsRequest) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6460,7 +6570,7 @@ func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{91}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AlterReplicaLogDirsRequest) GetReplicas() []*ReplicaLogDir {
@@ -6487,7 +6597,7 @@ type ReplicaLogDir struct {
 
 func (x *ReplicaLogDir) Reset() {
 	*x = ReplicaLogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6499,7 +6609,7 @@ func (x *ReplicaLogDir) String() string {
 func (*ReplicaLogDir) ProtoMessage() {}
 
 func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6512,7 +6622,7 @@ func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLogDir.ProtoReflect.Descriptor instead.
 func (*ReplicaLogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{92}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReplicaLogDir) GetTopic() string {
@@ -6554,7 +6664,7 @@ type AlterReplicaLogDirsResponse struct {
 
 func (x *AlterReplicaLogDirsResponse) Reset() {
 	*x = AlterReplicaLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6566,7 +6676,7 @@ func (x *AlterReplicaLogDirsResponse) String() string {
 func (*AlterReplicaLogDirsResponse) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6579,7 +6689,7 @@ func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{93}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *AlterReplicaLogDirsResponse) GetResults() []*AlterReplicaLogDirsResult {
@@ -6604,7 +6714,7 @@ type AlterReplicaLogDirsResult struct {
 
 func (x *AlterReplicaLogDirsResult) Reset() {
 	*x = AlterReplicaLogDirsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6616,7 +6726,7 @@ func (x *AlterReplicaLogDirsResult) String() string {
 func (*AlterReplicaLogDirsResult) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6629,7 +6739,7 @@ func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResult.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{94}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *AlterReplicaLogDirsResult) GetReplica() *ReplicaLogDir {
@@ -6662,7 +6772,7 @@ type DescribeHealingRequest struct {
 
 func (x *DescribeHealingRequest) Reset() {
 	*x = DescribeHealingRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6674,7 +6784,7 @@ func (x *DescribeHealingRequest) String() string {
 func (*DescribeHealingRequest) ProtoMessage() {}
 
 func (x *DescribeHealingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6687,7 +6797,7 @@ func (x *DescribeHealingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeHealingRequest.ProtoReflect.Descriptor instead.
 func (*DescribeHealingRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{95}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{97}
 }
 
 // The state of self-healing.
@@ -6713,7 +6823,7 @@ type DescribeHealingResponse struct {
 
 func (x *DescribeHealingResponse) Reset() {
 	*x = DescribeHealingResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6725,7 +6835,7 @@ func (x *DescribeHealingResponse) String() string {
 func (*DescribeHealingResponse) ProtoMessage() {}
 
 func (x *DescribeHealingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6738,7 +6848,7 @@ func (x *DescribeHealingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeHealingResponse.ProtoReflect.Descriptor instead.
 func (*DescribeHealingResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{96}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DescribeHealingResponse) GetMode() HealingMode {
@@ -6801,7 +6911,7 @@ type InternalTopicNames struct {
 
 func (x *InternalTopicNames) Reset() {
 	*x = InternalTopicNames{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6813,7 +6923,7 @@ func (x *InternalTopicNames) String() string {
 func (*InternalTopicNames) ProtoMessage() {}
 
 func (x *InternalTopicNames) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6826,7 +6936,7 @@ func (x *InternalTopicNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InternalTopicNames.ProtoReflect.Descriptor instead.
 func (*InternalTopicNames) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{97}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *InternalTopicNames) GetNames() []string {
@@ -6857,7 +6967,7 @@ type HealingMove struct {
 
 func (x *HealingMove) Reset() {
 	*x = HealingMove{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6869,7 +6979,7 @@ func (x *HealingMove) String() string {
 func (*HealingMove) ProtoMessage() {}
 
 func (x *HealingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6882,7 +6992,7 @@ func (x *HealingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealingMove.ProtoReflect.Descriptor instead.
 func (*HealingMove) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{98}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *HealingMove) GetTopic() string {
@@ -6942,7 +7052,7 @@ type AlterHealingRequest struct {
 
 func (x *AlterHealingRequest) Reset() {
 	*x = AlterHealingRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +7064,7 @@ func (x *AlterHealingRequest) String() string {
 func (*AlterHealingRequest) ProtoMessage() {}
 
 func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +7077,7 @@ func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingRequest.ProtoReflect.Descriptor instead.
 func (*AlterHealingRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{99}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *AlterHealingRequest) GetMode() HealingMode {
@@ -7004,7 +7114,7 @@ type AlterHealingResponse struct {
 
 func (x *AlterHealingResponse) Reset() {
 	*x = AlterHealingResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7016,7 +7126,7 @@ func (x *AlterHealingResponse) String() string {
 func (*AlterHealingResponse) ProtoMessage() {}
 
 func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7029,7 +7139,7 @@ func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingResponse.ProtoReflect.Descriptor instead.
 func (*AlterHealingResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{100}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *AlterHealingResponse) GetMetadataOffset() int64 {
@@ -7057,7 +7167,7 @@ type DescribeMemoryRequest struct {
 
 func (x *DescribeMemoryRequest) Reset() {
 	*x = DescribeMemoryRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7069,7 +7179,7 @@ func (x *DescribeMemoryRequest) String() string {
 func (*DescribeMemoryRequest) ProtoMessage() {}
 
 func (x *DescribeMemoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7082,7 +7192,7 @@ func (x *DescribeMemoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMemoryRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMemoryRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{101}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DescribeMemoryRequest) GetMaxClients() int32 {
@@ -7103,7 +7213,7 @@ type DescribeMemoryResponse struct {
 
 func (x *DescribeMemoryResponse) Reset() {
 	*x = DescribeMemoryResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7115,7 +7225,7 @@ func (x *DescribeMemoryResponse) String() string {
 func (*DescribeMemoryResponse) ProtoMessage() {}
 
 func (x *DescribeMemoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7128,7 +7238,7 @@ func (x *DescribeMemoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMemoryResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMemoryResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{102}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DescribeMemoryResponse) GetProcesses() []*ProcessMemory {
@@ -7163,7 +7273,7 @@ type ProcessMemory struct {
 
 func (x *ProcessMemory) Reset() {
 	*x = ProcessMemory{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7175,7 +7285,7 @@ func (x *ProcessMemory) String() string {
 func (*ProcessMemory) ProtoMessage() {}
 
 func (x *ProcessMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7188,7 +7298,7 @@ func (x *ProcessMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessMemory.ProtoReflect.Descriptor instead.
 func (*ProcessMemory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{103}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ProcessMemory) GetBrokerId() int32 {
@@ -7260,7 +7370,7 @@ type MemoryUsage struct {
 
 func (x *MemoryUsage) Reset() {
 	*x = MemoryUsage{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7272,7 +7382,7 @@ func (x *MemoryUsage) String() string {
 func (*MemoryUsage) ProtoMessage() {}
 
 func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7285,7 +7395,7 @@ func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUsage.ProtoReflect.Descriptor instead.
 func (*MemoryUsage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{104}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *MemoryUsage) GetUse() string {
@@ -7329,7 +7439,7 @@ type ClientMemory struct {
 
 func (x *ClientMemory) Reset() {
 	*x = ClientMemory{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7341,7 +7451,7 @@ func (x *ClientMemory) String() string {
 func (*ClientMemory) ProtoMessage() {}
 
 func (x *ClientMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7354,7 +7464,7 @@ func (x *ClientMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientMemory.ProtoReflect.Descriptor instead.
 func (*ClientMemory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{105}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ClientMemory) GetProtocol() string {
@@ -7431,7 +7541,7 @@ type StartScrubRequest struct {
 
 func (x *StartScrubRequest) Reset() {
 	*x = StartScrubRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7443,7 +7553,7 @@ func (x *StartScrubRequest) String() string {
 func (*StartScrubRequest) ProtoMessage() {}
 
 func (x *StartScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7456,7 +7566,7 @@ func (x *StartScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrubRequest.ProtoReflect.Descriptor instead.
 func (*StartScrubRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{106}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *StartScrubRequest) GetNodeIds() []int32 {
@@ -7477,7 +7587,7 @@ type StartScrubResponse struct {
 
 func (x *StartScrubResponse) Reset() {
 	*x = StartScrubResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7489,7 +7599,7 @@ func (x *StartScrubResponse) String() string {
 func (*StartScrubResponse) ProtoMessage() {}
 
 func (x *StartScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7502,7 +7612,7 @@ func (x *StartScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrubResponse.ProtoReflect.Descriptor instead.
 func (*StartScrubResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{107}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *StartScrubResponse) GetNodes() []*NodeScrub {
@@ -7523,7 +7633,7 @@ type DescribeScrubRequest struct {
 
 func (x *DescribeScrubRequest) Reset() {
 	*x = DescribeScrubRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7535,7 +7645,7 @@ func (x *DescribeScrubRequest) String() string {
 func (*DescribeScrubRequest) ProtoMessage() {}
 
 func (x *DescribeScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7548,7 +7658,7 @@ func (x *DescribeScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeScrubRequest.ProtoReflect.Descriptor instead.
 func (*DescribeScrubRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{108}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DescribeScrubRequest) GetNodeIds() []int32 {
@@ -7569,7 +7679,7 @@ type DescribeScrubResponse struct {
 
 func (x *DescribeScrubResponse) Reset() {
 	*x = DescribeScrubResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7581,7 +7691,7 @@ func (x *DescribeScrubResponse) String() string {
 func (*DescribeScrubResponse) ProtoMessage() {}
 
 func (x *DescribeScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7594,7 +7704,7 @@ func (x *DescribeScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeScrubResponse.ProtoReflect.Descriptor instead.
 func (*DescribeScrubResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{109}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DescribeScrubResponse) GetNodes() []*NodeScrub {
@@ -7621,7 +7731,7 @@ type NodeScrub struct {
 
 func (x *NodeScrub) Reset() {
 	*x = NodeScrub{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7633,7 +7743,7 @@ func (x *NodeScrub) String() string {
 func (*NodeScrub) ProtoMessage() {}
 
 func (x *NodeScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7646,7 +7756,7 @@ func (x *NodeScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeScrub.ProtoReflect.Descriptor instead.
 func (*NodeScrub) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{110}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *NodeScrub) GetRole() NodeRole {
@@ -7700,7 +7810,7 @@ type DiskScrub struct {
 
 func (x *DiskScrub) Reset() {
 	*x = DiskScrub{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[111]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7712,7 +7822,7 @@ func (x *DiskScrub) String() string {
 func (*DiskScrub) ProtoMessage() {}
 
 func (x *DiskScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[111]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7725,7 +7835,7 @@ func (x *DiskScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskScrub.ProtoReflect.Descriptor instead.
 func (*DiskScrub) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{111}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DiskScrub) GetPath() string {
@@ -8098,15 +8208,22 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"_unchanged\"\x16\n" +
 	"\x14DescribeNodesRequest\"G\n" +
 	"\x15DescribeNodesResponse\x12.\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"\xc7\x01\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"\xa2\x02\n" +
 	"\vNodeVersion\x12)\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x15.barnabas.v1.NodeRoleR\x04role\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x05R\x02id\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\tR\aversion\x12:\n" +
 	"\n" +
-	"hung_disks\x18\x05 \x01(\v2\x16.barnabas.v1.HungDisksH\x00R\thungDisks\x88\x01\x01B\r\n" +
-	"\v_hung_disks\"8\n" +
+	"hung_disks\x18\x05 \x01(\v2\x16.barnabas.v1.HungDisksH\x00R\thungDisks\x88\x01\x01\x12F\n" +
+	"\x0eaudit_failures\x18\x0f \x01(\v2\x1a.barnabas.v1.AuditFailuresH\x01R\rauditFailures\x88\x01\x01B\r\n" +
+	"\v_hung_disksB\x11\n" +
+	"\x0f_audit_failures\"F\n" +
+	"\rAuditFailures\x125\n" +
+	"\bfailures\x18\x01 \x03(\v2\x19.barnabas.v1.AuditFailureR\bfailures\":\n" +
+	"\fAuditFailure\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"8\n" +
 	"\tHungDisks\x12+\n" +
 	"\x05disks\x18\x01 \x03(\v2\x15.barnabas.v1.HungDiskR\x05disks\"G\n" +
 	"\bHungDisk\x12\x1c\n" +
@@ -8446,7 +8563,7 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 116)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -8518,83 +8635,85 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(*DescribeNodesRequest)(nil),                // 67: barnabas.v1.DescribeNodesRequest
 	(*DescribeNodesResponse)(nil),               // 68: barnabas.v1.DescribeNodesResponse
 	(*NodeVersion)(nil),                         // 69: barnabas.v1.NodeVersion
-	(*HungDisks)(nil),                           // 70: barnabas.v1.HungDisks
-	(*HungDisk)(nil),                            // 71: barnabas.v1.HungDisk
-	(*DescribeFeaturesRequest)(nil),             // 72: barnabas.v1.DescribeFeaturesRequest
-	(*DescribeFeaturesResponse)(nil),            // 73: barnabas.v1.DescribeFeaturesResponse
-	(*Feature)(nil),                             // 74: barnabas.v1.Feature
-	(*UpdateFeaturesRequest)(nil),               // 75: barnabas.v1.UpdateFeaturesRequest
-	(*FeatureUpdate)(nil),                       // 76: barnabas.v1.FeatureUpdate
-	(*UpdateFeaturesResponse)(nil),              // 77: barnabas.v1.UpdateFeaturesResponse
-	(*AlterMirrorsRequest)(nil),                 // 78: barnabas.v1.AlterMirrorsRequest
-	(*AlterMirrorsResponse)(nil),                // 79: barnabas.v1.AlterMirrorsResponse
-	(*AlterMirrorsResult)(nil),                  // 80: barnabas.v1.AlterMirrorsResult
-	(*DescribeMirrorsRequest)(nil),              // 81: barnabas.v1.DescribeMirrorsRequest
-	(*DescribeMirrorsResponse)(nil),             // 82: barnabas.v1.DescribeMirrorsResponse
-	(*MirrorLink)(nil),                          // 83: barnabas.v1.MirrorLink
-	(*MirrorTopic)(nil),                         // 84: barnabas.v1.MirrorTopic
-	(*MirrorPartition)(nil),                     // 85: barnabas.v1.MirrorPartition
-	(*SourceEpoch)(nil),                         // 86: barnabas.v1.SourceEpoch
-	(*DescribeClientQuotasRequest)(nil),         // 87: barnabas.v1.DescribeClientQuotasRequest
-	(*ClientQuotaFilter)(nil),                   // 88: barnabas.v1.ClientQuotaFilter
-	(*DescribeClientQuotasResponse)(nil),        // 89: barnabas.v1.DescribeClientQuotasResponse
-	(*ClientQuota)(nil),                         // 90: barnabas.v1.ClientQuota
-	(*ClientQuotaEntityPart)(nil),               // 91: barnabas.v1.ClientQuotaEntityPart
-	(*DescribeLogDirsRequest)(nil),              // 92: barnabas.v1.DescribeLogDirsRequest
-	(*DescribeLogDirsResponse)(nil),             // 93: barnabas.v1.DescribeLogDirsResponse
-	(*BrokerLogDirs)(nil),                       // 94: barnabas.v1.BrokerLogDirs
-	(*CleanupStatus)(nil),                       // 95: barnabas.v1.CleanupStatus
-	(*StalledCleanup)(nil),                      // 96: barnabas.v1.StalledCleanup
-	(*LogDir)(nil),                              // 97: barnabas.v1.LogDir
-	(*LogDirReplica)(nil),                       // 98: barnabas.v1.LogDirReplica
-	(*AlterReplicaLogDirsRequest)(nil),          // 99: barnabas.v1.AlterReplicaLogDirsRequest
-	(*ReplicaLogDir)(nil),                       // 100: barnabas.v1.ReplicaLogDir
-	(*AlterReplicaLogDirsResponse)(nil),         // 101: barnabas.v1.AlterReplicaLogDirsResponse
-	(*AlterReplicaLogDirsResult)(nil),           // 102: barnabas.v1.AlterReplicaLogDirsResult
-	(*DescribeHealingRequest)(nil),              // 103: barnabas.v1.DescribeHealingRequest
-	(*DescribeHealingResponse)(nil),             // 104: barnabas.v1.DescribeHealingResponse
-	(*InternalTopicNames)(nil),                  // 105: barnabas.v1.InternalTopicNames
-	(*HealingMove)(nil),                         // 106: barnabas.v1.HealingMove
-	(*AlterHealingRequest)(nil),                 // 107: barnabas.v1.AlterHealingRequest
-	(*AlterHealingResponse)(nil),                // 108: barnabas.v1.AlterHealingResponse
-	(*DescribeMemoryRequest)(nil),               // 109: barnabas.v1.DescribeMemoryRequest
-	(*DescribeMemoryResponse)(nil),              // 110: barnabas.v1.DescribeMemoryResponse
-	(*ProcessMemory)(nil),                       // 111: barnabas.v1.ProcessMemory
-	(*MemoryUsage)(nil),                         // 112: barnabas.v1.MemoryUsage
-	(*ClientMemory)(nil),                        // 113: barnabas.v1.ClientMemory
-	(*StartScrubRequest)(nil),                   // 114: barnabas.v1.StartScrubRequest
-	(*StartScrubResponse)(nil),                  // 115: barnabas.v1.StartScrubResponse
-	(*DescribeScrubRequest)(nil),                // 116: barnabas.v1.DescribeScrubRequest
-	(*DescribeScrubResponse)(nil),               // 117: barnabas.v1.DescribeScrubResponse
-	(*NodeScrub)(nil),                           // 118: barnabas.v1.NodeScrub
-	(*DiskScrub)(nil),                           // 119: barnabas.v1.DiskScrub
-	nil,                                         // 120: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 121: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 122: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 123: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 124: barnabas.v1.Error
+	(*AuditFailures)(nil),                       // 70: barnabas.v1.AuditFailures
+	(*AuditFailure)(nil),                        // 71: barnabas.v1.AuditFailure
+	(*HungDisks)(nil),                           // 72: barnabas.v1.HungDisks
+	(*HungDisk)(nil),                            // 73: barnabas.v1.HungDisk
+	(*DescribeFeaturesRequest)(nil),             // 74: barnabas.v1.DescribeFeaturesRequest
+	(*DescribeFeaturesResponse)(nil),            // 75: barnabas.v1.DescribeFeaturesResponse
+	(*Feature)(nil),                             // 76: barnabas.v1.Feature
+	(*UpdateFeaturesRequest)(nil),               // 77: barnabas.v1.UpdateFeaturesRequest
+	(*FeatureUpdate)(nil),                       // 78: barnabas.v1.FeatureUpdate
+	(*UpdateFeaturesResponse)(nil),              // 79: barnabas.v1.UpdateFeaturesResponse
+	(*AlterMirrorsRequest)(nil),                 // 80: barnabas.v1.AlterMirrorsRequest
+	(*AlterMirrorsResponse)(nil),                // 81: barnabas.v1.AlterMirrorsResponse
+	(*AlterMirrorsResult)(nil),                  // 82: barnabas.v1.AlterMirrorsResult
+	(*DescribeMirrorsRequest)(nil),              // 83: barnabas.v1.DescribeMirrorsRequest
+	(*DescribeMirrorsResponse)(nil),             // 84: barnabas.v1.DescribeMirrorsResponse
+	(*MirrorLink)(nil),                          // 85: barnabas.v1.MirrorLink
+	(*MirrorTopic)(nil),                         // 86: barnabas.v1.MirrorTopic
+	(*MirrorPartition)(nil),                     // 87: barnabas.v1.MirrorPartition
+	(*SourceEpoch)(nil),                         // 88: barnabas.v1.SourceEpoch
+	(*DescribeClientQuotasRequest)(nil),         // 89: barnabas.v1.DescribeClientQuotasRequest
+	(*ClientQuotaFilter)(nil),                   // 90: barnabas.v1.ClientQuotaFilter
+	(*DescribeClientQuotasResponse)(nil),        // 91: barnabas.v1.DescribeClientQuotasResponse
+	(*ClientQuota)(nil),                         // 92: barnabas.v1.ClientQuota
+	(*ClientQuotaEntityPart)(nil),               // 93: barnabas.v1.ClientQuotaEntityPart
+	(*DescribeLogDirsRequest)(nil),              // 94: barnabas.v1.DescribeLogDirsRequest
+	(*DescribeLogDirsResponse)(nil),             // 95: barnabas.v1.DescribeLogDirsResponse
+	(*BrokerLogDirs)(nil),                       // 96: barnabas.v1.BrokerLogDirs
+	(*CleanupStatus)(nil),                       // 97: barnabas.v1.CleanupStatus
+	(*StalledCleanup)(nil),                      // 98: barnabas.v1.StalledCleanup
+	(*LogDir)(nil),                              // 99: barnabas.v1.LogDir
+	(*LogDirReplica)(nil),                       // 100: barnabas.v1.LogDirReplica
+	(*AlterReplicaLogDirsRequest)(nil),          // 101: barnabas.v1.AlterReplicaLogDirsRequest
+	(*ReplicaLogDir)(nil),                       // 102: barnabas.v1.ReplicaLogDir
+	(*AlterReplicaLogDirsResponse)(nil),         // 103: barnabas.v1.AlterReplicaLogDirsResponse
+	(*AlterReplicaLogDirsResult)(nil),           // 104: barnabas.v1.AlterReplicaLogDirsResult
+	(*DescribeHealingRequest)(nil),              // 105: barnabas.v1.DescribeHealingRequest
+	(*DescribeHealingResponse)(nil),             // 106: barnabas.v1.DescribeHealingResponse
+	(*InternalTopicNames)(nil),                  // 107: barnabas.v1.InternalTopicNames
+	(*HealingMove)(nil),                         // 108: barnabas.v1.HealingMove
+	(*AlterHealingRequest)(nil),                 // 109: barnabas.v1.AlterHealingRequest
+	(*AlterHealingResponse)(nil),                // 110: barnabas.v1.AlterHealingResponse
+	(*DescribeMemoryRequest)(nil),               // 111: barnabas.v1.DescribeMemoryRequest
+	(*DescribeMemoryResponse)(nil),              // 112: barnabas.v1.DescribeMemoryResponse
+	(*ProcessMemory)(nil),                       // 113: barnabas.v1.ProcessMemory
+	(*MemoryUsage)(nil),                         // 114: barnabas.v1.MemoryUsage
+	(*ClientMemory)(nil),                        // 115: barnabas.v1.ClientMemory
+	(*StartScrubRequest)(nil),                   // 116: barnabas.v1.StartScrubRequest
+	(*StartScrubResponse)(nil),                  // 117: barnabas.v1.StartScrubResponse
+	(*DescribeScrubRequest)(nil),                // 118: barnabas.v1.DescribeScrubRequest
+	(*DescribeScrubResponse)(nil),               // 119: barnabas.v1.DescribeScrubResponse
+	(*NodeScrub)(nil),                           // 120: barnabas.v1.NodeScrub
+	(*DiskScrub)(nil),                           // 121: barnabas.v1.DiskScrub
+	nil,                                         // 122: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 123: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 124: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 125: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 126: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	9,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	11,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	120, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	122, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	10,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
 	13,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	124, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	126, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
 	16,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	121, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	123, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
 	19,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	124, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	126, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
 	21,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
 	11,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	23,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	124, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	126, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
 	24,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
 	27,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
 	24,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
 	28,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	124, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	126, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
 	29,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
 	30,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
@@ -8605,135 +8724,137 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
 	35,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
 	24,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	124, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	126, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
 	37,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
 	39,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	124, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	126, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
 	40,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	43,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
 	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
 	40,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	46,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	124, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	126, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
 	47,  // 40: barnabas.v1.ElectLeadersResult.loss:type_name -> barnabas.v1.ElectionLoss
 	48,  // 41: barnabas.v1.ElectionLoss.lost_offsets:type_name -> barnabas.v1.LostOffsets
 	40,  // 42: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	51,  // 43: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
 	53,  // 44: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	124, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	126, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
 	52,  // 46: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	124, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	124, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	126, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	126, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
 	39,  // 49: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
 	60,  // 50: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
 	60,  // 51: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
 	69,  // 52: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
 	4,   // 53: barnabas.v1.NodeVersion.role:type_name -> barnabas.v1.NodeRole
-	70,  // 54: barnabas.v1.NodeVersion.hung_disks:type_name -> barnabas.v1.HungDisks
-	71,  // 55: barnabas.v1.HungDisks.disks:type_name -> barnabas.v1.HungDisk
-	74,  // 56: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
-	76,  // 57: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
-	5,   // 58: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
-	80,  // 59: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	124, // 60: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
-	83,  // 61: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
-	84,  // 62: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	122, // 63: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
-	10,  // 64: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
-	6,   // 65: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
-	85,  // 66: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
-	86,  // 67: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
-	88,  // 68: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
-	90,  // 69: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
-	91,  // 70: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	123, // 71: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
-	94,  // 72: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
-	97,  // 73: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	124, // 74: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
-	95,  // 75: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
-	96,  // 76: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
-	98,  // 77: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
-	100, // 78: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
-	102, // 79: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
-	100, // 80: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	124, // 81: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
-	7,   // 82: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
-	106, // 83: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
-	106, // 84: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
-	105, // 85: barnabas.v1.DescribeHealingResponse.under_replicated_internal_topics:type_name -> barnabas.v1.InternalTopicNames
-	7,   // 86: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
-	111, // 87: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
-	112, // 88: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
-	113, // 89: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
-	124, // 90: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
-	118, // 91: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
-	118, // 92: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
-	4,   // 93: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
-	119, // 94: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
-	124, // 95: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
-	8,   // 96: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	17,  // 97: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	20,  // 98: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	25,  // 99: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	31,  // 100: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	87,  // 101: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	14,  // 102: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	36,  // 103: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	41,  // 104: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	44,  // 105: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	49,  // 106: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	54,  // 107: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	56,  // 108: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	103, // 109: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
-	107, // 110: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
-	58,  // 111: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	61,  // 112: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	63,  // 113: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	65,  // 114: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	67,  // 115: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
-	72,  // 116: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	75,  // 117: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	78,  // 118: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	81,  // 119: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	92,  // 120: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	99,  // 121: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	109, // 122: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
-	114, // 123: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
-	116, // 124: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
-	12,  // 125: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	18,  // 126: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	22,  // 127: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	26,  // 128: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	34,  // 129: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	89,  // 130: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	15,  // 131: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	38,  // 132: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	42,  // 133: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	45,  // 134: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	50,  // 135: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	55,  // 136: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	57,  // 137: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	104, // 138: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
-	108, // 139: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
-	59,  // 140: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	62,  // 141: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	64,  // 142: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	66,  // 143: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	68,  // 144: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
-	73,  // 145: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	77,  // 146: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	79,  // 147: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	82,  // 148: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	93,  // 149: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	101, // 150: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	110, // 151: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
-	115, // 152: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
-	117, // 153: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
-	125, // [125:154] is the sub-list for method output_type
-	96,  // [96:125] is the sub-list for method input_type
-	96,  // [96:96] is the sub-list for extension type_name
-	96,  // [96:96] is the sub-list for extension extendee
-	0,   // [0:96] is the sub-list for field type_name
+	72,  // 54: barnabas.v1.NodeVersion.hung_disks:type_name -> barnabas.v1.HungDisks
+	70,  // 55: barnabas.v1.NodeVersion.audit_failures:type_name -> barnabas.v1.AuditFailures
+	71,  // 56: barnabas.v1.AuditFailures.failures:type_name -> barnabas.v1.AuditFailure
+	73,  // 57: barnabas.v1.HungDisks.disks:type_name -> barnabas.v1.HungDisk
+	76,  // 58: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
+	78,  // 59: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
+	5,   // 60: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
+	82,  // 61: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
+	126, // 62: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	85,  // 63: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
+	86,  // 64: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
+	124, // 65: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	10,  // 66: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
+	6,   // 67: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
+	87,  // 68: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
+	88,  // 69: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
+	90,  // 70: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
+	92,  // 71: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
+	93,  // 72: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
+	125, // 73: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	96,  // 74: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
+	99,  // 75: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
+	126, // 76: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	97,  // 77: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
+	98,  // 78: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
+	100, // 79: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
+	102, // 80: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
+	104, // 81: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
+	102, // 82: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
+	126, // 83: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	7,   // 84: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
+	108, // 85: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
+	108, // 86: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
+	107, // 87: barnabas.v1.DescribeHealingResponse.under_replicated_internal_topics:type_name -> barnabas.v1.InternalTopicNames
+	7,   // 88: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
+	113, // 89: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
+	114, // 90: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
+	115, // 91: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
+	126, // 92: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
+	120, // 93: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	120, // 94: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	4,   // 95: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
+	121, // 96: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
+	126, // 97: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
+	8,   // 98: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	17,  // 99: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	20,  // 100: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	25,  // 101: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	31,  // 102: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	89,  // 103: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	14,  // 104: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	36,  // 105: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	41,  // 106: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	44,  // 107: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	49,  // 108: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	54,  // 109: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	56,  // 110: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	105, // 111: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
+	109, // 112: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
+	58,  // 113: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	61,  // 114: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	63,  // 115: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	65,  // 116: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	67,  // 117: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	74,  // 118: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	77,  // 119: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	80,  // 120: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	83,  // 121: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	94,  // 122: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	101, // 123: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	111, // 124: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
+	116, // 125: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
+	118, // 126: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
+	12,  // 127: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	18,  // 128: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	22,  // 129: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	26,  // 130: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	34,  // 131: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	91,  // 132: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	15,  // 133: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	38,  // 134: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	42,  // 135: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	45,  // 136: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	50,  // 137: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	55,  // 138: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	57,  // 139: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	106, // 140: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
+	110, // 141: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
+	59,  // 142: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	62,  // 143: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	64,  // 144: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	66,  // 145: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	68,  // 146: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	75,  // 147: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	79,  // 148: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	81,  // 149: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	84,  // 150: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	95,  // 151: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	103, // 152: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	112, // 153: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
+	117, // 154: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
+	119, // 155: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
+	127, // [127:156] is the sub-list for method output_type
+	98,  // [98:127] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -8758,29 +8879,29 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[49].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[58].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[61].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[69].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[71].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[75].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[73].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[77].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[80].OneofWrappers = []any{
+	file_barnabas_v1_admin_service_proto_msgTypes[79].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[82].OneofWrappers = []any{
 		(*ClientQuotaFilter_Name)(nil),
 		(*ClientQuotaFilter_Default)(nil),
 	}
-	file_barnabas_v1_admin_service_proto_msgTypes[83].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[84].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[85].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[86].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[87].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[88].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[89].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[94].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[91].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[96].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[100].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[98].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[102].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   116,
+			NumMessages:   118,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -8,6 +8,7 @@ import {
   AUDIT_RETENTION,
   AUDIT_TOPIC,
   METADATA_VERSION,
+  effectiveTopicValue,
   nodeEndpointOf,
 } from '@barnabas/metadata';
 import type { MetadataImage, MetadataPublisher } from '@barnabas/metadata';
@@ -19,11 +20,16 @@ import type { AuditLog, AuditSink } from './access/index.js';
 export interface AuditRoutes {
   /** Connects to brokers. */
   readonly connector: Connector;
-  readonly controller: Pick<ControllerClient, 'createInternalTopic'>;
+  readonly controller: Pick<ControllerClient, 'createInternalTopic' | 'reportAuditStatus'>;
   readonly interBrokerListener: string | undefined;
 }
 
 const TIMEOUT_MS = 10_000;
+/** A shorter retention deletes records before anybody can read them. */
+const MIN_RETENTION = [
+  ['retention.ms', 3_600_000],
+  ['retention.bytes', 1024 * 1024],
+] as const;
 /** The controller lowers the replication factor and min.insync.replicas if the cluster has fewer brokers. */
 const TOPIC = {
   name: AUDIT_TOPIC,
@@ -52,6 +58,19 @@ export class AuditTopic implements AuditSink {
       image?.topics.named(AUDIT_TOPIC) !== undefined ||
       (image?.features.get(METADATA_VERSION) ?? 0) >= ACCESS_METADATA_VERSION
     );
+  }
+
+  misconfiguration(): string | undefined {
+    const image = this.image();
+    if (this.routes === undefined || !image?.clusterId) return undefined;
+    if (!this.isSupported())
+      return `metadata.version is below ${ACCESS_METADATA_VERSION}; run "barnabas features upgrade"`;
+    for (const [key, minimum] of MIN_RETENTION) {
+      const value = effectiveTopicValue(image, AUDIT_TOPIC, key);
+      if (value >= 0 && value < minimum)
+        return `${AUDIT_TOPIC} discards records with ${key}=${value}; set at least ${minimum}`;
+    }
+    return undefined;
   }
 
   async append(requestId: string, records: readonly string[], signal: AbortSignal): Promise<void> {

@@ -38,6 +38,7 @@ import { limitMatchCpu } from '@barnabas/common/regex';
 import { setTaskMemory } from '@barnabas/common/task-thread';
 import type { MachineBrokers, RunningBroker } from './machine/brokers.js';
 import { brokersOfMachine, processCountOf } from './machine/broker-settings.js';
+import { reportAuditStatus } from './audit-status.js';
 import { brokerJoins } from './audit-topic.js';
 import { generateClusterId } from './cluster-id.js';
 import { openDataDirectory } from './data-directory.js';
@@ -219,9 +220,11 @@ async function startRoles(
   };
   let http: HttpServer | undefined;
   let kafka: KafkaPort | undefined;
+  let stopAuditReports: (() => void) | undefined;
   const collector = collectAfterPeaks(memory, systemTimers);
   const close = async () => {
     collector.cancel();
+    stopAuditReports?.();
     await disks.close();
     await audit.close(0);
     await http?.close();
@@ -255,6 +258,13 @@ async function startRoles(
       }),
       interBrokerListener: node['inter.broker.listener.name'] ?? undefined,
     };
+    const { routes } = security.auditTopic;
+    if (routes && audit.isEnabled)
+      stopAuditReports = reportAuditStatus(audit, nodeNameOf(config), routes.controller, environment);
+    if (routes && !audit.isEnabled && node['authorizer.class.name'] !== null)
+      logger.warn('The audit log is disabled on this node', {
+        action: 'remove audit.log.enable=false to record changes and denials',
+      });
     const httpTls = security.httpTls();
     const metricsPage = metricsPageOf(brokers?.mergedMetricsPage(ownMetrics) ?? ownMetrics, config, security, options);
     // Brokers that run as child processes each have their own port.

@@ -41,3 +41,4 @@ export { checkOneCluster, recoverMetadata } from './quorum-recovery.js';
 export type { RecoveredMetadata } from './quorum-recovery.js';
 export type { RecoveryLosses, RecoverySource } from './recovery-sources.js';
 export { lacksReplicas } from './internal-topic-goals.js';
+export * from './audit-failures.js';

@@ -73,6 +73,11 @@ export function controllerService(
       }, timeoutOf(context));
       return {};
     },
+    reportAuditStatus: async (request) => {
+      runtime.checkActive();
+      runtime.auditFailures.record(request, runtime.now());
+      return {};
+    },
     gatewayHeartbeat: async (request) => {
       runtime.checkActive();
       return runtime.gateways.recordHeartbeat(request, runtime.now());

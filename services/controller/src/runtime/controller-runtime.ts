@@ -19,6 +19,7 @@ import {
   ClusterControl,
   DEFAULT_HEALING,
   FullReplicas,
+  AuditFailures,
   GatewayLeases,
   ClockReadings,
   TenantUsage,
@@ -73,6 +74,7 @@ export class ControllerRuntime implements StateMachine {
   readonly clocks = new ClockReadings();
   readonly full = new FullReplicas();
   readonly gateways = new GatewayLeases();
+  readonly auditFailures = new AuditFailures();
   readonly feeds: MetadataFeeds;
   readonly brokerWatch: BrokerWatch;
   readonly healer: Healer;

@@ -198,6 +198,8 @@ export interface NodeDescription {
   readonly version: string;
   /** The directories whose disks have not responded for barnabas.disk.timeout.ms; absent if there are none. */
   readonly hungDisks?: readonly { readonly directory: string; readonly stalledMs: number }[];
+  /** On the active controller: the nodes that report a failing audit log; absent if there are none. */
+  readonly auditFailures?: readonly { readonly node: string; readonly reason: string }[];
 }
 
 /** The state of the controller quorum. */

@@ -32,6 +32,7 @@ export const ALERT_BY_CHECK = {
   'healing-stuck': 'BarnabasHealingStuck',
   'stray-logs': 'BarnabasStrayLogs',
   'set-aside-logs': 'BarnabasDataSetAside',
+  'audit-log': 'BarnabasAuditLogFailing',
   'hung-disks': 'BarnabasDiskHung',
   'retention-stalled': 'BarnabasCleanupStalled',
   'compaction-stalled': 'BarnabasCleanupStalled',
@@ -85,6 +86,7 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
   const unwritable = (facts.offline ?? []).filter((item) => !leaderless.has(`${item.topic}-${item.partition}`));
   const findings = [
     ...hungDiskFindings(facts),
+    ...auditFindings(facts),
     ...(facts.isUnauthorized === true ? [unauthorized] : quorumFindings(facts)),
     ...(brokers.length > 0 ? [] : [noBrokers]),
     ...about([...leaderless], 'partition', {
@@ -177,6 +179,20 @@ function sharesMachine(brokers: readonly BrokerDescription[]): (partition: Parti
     const used = replicas.map((id) => machines.get(id) ?? `broker ${id}`);
     return hasOthers && used.length > 1 && used.every((machine) => machine === used[0]);
   };
+}
+
+function auditFindings({ nodes = [] }: ClusterFacts): readonly Finding[] {
+  const failures = nodes.flatMap(({ auditFailures = [] }) => auditFailures);
+  return about(
+    failures.map(({ node }) => node),
+    'node',
+    {
+      check: 'audit-log',
+      severity: 'critical',
+      text: `cannot write the audit log: ${failures[0]?.reason}`,
+      advice: 'restore the topic __audit_log before restarting these nodes, which queue its records in memory',
+    },
+  );
 }
 
 function hungDiskFindings({ nodes = [], quorum }: ClusterFacts): readonly Finding[] {

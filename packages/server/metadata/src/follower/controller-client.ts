@@ -126,6 +126,10 @@ export class ControllerClient {
     return this.#controller('GatewayHeartbeat', true, (c, o) => c.gatewayHeartbeat(request, o), options);
   }
 
+  reportAuditStatus(request: internal.ReportAuditStatusRequest, options?: ControllerCallOptions) {
+    return this.#controller('ReportAuditStatus', true, (c, o) => c.reportAuditStatus(request, o), options);
+  }
+
   /** Safe to retry, because an unused block of ids is harmless. */
   allocateProducerIds(request: internal.AllocateProducerIdsRequest, options?: ControllerCallOptions) {
     return this.#controller('AllocateProducerIds', true, (c, o) => c.allocateProducerIds(request, o), options);

@@ -271,6 +271,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     alterPartition: [{ brokerId: NODE }, asNode],
     reportOfflineReplicas: [{ brokerId: NODE }, asNode],
     alterMirrorPartition: [{ brokerId: NODE }, asNode],
+    reportAuditStatus: [{}, asNode],
     gatewayHeartbeat: [{ incarnationId: 'one', address: { host: 'gateway', port: 1 } }, asNode],
     describeQuorum: [{}, asNode],
     scrubMetadataLog: [{}, asNode],

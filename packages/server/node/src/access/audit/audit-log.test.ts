@@ -37,14 +37,16 @@ function start() {
 }
 
 test('the audit log writes queued audit records once and in order after an outage, and records how many were dropped', async () => {
-  const { topic, written, change } = start();
+  const { audit, topic, written, change } = start();
   topic.losesResponses = true;
   const padding = 'x'.repeat(MAX_RECORD_BYTES / 2);
   const fitting = MAX_QUEUED_BYTES / padding.length - 1;
   for (let index = 0; index < fitting + 5; index++) change(String(index), { padding });
   await written(10_000);
+  expect(audit.failure).toBe('No response');
   topic.losesResponses = false;
   const records = await written(10_000);
+  expect(audit.failure).toBeUndefined();
   expect(records.slice(0, -1).map(({ resources }) => Number(resources[0]))).toEqual([...Array(fitting).keys()]);
   expect(records.at(-1)).toMatchObject({ action: 'DropAuditRecords', details: { count: 5 } });
 });

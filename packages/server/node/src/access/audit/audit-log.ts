@@ -95,6 +95,7 @@ export class AuditLog {
     );
     this.#queue = new AuditQueue({
       sink,
+      clock,
       timers,
       logger,
       newId: randomUUID,
@@ -112,6 +113,22 @@ export class AuditLog {
       },
       () => this.#queue.size,
     );
+    metrics.sampled(
+      {
+        name: 'barnabas_audit_failing',
+        help: '1 if the node’s audit records do not reach the audit topic, or are not kept there.',
+      },
+      () => (this.failure === undefined ? 0 : 1),
+    );
+  }
+
+  get isEnabled(): boolean {
+    return this.options.isEnabled;
+  }
+
+  /** Why the log does not work. Undefined if it works or is disabled. */
+  get failure(): string | undefined {
+    return this.isEnabled ? (this.#queue.failure ?? this.options.sink.misconfiguration?.()) : undefined;
   }
 
   /** Wraps a service so that its changes are recorded. */
@@ -390,6 +407,8 @@ export class AuditLog {
 /** Undefined for a change that is always recorded. */
 function kindOf({ action, outcome, resourceType, resources = [] }: AuditEvent): Kind | undefined {
   if (outcome === 'failure' || outcome === 'unchanged') return 'Attempt';
+  // Every user may send a statement.
+  if (resourceType === 'SQL' && outcome === 'unknown') return 'Attempt';
   if (resourceType === 'DELEGATION_TOKEN') return 'AlterDelegationTokens';
   if (action === 'CommitOffsets') return action;
   return action === 'Produce' && resources.every(isProgressTopic) ? action : undefined;

@@ -8,19 +8,22 @@
  *   AQ4  each limited kind of event has its own space, so none takes the space of changes
  */
 import { growingPauseMs } from '@barnabas/common';
-import type { Counter, Logger, Timer, Timers } from '@barnabas/common';
+import type { Clock, Counter, Logger, Timer, Timers } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
 import { MAX_RECORD_BYTES } from './audit-record.js';
 
 export interface AuditSink {
   /** False while the cluster's metadata.version has no audit topic. */
   isSupported(): boolean;
+  /** The setting that defeats the audit log, if there is one. */
+  misconfiguration?(): string | undefined;
   /** Resolves once the records are replicated. */
   append(requestId: string, records: readonly string[], signal: AbortSignal): Promise<void>;
 }
 
 export interface AuditQueueOptions {
   readonly sink: AuditSink;
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly dropped: Counter;
@@ -35,6 +38,8 @@ const MAX_BATCH_RECORDS = 1_000;
 const BACKOFF = { minMs: 50, maxMs: 2_000 };
 /** Leader elections and the creation of the topic take a few attempts. */
 const ATTEMPTS_BEFORE_WARNING = 8;
+/** A batch that takes longer makes the log count as failing. */
+const MAX_DELAY_MS = 5_000;
 
 export class AuditQueue {
   /** The batch in flight stays at the front until it is written. */
@@ -45,6 +50,8 @@ export class AuditQueue {
   #unreported = 0;
   #failures = 0;
   #isSending = false;
+  #sendingSinceMs = 0;
+  #lastError: string | undefined;
   #retry: Timer | undefined;
   #onIdle: (() => void) | undefined;
 
@@ -52,6 +59,12 @@ export class AuditQueue {
 
   get size(): number {
     return this.#records.length;
+  }
+
+  /** Why records do not reach the topic. Undefined if they do. */
+  get failure(): string | undefined {
+    const isLate = this.#isSending && this.options.clock.monotonic() - this.#sendingSinceMs >= MAX_DELAY_MS;
+    return isLate ? (this.#lastError ?? 'the leader of the audit topic does not respond') : undefined;
   }
 
   /** `kind` is set for the records of limited events. */
@@ -113,6 +126,8 @@ export class AuditQueue {
       count += 1;
     }
     this.#isSending = true;
+    this.#sendingSinceMs = this.options.clock.monotonic();
+    this.#lastError = undefined;
     this.#send(
       this.options.newId(),
       this.#records.slice(0, count).map(({ record }) => record),
@@ -133,6 +148,7 @@ export class AuditQueue {
       (thrown: unknown) => {
         if (signal.aborted) return;
         const error = toBarnabasError(thrown);
+        this.#lastError = error.message;
         this.#failures += 1;
         if (this.#failures === ATTEMPTS_BEFORE_WARNING) {
           logger.warn('Cannot write to the audit topic; queueing records and retrying', {

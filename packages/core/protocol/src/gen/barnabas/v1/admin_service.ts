@@ -856,7 +856,25 @@ export interface NodeVersion {
    */
   version: string;
   /** The node's disks that have not responded for barnabas.disk.timeout.ms; absent if there are none. */
-  hungDisks?: HungDisks | undefined;
+  hungDisks?:
+    | HungDisks
+    | undefined;
+  /** The failing audit logs that nodes have reported to this one, the active controller. Absent if there are none. */
+  auditFailures?: AuditFailures | undefined;
+}
+
+/** The nodes whose audit log is failing. */
+export interface AuditFailures {
+  /** One for each process. */
+  failures: AuditFailure[];
+}
+
+/** A node whose audit records do not reach the audit topic, or are not kept there. */
+export interface AuditFailure {
+  /** The node's name in audit records. */
+  node: string;
+  /** The cause, for operators. */
+  reason: string;
 }
 
 /** Wraps a list so that it can be absent. */
@@ -5800,7 +5818,7 @@ export const DescribeNodesResponse = {
 };
 
 function createBaseNodeVersion(): NodeVersion {
-  return { role: 0, id: 0, address: "", version: "", hungDisks: undefined };
+  return { role: 0, id: 0, address: "", version: "", hungDisks: undefined, auditFailures: undefined };
 }
 
 export const NodeVersion = {
@@ -5819,6 +5837,9 @@ export const NodeVersion = {
     }
     if (message.hungDisks !== undefined) {
       HungDisks.encode(message.hungDisks, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.auditFailures !== undefined) {
+      AuditFailures.encode(message.auditFailures, writer.uint32(122).fork()).ldelim();
     }
     return writer;
   },
@@ -5865,6 +5886,13 @@ export const NodeVersion = {
 
           message.hungDisks = HungDisks.decode(reader, reader.uint32());
           continue;
+        case 15:
+          if (tag !== 122) {
+            break;
+          }
+
+          message.auditFailures = AuditFailures.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5886,6 +5914,110 @@ export const NodeVersion = {
     message.hungDisks = (object.hungDisks !== undefined && object.hungDisks !== null)
       ? HungDisks.fromPartial(object.hungDisks)
       : undefined;
+    message.auditFailures = (object.auditFailures !== undefined && object.auditFailures !== null)
+      ? AuditFailures.fromPartial(object.auditFailures)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseAuditFailures(): AuditFailures {
+  return { failures: [] };
+}
+
+export const AuditFailures = {
+  encode(message: AuditFailures, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.failures) {
+      AuditFailure.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AuditFailures {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAuditFailures();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.failures.push(AuditFailure.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AuditFailures>): AuditFailures {
+    return AuditFailures.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AuditFailures>): AuditFailures {
+    const message = createBaseAuditFailures();
+    message.failures = object.failures?.map((e) => AuditFailure.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseAuditFailure(): AuditFailure {
+  return { node: "", reason: "" };
+}
+
+export const AuditFailure = {
+  encode(message: AuditFailure, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.node !== "") {
+      writer.uint32(10).string(message.node);
+    }
+    if (message.reason !== "") {
+      writer.uint32(18).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AuditFailure {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAuditFailure();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.node = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.reason = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AuditFailure>): AuditFailure {
+    return AuditFailure.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AuditFailure>): AuditFailure {
+    const message = createBaseAuditFailure();
+    message.node = object.node ?? "";
+    message.reason = object.reason ?? "";
     return message;
   },
 };

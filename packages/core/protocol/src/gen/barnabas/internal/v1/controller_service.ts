@@ -693,6 +693,20 @@ export interface ScrubMetadataLogResponse {
   disks: DiskScrub[];
 }
 
+/** The state of one process's audit log. */
+export interface ReportAuditStatusRequest {
+  /** New at each start of the process. */
+  incarnationId: string;
+  /** The node's name in audit records. */
+  node: string;
+  /** Why the audit log is failing; empty if it has recovered. */
+  reason: string;
+}
+
+/** The report has been noted. */
+export interface ReportAuditStatusResponse {
+}
+
 function createBaseWatchBrokerRequest(): WatchBrokerRequest {
   return { brokerId: 0, brokerEpoch: 0 };
 }
@@ -4722,6 +4736,107 @@ export const ScrubMetadataLogResponse = {
   },
 };
 
+function createBaseReportAuditStatusRequest(): ReportAuditStatusRequest {
+  return { incarnationId: "", node: "", reason: "" };
+}
+
+export const ReportAuditStatusRequest = {
+  encode(message: ReportAuditStatusRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.incarnationId !== "") {
+      writer.uint32(10).string(message.incarnationId);
+    }
+    if (message.node !== "") {
+      writer.uint32(18).string(message.node);
+    }
+    if (message.reason !== "") {
+      writer.uint32(26).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReportAuditStatusRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReportAuditStatusRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.incarnationId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.node = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.reason = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReportAuditStatusRequest>): ReportAuditStatusRequest {
+    return ReportAuditStatusRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReportAuditStatusRequest>): ReportAuditStatusRequest {
+    const message = createBaseReportAuditStatusRequest();
+    message.incarnationId = object.incarnationId ?? "";
+    message.node = object.node ?? "";
+    message.reason = object.reason ?? "";
+    return message;
+  },
+};
+
+function createBaseReportAuditStatusResponse(): ReportAuditStatusResponse {
+  return {};
+}
+
+export const ReportAuditStatusResponse = {
+  encode(_: ReportAuditStatusResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReportAuditStatusResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReportAuditStatusResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReportAuditStatusResponse>): ReportAuditStatusResponse {
+    return ReportAuditStatusResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<ReportAuditStatusResponse>): ReportAuditStatusResponse {
+    const message = createBaseReportAuditStatusResponse();
+    return message;
+  },
+};
+
 /**
  * The controller API for brokers and gateways. Controllers also serve barnabas.v1.AdminService for forwarded requests.
  * Only the active controller handles these RPCs, except FollowMetadata and DescribeQuorum; other controllers return
@@ -4860,6 +4975,15 @@ export const ControllerServiceDefinition = {
       requestType: GatewayHeartbeatRequest,
       requestStream: false,
       responseType: GatewayHeartbeatResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Reports that a node's audit log is failing, or has recovered. Nothing is persisted, and a report expires after 15 s. */
+    reportAuditStatus: {
+      name: "ReportAuditStatus",
+      requestType: ReportAuditStatusRequest,
+      requestStream: false,
+      responseType: ReportAuditStatusResponse,
       responseStream: false,
       options: {},
     },
