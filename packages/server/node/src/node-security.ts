@@ -141,6 +141,8 @@ export class NodeSecurity {
       reportsOnly: config['barnabas.authorizer.report.only'],
       logger: logger.child({ log: 'audit' }),
       onDenied: this.audit.denied,
+      onTokenRejected: (caller, error) =>
+        this.audit.changed(caller, { action: 'CreateDelegationToken', resourceType: 'DELEGATION_TOKEN' }, error),
       clock: systemClock,
     });
     const windows = { count: config['quota.window.num'], seconds: config['quota.window.size.seconds'] };

@@ -60,6 +60,8 @@ export interface AccessControlOptions extends AccessSettings {
   readonly logger: Logger;
   /** Called for every denial. */
   readonly onDenied?: (denial: Denial) => void;
+  /** Called if the ACLs forbid a delegation token, although no permission is missing. */
+  readonly onTokenRejected?: (caller: Caller, error: unknown) => void;
   readonly clock: Clock;
 }
 
@@ -199,7 +201,14 @@ export class AccessControl {
       const unary = async (request: unknown, context: CallContext) => {
         checks.message(request, context);
         if (isShareService) await checks.state(request, context);
-        if (name === 'createDelegationToken') this.#checkTokenOwner(context.caller);
+        if (name === 'createDelegationToken') {
+          try {
+            this.#checkTokenOwner(context.caller);
+          } catch (error) {
+            this.options.onTokenRejected?.(context.caller, error);
+            throw error;
+          }
+        }
         if (name === 'getMetadata') return this.#metadata(request as v1.GetMetadataRequest, handler, context);
         return this.#filterResponse(name, await handler(request, context), context.caller);
       };

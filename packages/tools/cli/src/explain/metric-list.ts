@@ -2,6 +2,7 @@
 export const METRICS = `
 barnabas_at_min_isr_partitions gauge Partitions led by this broker whose ISR size equals min.insync.replicas (AtMinIsrPartitionCount).
 barnabas_audit_dropped_records_total counter Audit records that are only in the node’s log, because the audit topic was unavailable for too long.
+barnabas_audit_failing gauge 1 if the node’s audit records do not reach the audit topic, or are not kept there.
 barnabas_audit_queued_records gauge Audit records that are waiting to be written to the audit topic.
 barnabas_authentications_total{listener,outcome} counter Authentication attempts, by outcome: successful or failed (successful-authentication-total, failed-authentication-total).
 barnabas_bytes_in_total{topic} counter Bytes of batches appended (BytesInPerSec).
