@@ -5,15 +5,21 @@ import type { BarnabasClient } from '../client.js';
 
 /** An event must match every field that is set. Text fields match a substring, ignoring case. */
 export interface AuditFilter {
+  /** Part of the caller's principal. */
   readonly principal?: string | undefined;
+  /** Part of the action, such as `Topics`. */
   readonly action?: string | undefined;
+  /** Part of any resource name. */
   readonly resource?: string | undefined;
+  /** The exact outcome. */
   readonly outcome?: AuditOutcome | undefined;
-  /** Epoch milliseconds. `sinceMs` is inclusive, and `untilMs` is exclusive. */
+  /** Start of the time range in epoch milliseconds, inclusive. */
   readonly sinceMs?: number | undefined;
+  /** End of the time range in epoch milliseconds, exclusive. */
   readonly untilMs?: number | undefined;
 }
 
+/** A filter, and the page to read. */
 export interface AuditQuery extends AuditFilter {
   /** Maximum number of events. Default: 100. */
   readonly limit?: number | undefined;
@@ -21,7 +27,9 @@ export interface AuditQuery extends AuditFilter {
   readonly before?: number | undefined;
 }
 
+/** One page of the audit log. */
 export interface AuditPage {
+  /** The matching events with their offsets, newest first. */
   readonly events: readonly (AuditRecord & { readonly offset: number })[];
   /** Set if older events may match. The work for a page is bounded, so even an empty page may have a next one. */
   readonly next: number | undefined;
@@ -45,7 +53,7 @@ function matches(record: AuditRecord, filter: AuditFilter): boolean {
   );
 }
 
-/** Rejects with TOPIC_AUTHORIZATION_FAILED without READ on the topic. The page is empty if the topic does not exist. */
+/** Reads a page of the audit log, which is empty if the topic does not exist. Requires READ on `__audit_log`. */
 export async function readAuditEvents(client: BarnabasClient, query: AuditQuery = {}): Promise<AuditPage> {
   const { limit = 100, before = Number.POSITIVE_INFINITY } = query;
   if (!Number.isInteger(limit) || limit < 1)
