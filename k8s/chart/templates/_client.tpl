@@ -92,6 +92,11 @@ spec:
         {{- with .ports }}
         {{- . | nindent 8 }}
         {{- end }}
+      startupProbe:
+        httpGet: { path: /livez, port: http }
+        periodSeconds: 2
+        timeoutSeconds: 5
+        failureThreshold: 150
       readinessProbe:
         httpGet: { path: /readyz, port: http }
         periodSeconds: 5

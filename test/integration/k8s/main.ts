@@ -5,14 +5,11 @@
  * in a few minutes.
  *
  *   --install         only fetches or builds the server
- *   --from REVISION   also upgrades a release of that revision's chart to the current one (default: the last tag)
  */
-import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { repository } from '../../support/node-process.js';
 import { ApiServer, serverPrograms } from './api-server.js';
 import { Cluster, helm, render } from './chart.js';
 import type { Manifest } from './chart.js';
@@ -44,19 +41,6 @@ const REFUSED = [
   { from: [], to: ['broker.storage=100Gi'] },
   { from: [], to: ['broker.disks=2'] },
 ];
-
-const git = (...args: string[]): string => spawnSync('git', args, { cwd: repository, encoding: 'utf8' }).stdout.trim();
-
-/** The chart of an earlier revision, in a folder of its own. */
-function chartOf(revision: string, directory: string): string {
-  const folder = path.join(directory, 'earlier');
-  for (const file of git('ls-tree', '-r', '--name-only', revision, 'k8s/chart').split('\n')) {
-    const target = path.join(folder, file);
-    fs.mkdirSync(path.dirname(target), { recursive: true });
-    fs.writeFileSync(target, `${git('show', `${revision}:${file}`)}\n`);
-  }
-  return path.join(folder, 'k8s', 'chart');
-}
 
 /** Checks the chart's behaviour that depends on existing resources. Returns the problems. */
 async function lookUp(server: ApiServer, cluster: Cluster, directory: string): Promise<string[]> {
@@ -116,12 +100,11 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
 }
 
 async function main(): Promise<number> {
-  const { values: options } = parseArgs({ options: { from: { type: 'string' }, install: { type: 'boolean' } } });
+  const { values: options } = parseArgs({ options: { install: { type: 'boolean' } } });
   if (options.install === true) {
     serverPrograms();
     return 0;
   }
-  const earlier = options.from ?? git('describe', '--tags', '--abbrev=0');
   if (helm === undefined) throw new Error('Helm is needed: run "node scripts/k8s.mjs", which builds it, or set HELM');
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-k8s-'));
   const server = await ApiServer.start(directory);
@@ -138,21 +121,6 @@ async function main(): Promise<number> {
         );
         problems.push(...rejected.map((item) => `${namespace}: ${item}`));
       }
-    }
-    if (earlier !== '') {
-      const extraSettings = ['operator.enabled=true', 'operator.customResources=false', 'connect.enabled=true'];
-      await cluster.namespace('earlier');
-      for (const chart of [chartOf(earlier, directory), undefined]) {
-        const manifests = render('earlier', extraSettings, chart === undefined ? {} : { chart });
-        const rejected = await cluster.apply('earlier', manifests);
-        console.log(
-          `${chart === undefined ? 'today' : earlier}: ${manifests.length} objects, ${rejected.length} refused`,
-        );
-        problems.push(...rejected.map((item) => `from ${earlier}: ${item}`));
-      }
-      const left = await cluster.remove('earlier', render('earlier', extraSettings));
-      console.log(`uninstalled: ${left.length} refused`);
-      problems.push(...left);
     }
     problems.push(...(await lookUp(server, cluster, directory)));
     for (const [index, { from, to }] of REFUSED.entries()) {

@@ -1,0 +1,43 @@
+/** Takes a backup under load, and restores it into a new release whose Connect worker is already running. */
+import assert from 'node:assert/strict';
+import { waitFor } from '../../../../support/until.js';
+import { RESTORED_RELEASE } from '../credentials.js';
+import { POLLING, Release } from '../release.js';
+import { helmTest, startConnector } from './installation.js';
+import type { Context } from './scenario.js';
+
+export async function backup({ namespace, release, load }: Context): Promise<void> {
+  const shell = (pod: string, command: string, input = '') =>
+    namespace.pipe(input, 'exec', '-i', pod, '--', 'sh', '-ec', command);
+  const connector = await startConnector(release);
+  await load.check('before the backup');
+  const source = await release.pod('gateway');
+  await shell(source, 'barnabas backup create /tmp/backup --node-config /etc/barnabas/barnabas.yaml');
+  const archive = await shell(source, 'tar -C /tmp -cz backup | base64');
+
+  const restored = new Release(namespace, RESTORED_RELEASE, release.version);
+  await restored.install({ 'controller.replicas': 1, 'controller.founders': 1, 'gateway.replicas': 1 });
+  const target = await restored.pod('gateway');
+  await shell(target, 'base64 -d | tar -C /tmp -xz', archive);
+  await shell(
+    target,
+    `barnabas backup restore /tmp/backup --listen ${await namespace.field(`pod/${target}`, '.status.podIP')}:7999`,
+  );
+  await restored.waitUntilHealthy();
+
+  assert.deepEqual(await load.checkCopy(restored), []);
+  assert.match(await restored.cli('groups list'), new RegExp(`${load.prefix}direct`));
+  const isRunning = async () => /RUNNING/i.test(await restored.cli(`connect status ${connector}`));
+  await waitFor('the restored connector to run', isRunning, POLLING);
+  assert.deepEqual(
+    await restored.json(`connect offsets ${connector}`),
+    await release.json(`connect offsets ${connector}`),
+  );
+  await startConnector(restored);
+  await helmTest(restored);
+
+  await namespace.helm('uninstall', restored.name);
+  await namespace.kubectl('delete', 'pods,pvc', '-l', restored.selector(), '--now');
+  await release.cli(`connect delete ${connector}`);
+  await load.check('backup and restore');
+}
