@@ -39,6 +39,7 @@ import { localReplicas } from './handlers/describe-replicas.js';
 import { localLogDirs } from './handlers/log-dirs.js';
 import type { ProducerIdBlock } from './handlers/init-producer-id.js';
 import { BrokerHistory } from './history/broker-history.js';
+import { loginService } from './handlers/redeem-scram-exchange.js';
 import { auditService } from './handlers/append-audit-records.js';
 import { logService, whileServing } from './log-service.js';
 import type { Serving } from './log-service.js';
@@ -264,6 +265,7 @@ class Broker implements Role {
     };
     this.services = [
       logService(() => this.#requireServing(), this.#readers, clock, this.#fail, this.#routing.view),
+      loginService(clock),
       auditService(() => this.#requireServing().produce, clock, this.#fail),
       groupService(
         () => (this.#isServing ? this.#node?.groups : undefined),

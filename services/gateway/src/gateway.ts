@@ -27,6 +27,7 @@ import {
   delegationTokens,
   historyService,
   makeSharedTopic,
+  sessionStore,
   telemetry,
 } from '@barnabas/api';
 import type { CallerAccess, MetadataService, PortAccess } from '@barnabas/api';
@@ -269,6 +270,7 @@ class GatewayRole implements Gateway {
       localServer: () => this.#localServer,
       services: () => this.services,
       follow: (publisher) => this.#follower.addPublisher(publisher),
+      sessions: sessionStore(this.#follower, controller),
       makeTopic: (name) => makeSharedTopic(name, { source: this.#follower, controller }),
       onFault: (error) =>
         logger.error('Gateway component failed; produce and fetch are unaffected', { action: REPORT_ACTION, error }),

@@ -35,6 +35,8 @@ export const MAX_GROUPS_BYTES = 12 * 1024;
 export const encodeGroups = (groups: readonly string[]): string =>
   groups.map((group) => encodeURIComponent(group)).join(',');
 
+export const fitsInHeader = (groups: readonly string[]): boolean => encodeGroups(groups).length <= MAX_GROUPS_BYTES;
+
 /** The principal of a caller that has not been authenticated. */
 export const ANONYMOUS_PRINCIPAL = 'User:ANONYMOUS';
 
@@ -50,14 +52,22 @@ const GROUPS_HEADER = 'barnabas-client-groups';
 export const NODE_HEADER = 'barnabas-node';
 export const NODE_HEADERS: Readonly<Record<string, string>> = { [NODE_HEADER]: '1' };
 
-/** Returns the headers for a call that a node makes on behalf of its caller. */
-export function forwardingHeaders({ principal, clientId, address, isByToken, groups }: Caller): Record<string, string> {
+/**
+ * Returns the headers for a call that a node makes on behalf of its caller. Only a console user can have groups beyond
+ * `maxGroupsBytes`; the local server has moved those that ACLs name to the front.
+ */
+export function forwardingHeaders(
+  { principal, clientId, address, isByToken, groups = [] }: Caller,
+  maxGroupsBytes = MAX_GROUPS_BYTES,
+): Record<string, string> {
+  const all = encodeGroups(groups);
+  const fitting = all.length <= maxGroupsBytes ? all : all.slice(0, Math.max(0, all.lastIndexOf(',', maxGroupsBytes)));
   return {
     [CLIENT_ID_HEADER]: clientId,
     [PRINCIPAL_HEADER]: encodeURIComponent(principal),
     [ADDRESS_HEADER]: encodeURIComponent(address),
     ...(isByToken === true && { [BY_TOKEN_HEADER]: '1' }),
-    ...(groups !== undefined && groups.length > 0 && { [GROUPS_HEADER]: encodeGroups(groups) }),
+    ...(fitting !== '' && { [GROUPS_HEADER]: fitting }),
   };
 }
 

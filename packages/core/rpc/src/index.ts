@@ -1,6 +1,6 @@
 export { groupsOfPeer, isCertified, principalOfPeer } from './admission.js';
 export type { Authenticator, CertificateMapping, Identity, ListenerIdentity, PeerFacts } from './admission.js';
-export { ANONYMOUS_PRINCIPAL, forwardingHeaders, NODE_HEADERS, REQUEST_ID_HEADER } from './caller.js';
+export { ANONYMOUS_PRINCIPAL, fitsInHeader, forwardingHeaders, NODE_HEADERS, REQUEST_ID_HEADER } from './caller.js';
 export type { Caller } from './caller.js';
 export * from './types.js';
 export * from './role.js';
@@ -45,7 +45,8 @@ export {
 export type { ScramCredential, ScramMechanism } from './sasl/scram-credential.js';
 export { ScramClient } from './sasl/scram-exchange.js';
 export { isScramMechanism, ScramService } from './sasl/scram-service.js';
-export type { ScramDirectory } from './sasl/scram-service.js';
+export { ScramReplayCache } from './sasl/scram-replay-cache.js';
+export type { ScramArbiters, ScramDirectory } from './sasl/scram-service.js';
 export { RETRY_AFTER_SECONDS } from './wire-status.js';
 export { notAuthenticated } from './sasl/errors.js';
 export { hostBased, loadKerberos } from './sasl/kerberos-library.js';

@@ -11,6 +11,7 @@ export async function overviewPage(_, { signal, reload }) {
   return [
     heading('Cluster', { within: element('span', { class: 'data' }, all.clusterId), actions: [range] }),
     healthBanner({ verdict, findings, canDescribeCluster, brokers: brokers.length }, all),
+    ...all.warnings.map((text) => notice('warn', text)),
     all.topics === 0 && brokers.length > 0 && canDescribeCluster && gettingStarted(),
     parts,
     element('h2', {}, 'Brokers'),

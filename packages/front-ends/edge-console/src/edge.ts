@@ -19,6 +19,8 @@ export function makeConsole(parts: EdgeParts, { config }: EdgeSettings<ConsoleCo
   follow(changes);
   const signOn = SingleSignOn.of(config, {
     clock: environment.clock,
+    timers: environment.timers,
+    store: parts.sessions,
     onFailedLogin: (request) => parts.callers?.audit?.failedLogin('console', undefined, addressOfHttpCaller(request)),
   });
   const hasPasswords = parts.callers?.authenticator !== undefined;

@@ -30,6 +30,7 @@ export interface CallerView {
   readonly isSignedIn: boolean;
   readonly client: BarnabasClient;
   readonly log: ServiceClient<v1.LogServiceDefinition>;
+  readonly security: ServiceClient<v1.SecurityServiceDefinition>;
   readonly history: ServiceClient<v1.HistoryServiceDefinition>;
   /** The cluster changes that this gateway has observed. `permits` determines which of them the caller may see. */
   readonly changes: Pick<RecentChanges, 'sinceMs' | 'all'>;
@@ -43,7 +44,7 @@ export interface CallerView {
 /** With single sign-on, a session counts unless the request has credentials of its own, and nobody is anonymous. */
 async function admit(localServer: LocalServer, from: HttpCaller, signOn: SingleSignOn | undefined): Promise<Admitted> {
   if (signOn === undefined) return localServer.admit(from, CLIENT_ID);
-  const identity = from.headers.authorization === undefined ? signOn.identityOf(from) : undefined;
+  const identity = from.headers.authorization === undefined ? await signOn.identityOf(from) : undefined;
   if (identity !== undefined) {
     return localServer.open({
       identity,
@@ -85,6 +86,7 @@ export async function viewOf(
     isSignedIn: identity !== undefined,
     client,
     log: channel.client(v1.LogServiceDefinition),
+    security: channel.client(v1.SecurityServiceDefinition),
     history: channel.client(v1.HistoryServiceDefinition),
     changes,
     permits,

@@ -97,7 +97,7 @@ export class ConsoleSite implements HttpSite {
         return;
       }
       if (name === `${API}sign-out` && method === 'POST') {
-        this.#signOn?.signOut(response);
+        await this.#signOn?.signOut(response);
         sendJson(response, 200, {});
         return;
       }
@@ -113,6 +113,7 @@ export class ConsoleSite implements HttpSite {
   }
 
   close(): void {
+    this.#signOn?.close();
     for (const running of this.#searches) running.abort();
   }
 

@@ -7,6 +7,7 @@
 import { ConnectionMemory } from '@barnabas/common/connection-memory';
 import {
   ANONYMOUS_PRINCIPAL,
+  fitsInHeader,
   forwardingHeaders,
   certificateFacts,
   createConnector,
@@ -39,6 +40,8 @@ export interface CallerAccess extends CertificateMapping {
   readonly require?: ((caller: Caller, needs: readonly Access[], method: string) => void) | undefined;
   /** Whether the ACLs allow the access. Absent if ACLs are disabled. */
   readonly permits?: ((caller: Caller, access: Access, method?: string) => boolean) | undefined;
+  /** Moves the groups that ACLs name to the front. */
+  readonly groupsByRelevance?: ((groups: readonly string[]) => readonly string[]) | undefined;
   /** For events that are not calls of the node's services. Those are recorded anyway. */
   readonly audit?: EdgeAudit | undefined;
 }
@@ -146,7 +149,8 @@ export class LocalServer {
     Pick<Caller, 'principal' | 'address' | 'clientId'> & {
       readonly groups?: readonly string[] | undefined;
     }): Admitted {
-    const { principal, address, clientId, groups = identity?.groups } = who;
+    const { principal, address, clientId, groups: all = identity?.groups } = who;
+    const groups = all === undefined || fitsInHeader(all) ? all : (this.access.groupsByRelevance?.(all) ?? all);
     const caller: Caller = {
       principal,
       address,
@@ -157,7 +161,7 @@ export class LocalServer {
       ...(groups !== undefined && { groups }),
     };
     const { logger } = this.environment;
-    const headers = forwardingHeaders(caller);
+    const headers = forwardingHeaders(caller, Infinity);
     const connector = createConnector({ local: this.#local, logger, interceptors: [{ headers: () => headers }] });
     const permits = (access: Access, method?: string): boolean => this.access.permits?.(caller, access, method) ?? true;
     return { identity, principal, caller, channel: connector.channel(LOCAL_ADDRESS), permits, connector };

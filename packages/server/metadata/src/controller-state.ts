@@ -8,6 +8,7 @@
  *   healing/moves                    HealingMoves as JSON
  *   healing/left/TOPIC_ID/N/BROKER   empty; present for a while after self-healing has moved a replica off the broker
  *   history/…                        see history.ts; requires metadata.version 9
+ *   session/KIND/ID                  an expiry time, a space and a value, for console sessions; requires level 12
  */
 import type { internal } from '@barnabas/protocol';
 import { CONTROLLER_STATE_METADATA_VERSION, METADATA_VERSION } from './features.js';

@@ -3,6 +3,7 @@ export * from './client-api-config.js';
 export { withEntry } from './config-entries.js';
 export * from './config-values.js';
 export * from './controller-state.js';
+export * from './session-state.js';
 export * from './delta.js';
 export * from './descriptions.js';
 export * from './effective-config.js';

@@ -120,7 +120,7 @@ export const listenerConfig = defineConfig({
   }),
   'sasl.oauthbearer.expected.audience': key(list(string({ minLength: 1 })), {
     default: [],
-    doc: 'Accepted token audiences (the aud claim). If not set, any audience is accepted.',
+    doc: 'Accepted token audiences (the aud claim). If not set, tokens that were issued for other applications are accepted too, and the node warns.',
   }),
   'sasl.oauthbearer.expected.issuer': key(string({ minLength: 1 }), {
     default: null,

@@ -44,3 +44,21 @@ export function bearerMechanism(own: ListenerConfig): Mechanism | undefined {
     credentialsDirectory: own['barnabas.sasl.kubernetes.credentials.location'] ?? undefined,
   });
 }
+
+/** Whether certificates or tokens bring groups with them. */
+export function carriesGroups(own: ListenerConfig): boolean {
+  return (
+    (own['barnabas.sasl.oauthbearer.groups.claim.name'] ??
+      own['barnabas.sasl.kubernetes.audience'] ??
+      own['barnabas.ssl.groups.mapping.rules']) !== null
+  );
+}
+
+/** Whether the listener accepts tokens that its OAuth provider has issued for other applications. */
+export function acceptsAnyAudience(own: ListenerConfig): boolean {
+  return (
+    own['sasl.enabled.mechanisms'].includes('OAUTHBEARER') &&
+    own['sasl.oauthbearer.jwks.endpoint.url'] !== null &&
+    own['sasl.oauthbearer.expected.audience'].length === 0
+  );
+}

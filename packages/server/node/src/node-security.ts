@@ -43,6 +43,7 @@ import type {
   ListenerTls,
   Mechanism,
   SaslMechanism,
+  ScramArbiters,
   ScramDirectory,
   ServiceRegistration,
 } from '@barnabas/rpc';
@@ -53,8 +54,9 @@ import { AuditTopic } from './audit-topic.js';
 import { RejectionLog } from './rejection-log.js';
 import { listenerConfigOf } from './listener-config.js';
 import type { ListenerConfig, NodeWideConfig, SplitLayers } from './listener-config.js';
-import { bearerMechanism, certificateMapping } from './listener-identities.js';
+import { acceptsAnyAudience, bearerMechanism, carriesGroups, certificateMapping } from './listener-identities.js';
 import type { RoleName } from './role-set.js';
+import { BrokerArbiters } from './scram-arbiters.js';
 import { FollowedUsers } from './users.js';
 import type { MetadataSource } from './users.js';
 
@@ -107,7 +109,8 @@ const GATEWAY_MAX_AGE_MS = 3_600_000;
 
 export class NodeSecurity {
   /** The users in the metadata log, available once a role follows it. */
-  readonly users = new FollowedUsers(systemClock);
+  readonly users = new FollowedUsers(systemClock, (user): boolean => this.#mayCarryGroups(user));
+  readonly arbiters: BrokerArbiters;
   readonly auditTopic = new AuditTopic(this.users.image);
   readonly audit: AuditLog;
   readonly #stores = new Map<string, CertificateStore>();
@@ -115,6 +118,7 @@ export class NodeSecurity {
   readonly #quotas: QuotaControl;
   readonly #connections: ConnectionQuotas;
   readonly #counts: AccessMetrics;
+  readonly #listenersWithoutAudience = new Set<string>();
   #isFollowing = false;
 
   constructor(private readonly options: NodeSecurityOptions) {
@@ -133,6 +137,7 @@ export class NodeSecurity {
     this.#counts = new AccessMetrics(options.metrics, new RejectionLog(logger, systemClock), (...login) =>
       this.audit.failedLogin(...login),
     );
+    this.arbiters = new BrokerArbiters(this.users.image, systemClock, logger);
     const superUsers = (config['super.users'] ?? '').split(';').map((principal) => principal.trim());
     this.#access = new AccessControl({
       image: this.users.image,
@@ -254,6 +259,7 @@ export class NodeSecurity {
                 describeSecurity: async () => ({
                   requiresCredentials:
                     authentication !== undefined || (protocol === 'SSL' && clientAuth === 'required'),
+                  acceptsAnyAudience: this.#listenersWithoutAudience.size > 0,
                   metricsRequireCredentials: config['http.metrics.require.credentials'],
                 }),
               }),
@@ -280,6 +286,7 @@ export class NodeSecurity {
     const { services, guard } = this.listener({ ...chosen, host: '127.0.0.1' }, use);
     const secure: CallerAccess['secure'] = (own) => [...own, ...services].map(guard);
     const mapping = this.#certificateAuthenticator(withPasswords);
+    const groupsByRelevance: CallerAccess['groupsByRelevance'] = (groups) => this.#access.groupsByRelevance(groups);
     const hasRules = this.options.config['authorizer.class.name'] !== null;
     const require: CallerAccess['require'] = hasRules
       ? (...requested) => this.#access.require(...requested)
@@ -292,6 +299,7 @@ export class NodeSecurity {
       return {
         authenticator: this.#authenticationOf(withPasswords.name, withBasic(ownConfig), this.users).authenticator,
         ...mapping,
+        groupsByRelevance,
         secure,
         require,
         permits,
@@ -306,6 +314,7 @@ export class NodeSecurity {
     return {
       ...(acceptsClientCertificates && { refusal: rejection }),
       ...mapping,
+      groupsByRelevance,
       secure,
       require,
       permits,
@@ -463,7 +472,21 @@ export class NodeSecurity {
   ): Authentication {
     const onChecked = (isAccepted: boolean, user?: string, address?: string) =>
       this.#counts.login(name, isAccepted, user, address);
-    return authenticationOf({ name, own, users, isForConnections, onChecked });
+    if (acceptsAnyAudience(own) && !this.#listenersWithoutAudience.has(name)) {
+      this.#listenersWithoutAudience.add(name);
+      this.options.logger.warn('Listener accepts OAuth tokens that were issued for other applications', {
+        action: "set sasl.oauthbearer.expected.audience to the aud claim of this cluster's tokens",
+        listener: name,
+      });
+    }
+    return authenticationOf({ name, own, users, isForConnections, onChecked, arbiters: this.arbiters });
+  }
+
+  #mayCarryGroups(user: string): boolean {
+    const { given, overrides } = this.options;
+    const configs = ['', ...overrides.keys()].map((name) => this.#configOf(name));
+    const hasSource = given.has('console.oidc.issuer.url') || configs.some(carriesGroups);
+    return hasSource && !configs.some((own) => configuredUsers(own).has(user));
   }
 
   #protocolOf(name: string): SecurityProtocol {
@@ -537,17 +560,26 @@ interface AuthenticationOptions {
   /** The users in the metadata log. Absent on controllers, which only other nodes call. */
   readonly users: ScramDirectory | undefined;
   readonly isForConnections: boolean;
+  readonly arbiters: ScramArbiters;
   /** Reports the result of authenticating a call. */
   readonly onChecked: (isAccepted: boolean, user?: string, address?: string) => void;
 }
 
-function authenticationOf({ name, own, users, isForConnections, onChecked }: AuthenticationOptions): Authentication {
+function authenticationOf({
+  name,
+  own,
+  users,
+  isForConnections,
+  onChecked,
+  arbiters,
+}: AuthenticationOptions): Authentication {
   const enabled = own['sasl.enabled.mechanisms'];
   const scram = SCRAM_MECHANISMS.filter((mechanism) => enabled.includes(mechanism));
   const { kerberos, login } = enabled.includes('GSSAPI') ? kerberosOf(name, own, isForConnections) : NO_KERBEROS;
   const service = new ScramService({
     users: users ?? NO_USERS,
     mechanisms: scram,
+    arbiters,
     kerberos,
     onRefused: (user, address) => onChecked(false, user, address),
   });
@@ -557,7 +589,7 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
   let configured: ReadonlyMap<string, string> = new Map();
   if (kerberos !== undefined) mechanisms.push(kerberos);
   if (enabled.includes('PLAIN')) {
-    configured = new Map([...usersOf(parseJaas(own['sasl.jaas.config'] ?? '')), ...shortUsers(own)]);
+    configured = configuredUsers(own);
     if (configured.size === 0 && users === undefined) {
       throw listenerError(name, 'PLAIN', 'it has no users. Set sasl.jaas.config or barnabas.sasl.plain.users.');
     }
@@ -618,8 +650,15 @@ function kerberosOf(name: string, own: ListenerConfig, isForConnections: boolean
   const keytab = new Keytab(file);
   const names = new KerberosNames(keytab.realm, own['sasl.kerberos.principal.to.local.rules'] ?? undefined);
   const [serviceName = ''] = service.split('/');
-  const login = gssapiLogin(new KerberosAcceptor({ keytab, serviceName, now: () => systemClock.now() }), names);
-  return isForConnections ? { login } : { login, kerberos: new KerberosService({ service, keytab: file, names }) };
+  const acceptor = new KerberosAcceptor({ keytab, serviceName, now: () => systemClock.now() });
+  const login = gssapiLogin(acceptor, names);
+  return isForConnections
+    ? { login }
+    : { login, kerberos: new KerberosService({ service, keytab: file, names, acceptor }) };
+}
+
+function configuredUsers(own: ListenerConfig): ReadonlyMap<string, string> {
+  return new Map([...usersOf(parseJaas(own['sasl.jaas.config'] ?? '')), ...shortUsers(own)]);
 }
 
 function shortUsers(own: ListenerConfig): UserList {

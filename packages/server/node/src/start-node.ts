@@ -265,6 +265,11 @@ async function startRoles(
       logger.warn('The audit log is disabled on this node', {
         action: 'remove audit.log.enable=false to record changes and denials',
       });
+    security.arbiters.routes = {
+      connector,
+      interBrokerListener: node['inter.broker.listener.name'] ?? undefined,
+      brokerId: config.broker && config.nodeId,
+    };
     const httpTls = security.httpTls();
     const metricsPage = metricsPageOf(brokers?.mergedMetricsPage(ownMetrics) ?? ownMetrics, config, security, options);
     // Brokers that run as child processes each have their own port.

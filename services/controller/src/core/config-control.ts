@@ -11,6 +11,7 @@ import {
   AUDIT_TOPIC,
   CLIENT_METRICS_METADATA_VERSION,
   checkAuditTopicConfig,
+  CREDENTIALS_METADATA_VERSION,
   checkedConfigValue,
   checkGroupConfig,
   checkGroupLimits,
@@ -25,7 +26,7 @@ import {
   withEntry,
 } from '@barnabas/metadata';
 import type { ConfigResource, MetadataImage } from '@barnabas/metadata';
-import { USER_GROUPS } from '@barnabas/metadata/acls';
+import { TOKEN_GROUPS, USER_GROUPS } from '@barnabas/metadata/acls';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { planConfigChange } from './config-effects.js';
 import { Plan, reply, rejection } from './decision.js';
@@ -74,6 +75,7 @@ export function alterConfigs(
       if (changed.type === 'user') {
         checkUserName(changed.name, after);
         if (after.has(USER_GROUPS)) checkVersion(before, ACCESS_METADATA_VERSION, 'Groups of users');
+        if (after.has(TOKEN_GROUPS)) checkVersion(before, CREDENTIALS_METADATA_VERSION, 'Groups of delegation tokens');
         // Tokens first, each as a unit: a user may have more of them than fit in one.
         const removed = new Map<string, internal.MetadataRecord[]>();
         for (const { user: name, key } of entriesRemovedWith(before, changed.name, after)) {
@@ -289,7 +291,11 @@ function split(text: string): string[] {
     .filter((element) => element !== '');
 }
 
-function configRecord({ type, name }: ConfigResource, key: string, value: string | undefined): internal.MetadataRecord {
+export function configRecord(
+  { type, name }: ConfigResource,
+  key: string,
+  value: string | undefined,
+): internal.MetadataRecord {
   const kinds = internal.ConfigRecordResourceType;
   const resourceType = {
     topic: kinds.TOPIC,

@@ -42,3 +42,4 @@ export type { RecoveredMetadata } from './quorum-recovery.js';
 export type { RecoveryLosses, RecoverySource } from './recovery-sources.js';
 export { lacksReplicas } from './internal-topic-goals.js';
 export * from './audit-failures.js';
+export { storeSessionState } from './session-control.js';

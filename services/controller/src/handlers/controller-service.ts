@@ -8,13 +8,20 @@
  *   core/topic-control.ts         AutoCreateTopics, CreateInternalTopic (per topic)
  *   core/isr-control.ts           AlterPartition (per partition), ReportOfflineReplicas
  *   core/gateway-leases.ts        GatewayHeartbeat
+ *   core/session-control.ts       StoreSessionState
  *   runtime/metadata-feeds.ts     FollowMetadata
  */
 import { announcedFeatures, historyIdOf } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
-import { allocateProducerIds, alterMirrorPartition, alterPartitions, reportOffline } from '../core/index.js';
+import {
+  allocateProducerIds,
+  alterMirrorPartition,
+  alterPartitions,
+  reportOffline,
+  storeSessionState,
+} from '../core/index.js';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
 import { localVersions } from '../runtime/node-versions.js';
 import type { RecoveryFence } from '../runtime/recovery-fence.js';
@@ -81,6 +88,13 @@ export function controllerService(
     gatewayHeartbeat: async (request) => {
       runtime.checkActive();
       return runtime.gateways.recordHeartbeat(request, runtime.now());
+    },
+    storeSessionState: async (request, context) => {
+      await runtime.submit(
+        (image) => storeSessionState(image, request, runtime.readClock().timeMs),
+        timeoutOf(context),
+      );
+      return { metadataOffset: runtime.timeline.committed.offset };
     },
     describeQuorum: async ({ withVersions }) => ({
       ...describeQuorum(runtime),

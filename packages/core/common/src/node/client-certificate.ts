@@ -12,7 +12,8 @@ const MAX_WAIT_MS = 60_000;
 const DRAIN_MS = 10_000;
 
 /** Whether the client has presented a certificate of a trusted CA, and it is still valid. */
-export function hasValidCertificate(socket: Partial<TLSSocket>): boolean {
+export function hasValidCertificate(connection: object): boolean {
+  const socket = connection as Partial<TLSSocket>;
   // Node.js reports a resumed session as authorized even if it has no certificate.
   const certificate = socket.authorized === true ? socket.getPeerX509Certificate?.() : undefined;
   return certificate !== undefined && systemClock.now() < Date.parse(certificate.validTo);

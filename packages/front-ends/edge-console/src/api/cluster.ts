@@ -1,16 +1,18 @@
 /** Console API for the cluster, its brokers and controllers, and its links to other clusters. */
 import type { Admin, TopicDescription } from '@barnabas/client';
-import { clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
+import { checkTokenAudience, clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
 import { supportTopicsAmong } from '@barnabas/client/internals';
 import { isUnderReplicated } from '@barnabas/common';
+import { CLUSTER_NAME } from '@barnabas/protocol';
 import { z } from 'zod';
+import type { CallerView } from '../gateway-access.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import { configChange, configsOf } from './configs.js';
 
 export const pages: Readonly<Record<string, Page>> = {
   me: async ({ principal, isSignedIn, connect }) => ({ principal, isSignedIn, connect: connect.isDefault !== true }),
-  overview: ({ client }) => overview(client.admin()),
+  overview: async (view) => ({ ...(await overview(view.client.admin())), warnings: await securityWarnings(view) }),
   broker: async ({ client }, parameters) => configsOf(client.admin(), 'broker', String(parameters.integer('id'))),
   'all-brokers': async ({ client }) => configsOf(client.admin(), 'broker', ''),
   mirrors: ({ client }) => mirrors(client.admin()),
@@ -41,6 +43,13 @@ export const changes: Readonly<Record<string, Change>> = {
     }),
   ),
 };
+
+async function securityWarnings({ permits, security }: CallerView): Promise<readonly string[]> {
+  if (!permits({ operation: 'DESCRIBE', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) return [];
+  const settings = await part(security.describeSecurity({}));
+  const findings = 'value' in settings ? checkTokenAudience(settings.value) : [];
+  return findings.map(({ text, advice }) => `${text}. To fix this, ${advice}.`);
+}
 
 async function overview(admin: Admin) {
   const [cluster, quorum, healing, nodes, facts] = await Promise.all([

@@ -4,3 +4,4 @@ export { ALERT_BY_CHECK, diagnose } from './diagnose.js';
 export type { ClusterFacts } from './diagnose.js';
 export { about, healthStatusOf } from './findings.js';
 export type { Finding } from './findings.js';
+export { checkTokenAudience } from './token-audience.js';

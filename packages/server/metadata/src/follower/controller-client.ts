@@ -122,6 +122,10 @@ export class ControllerClient {
     return this.#target && controllerOf(this.#channel(this.#target)).watchBroker(request, { signal });
   }
 
+  storeSessionState(request: internal.StoreSessionStateRequest, options?: ControllerCallOptions) {
+    return this.#controller('StoreSessionState', true, (c, o) => c.storeSessionState(request, o), options);
+  }
+
   gatewayHeartbeat(request: internal.GatewayHeartbeatRequest, options?: ControllerCallOptions) {
     return this.#controller('GatewayHeartbeat', true, (c, o) => c.gatewayHeartbeat(request, o), options);
   }

@@ -11,7 +11,7 @@
  * to every stream, except those in AUTHORIZED_PER_MESSAGE.
  */
 import type { Clock, Logger } from '@barnabas/common';
-import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorToProto, toBarnabasError, UNKNOWN_GROUPS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Caller, MessageStream, ServiceRegistration } from '@barnabas/rpc';
@@ -29,6 +29,7 @@ import type { Access, AccessDecision, AccessSettings, ResourceType } from '@barn
 import { each } from '@barnabas/metadata/admin';
 import { filterResponse } from './response-filter.js';
 import type { CanDescribe } from './response-filter.js';
+import { groupsByRelevance } from './group-order.js';
 import { GuardedStream } from './guarded-stream.js';
 import type { StreamGuard } from './guarded-stream.js';
 import {
@@ -97,6 +98,8 @@ const AUTHORIZATION_ERRORS: Readonly<Record<Access['resourceType'], ErrorName>> 
 
 /** The log gets at most one line per principal and action in this interval. */
 const LOG_INTERVAL_MS = 60_000;
+const UNKNOWN_GROUPS_HINT =
+  ' The credentials do not list the groups of the user, so the deny ACLs of all groups apply.';
 const MAX_REMEMBERED = 10_000;
 const NO_RULES: ReadonlyMap<string, string> = new Map();
 
@@ -155,6 +158,10 @@ export class AccessControl {
   permits(caller: Caller, access: Access, method?: string): boolean {
     if (method !== undefined) this.#reportMissing(caller, [access], method);
     return this.options.reportsOnly || this.#allows(caller, access);
+  }
+
+  groupsByRelevance(groups: readonly string[]): readonly string[] {
+    return groupsByRelevance(groups, this.#policy().rules.all, this.options.superUsers);
   }
 
   /** Closes the open streams that have lost a permission. Call it when the metadata has changed. */
@@ -304,14 +311,14 @@ export class AccessControl {
     });
   }
 
-  /** A delegation token does not carry the groups of an OAuth token, so it would escape their deny ACLs. */
+  /** Nodes of earlier releases do not apply the deny ACLs of its creator's groups to a delegation token. */
   #checkTokenOwner({ principal, groups = [] }: Caller): void {
     const claimed = new Set(groups.map(groupPrincipal));
     const denying = this.#policy().rules.all.find((rule) => !rule.allow && claimed.has(rule.principal));
     if (denying === undefined || this.options.reportsOnly) return;
     throw new BarnabasError(
       'DELEGATION_TOKEN_REQUEST_NOT_ALLOWED',
-      `${principal} cannot create a delegation token, because a deny ACL applies to ${denying.principal} of its OAuth token. Authenticate the job with OAuth instead.`,
+      `${principal} cannot create a delegation token, because a deny ACL applies to ${denying.principal} of its credentials. Give the job its own OAuth token or certificate instead.`,
     );
   }
 
@@ -322,7 +329,7 @@ export class AccessControl {
       const { operation, resourceType, resourceName } = access;
       throw new BarnabasError(
         AUTHORIZATION_ERRORS[resourceType],
-        `${caller.principal} is not authorized to ${operation} ${resourceType} ${resourceName}. An administrator can grant access with "barnabas acls add".`,
+        `${caller.principal} is not authorized to ${operation} ${resourceType} ${resourceName}. An administrator can grant access with "barnabas acls add".${caller.groups?.includes(UNKNOWN_GROUPS) ? UNKNOWN_GROUPS_HINT : ''}`,
       );
     }
     return needs;

@@ -59,8 +59,9 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
         findings: checkConfiguration(facts),
       },
     );
-    const security = await context.withClient(securityFacts);
-    if (security?.requiresCredentials === true) {
+    const nodes = [...addresses, ...brokers].map(({ address }) => address);
+    const security = await context.withClient((client) => securityFacts(client, nodes));
+    if (security.requiresCredentials || security.acceptsAnyAudience === true) {
       checkResults.push({
         name: 'security',
         okMessage: 'clients and metrics require credentials',

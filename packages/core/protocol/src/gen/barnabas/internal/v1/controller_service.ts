@@ -707,6 +707,22 @@ export interface ReportAuditStatusRequest {
 export interface ReportAuditStatusResponse {
 }
 
+/** An entry that all gateways share. */
+export interface StoreSessionStateRequest {
+  /** KIND/ID. */
+  key: string;
+  /** The same in all requests for one key. */
+  value: string;
+  /** In epoch milliseconds. The latest expiry of a key applies. */
+  expiresAtMs: number;
+}
+
+/** The entry has been committed. */
+export interface StoreSessionStateResponse {
+  /** The metadata offset from which the entry is visible. */
+  metadataOffset: number;
+}
+
 function createBaseWatchBrokerRequest(): WatchBrokerRequest {
   return { brokerId: 0, brokerEpoch: 0 };
 }
@@ -4837,6 +4853,118 @@ export const ReportAuditStatusResponse = {
   },
 };
 
+function createBaseStoreSessionStateRequest(): StoreSessionStateRequest {
+  return { key: "", value: "", expiresAtMs: 0 };
+}
+
+export const StoreSessionStateRequest = {
+  encode(message: StoreSessionStateRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    if (message.expiresAtMs !== 0) {
+      writer.uint32(24).int64(message.expiresAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StoreSessionStateRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStoreSessionStateRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.expiresAtMs = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StoreSessionStateRequest>): StoreSessionStateRequest {
+    return StoreSessionStateRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StoreSessionStateRequest>): StoreSessionStateRequest {
+    const message = createBaseStoreSessionStateRequest();
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    message.expiresAtMs = object.expiresAtMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseStoreSessionStateResponse(): StoreSessionStateResponse {
+  return { metadataOffset: 0 };
+}
+
+export const StoreSessionStateResponse = {
+  encode(message: StoreSessionStateResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.metadataOffset !== 0) {
+      writer.uint32(8).int64(message.metadataOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StoreSessionStateResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStoreSessionStateResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.metadataOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StoreSessionStateResponse>): StoreSessionStateResponse {
+    return StoreSessionStateResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StoreSessionStateResponse>): StoreSessionStateResponse {
+    const message = createBaseStoreSessionStateResponse();
+    message.metadataOffset = object.metadataOffset ?? 0;
+    return message;
+  },
+};
+
 /**
  * The controller API for brokers and gateways. Controllers also serve barnabas.v1.AdminService for forwarded requests.
  * Only the active controller handles these RPCs, except FollowMetadata and DescribeQuorum; other controllers return
@@ -4984,6 +5112,18 @@ export const ControllerServiceDefinition = {
       requestType: ReportAuditStatusRequest,
       requestStream: false,
       responseType: ReportAuditStatusResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Stores an entry about console sessions until it expires. Errors: UNSUPPORTED_VERSION, INVALID_REQUEST,
+     * POLICY_VIOLATION (too much state).
+     */
+    storeSessionState: {
+      name: "StoreSessionState",
+      requestType: StoreSessionStateRequest,
+      requestStream: false,
+      responseType: StoreSessionStateResponse,
       responseStream: false,
       options: {},
     },
