@@ -13,7 +13,7 @@ import weakref
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack, closing
 from functools import cached_property, partial
-from typing import Any, Generic, Literal, TypeAlias, TypeVar
+from typing import Generic, Literal, TypeAlias, TypeVar
 
 from . import _conditional, _process, _tracing, admin, serde
 from ._base import BATCH_BYTES, BUFFER_BYTES, CLOSE_TIMEOUT, ClientBase, Collector, ConsumerBase, TaskBase
@@ -352,7 +352,7 @@ class Serde(Generic[T]):
 
     async def encode(self, value: T) -> bytes:
         inner = self._inner
-        return inner.encode(value) if inner._header is not None else await asyncio.to_thread(inner.encode, value)
+        return await asyncio.to_thread(inner.encode, value) if inner._must_register(value) else inner.encode(value)
 
     async def decode(self, record: Record) -> T:
         inner = self._inner
@@ -425,9 +425,9 @@ class Client(ClientBase):
     def serde(
         self,
         topic: str,
-        type: type[T],
+        type: type[T] | Sequence[type[T]],
         *,
-        avro: str | Mapping[str, Any] | None = None,
+        avro: AvroSchema | Sequence[AvroSchema] | None = None,
         key: bool = False,
         register: bool = True,
     ) -> Serde[T]:

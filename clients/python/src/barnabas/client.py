@@ -10,7 +10,7 @@ import weakref
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from functools import cached_property, partial
-from typing import Any, Literal, TypeAlias, TypeVar
+from typing import Literal, TypeAlias, TypeVar
 
 from . import _conditional, _process, _tracing
 from ._base import BATCH_BYTES, BUFFER_BYTES, CLOSE_TIMEOUT, ClientBase, Collector, ConsumerBase, TaskBase
@@ -351,9 +351,9 @@ class Client(ClientBase):
     def serde(
         self,
         topic: str,
-        type: type[T],
+        type: type[T] | Sequence[type[T]],
         *,
-        avro: str | Mapping[str, Any] | None = None,
+        avro: AvroSchema | Sequence[AvroSchema] | None = None,
         key: bool = False,
         register: bool = True,
     ) -> Serde[T]:
@@ -361,7 +361,8 @@ class Client(ClientBase):
 
         Args:
             type: A Protobuf message class; or a dataclass, pydantic model or TypedDict, for JSON with a schema.
-            avro: Use Avro with this schema. `type` may then also be dict.
+                A list of classes declares several event types, each with the subject TOPIC-NAME.
+            avro: Use Avro with this schema, or with one for each event type. A single `type` may then also be dict.
             key: Convert keys instead of values.
             register: With False, encoding fails unless the schema is registered already.
         """
