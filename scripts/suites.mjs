@@ -64,6 +64,10 @@ export const suites = {
     gaps: ['six Kafka clients reading across offset gaps', program('compatibility/gaps/main')],
     'from-kafka': ['migrating a cluster from Apache Kafka', program('compatibility/from-kafka/main')],
     schemas: ["the schema registry with Confluent's serializers", program('compatibility/schemas/main')],
+    'typed-values': [
+      'generated schemas and values between all serializers',
+      program('compatibility/typed-values/main'),
+    ],
     sql: ['SQL results compared with PostgreSQL', program('compatibility/sql/main')],
     patterns: ['Java regular expressions compared with a JVM', program('compatibility/patterns/main')],
     'streams:oracle': ['streams results compared with Kafka Streams', program('compatibility/streams/main')],
