@@ -57,7 +57,7 @@ class Schema:
             has_choices = sum(one["type"] != "null" for one in branches) > 1
             self.has_choices |= has_choices
             return {"type": "union", "tag": "union", "branches": branches, "has_choices": has_choices}
-        node = {"type": given} if isinstance(given, str) else dict(given)
+        node: Node = {"type": given} if isinstance(given, str) else dict(given)
         if node["type"] in self._named:
             return self._named[node["type"]]
         if node["type"] in ("record", "error", "enum", "fixed"):

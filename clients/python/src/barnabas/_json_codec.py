@@ -52,7 +52,6 @@ class JsonCodec:
         return Source(json.dumps({"$schema": "https://json-schema.org/draft/2020-12/schema", **schema}))
 
     def encode(self, value: Any) -> bytes:
-        payload: bytes
         if self._has_bytes:
             payload = self._core.to_json(_convert(self._schema, self._schema, self._dump(value), _to_base64))
         else:
@@ -66,7 +65,7 @@ class JsonCodec:
                 raise
         else:
             _check_unchanged(value, received, "value")
-        return payload
+        return bytes(payload)
 
     def decode(self, payload: bytes, writer: str) -> Any:
         has_text_bytes = _describe(writer)[1]

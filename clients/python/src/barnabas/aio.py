@@ -28,6 +28,7 @@ from ._session import Oversized, topic_list
 from ._signals import on_sigterm
 from ._transform import Encoded, Outputs, encode_outputs
 from .records import Compression, Data, Filter, Headers, Output, Record, RecordMetadata, Start, TopicPartition
+from .serde import AvroSchema
 
 __all__ = ["Admin", "Client", "Consumer", "Producer", "Serde", "Task"]
 

@@ -27,7 +27,7 @@ from ._signals import on_sigterm
 from ._transform import Outputs, apply
 from .admin import Admin
 from .records import Compression, Data, Filter, Headers, Output, Record, RecordMetadata, Start, TopicPartition
-from .serde import Serde
+from .serde import AvroSchema, Serde
 
 T = TypeVar("T")
 RebalanceCallback: TypeAlias = Callable[[list[TopicPartition]], object]
