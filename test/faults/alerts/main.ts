@@ -48,13 +48,13 @@ async function main(): Promise<number> {
     return 1;
   }
   const all = [
-    ...healingDrills,
     ...destructionDrills,
     ...clusterDrills,
     ...diskDrills,
     ...clientDrills,
     ...edgeDrills,
     ...processDrills,
+    ...healingDrills,
     ...auditDrills,
   ];
   const undrilled = alertNames.filter((name) => !all.some(({ alerts }) => alerts.includes(name)));
