@@ -243,7 +243,7 @@ class ConsumerBase:
 
     def _begin_commit(
         self, timeout: object, records: Record | Iterable[Record] | None
-    ) -> tuple[Member, list[Partition]]:
+    ) -> tuple[Member, dict[Partition, int]]:
         if not isinstance(timeout, int | float | None):
             raise TypeError("The first argument of commit() is a timeout. To commit a record, pass records=...")
         member = self._member("commit()")

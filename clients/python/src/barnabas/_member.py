@@ -75,6 +75,10 @@ class Partition:
         self.revocation: Rebalance | None = None
         self.releasing = False
 
+    def has_committed(self, offset: int) -> bool:
+        """The target may have advanced since `offset` was requested. A commit beyond the target must be rewound."""
+        return offset <= self.committed <= self.target
+
     def is_suspended(self) -> bool:
         return self.paused or self.is_full
 
@@ -292,8 +296,10 @@ class Member(Session):
     def has_unconfirmed(self) -> bool:
         return any(one.offset < one.next_offset for one in self._held)
 
-    def begin_commit(self, records: Iterable[Record] | None = None, *, include_held: bool = True) -> list[Partition]:
-        """Commits these records, or all that were processed. Returns the partitions to wait for."""
+    def begin_commit(
+        self, records: Iterable[Record] | None = None, *, include_held: bool = True
+    ) -> dict[Partition, int]:
+        """Commits these records, or all that were processed. Returns the offsets to wait for."""
         with self.monitor.lock:
             self._skip_filtered()
             if records is None:
@@ -318,15 +324,15 @@ class Member(Session):
             for partition in partitions:
                 partition.sought = -1
             self._commit_soon()
-            return [one for one in partitions if self._is_dirty(one)]
+            return {one: one.target for one in partitions if self._is_dirty(one)}
 
-    def is_settled(self, partitions: list[Partition]) -> bool:
-        return self.finished or not any(self._needs_commit(one) for one in partitions)
+    def is_settled(self, offsets: dict[Partition, int]) -> bool:
+        return self.finished or all(one.has_committed(at) or not self._needs_commit(one) for one, at in offsets.items())
 
-    def check_commit(self, partitions: list[Partition]) -> None:
+    def check_commit(self, offsets: dict[Partition, int]) -> None:
         with self.monitor.lock:
-            for one in partitions:
-                if not self._is_dirty(one):
+            for one, offset in offsets.items():
+                if one.has_committed(offset) or not self._is_dirty(one):
                     continue
                 error = one.commit_error or make_error(
                     "REQUEST_TIMED_OUT", "the commit was not confirmed in time", True

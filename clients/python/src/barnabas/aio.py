@@ -186,9 +186,9 @@ class Consumer(ConsumerBase):
 
     async def commit(self, timeout: float = 30, *, records: Record | Iterable[Record] | None = None) -> None:
         """Commits the processed records, or the given ones. See barnabas.Consumer.commit."""
-        member, partitions = self._begin_commit(timeout, records)
-        await member.monitor.wait_async(partial(member.is_settled, partitions), timeout)
-        member.check_commit(partitions)
+        member, offsets = self._begin_commit(timeout, records)
+        await member.monitor.wait_async(partial(member.is_settled, offsets), timeout)
+        member.check_commit(offsets)
 
     async def seek(self, partition: TopicPartition, to: Start) -> None:
         """Continues an assigned partition at an offset, a datetime, "earliest" or "latest"."""

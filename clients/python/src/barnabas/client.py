@@ -170,9 +170,9 @@ class Consumer(ConsumerBase):
 
         With `records`, commits only those and the earlier records of their partitions.
         """
-        member, partitions = self._begin_commit(timeout, records)
-        member.monitor.wait(partial(member.is_settled, partitions), timeout)
-        member.check_commit(partitions)
+        member, offsets = self._begin_commit(timeout, records)
+        member.monitor.wait(partial(member.is_settled, offsets), timeout)
+        member.check_commit(offsets)
 
     def seek(self, partition: TopicPartition, to: Start) -> None:
         """Continues an assigned partition at an offset, a datetime, "earliest" or "latest"."""
