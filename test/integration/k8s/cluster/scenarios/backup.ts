@@ -19,10 +19,15 @@ export async function backup({ namespace, release, load }: Context): Promise<voi
   await restored.install({ 'controller.replicas': 1, 'controller.founders': 1, 'gateway.replicas': 1 });
   const target = await restored.pod('gateway');
   await shell(target, 'base64 -d | tar -C /tmp -xz', archive);
-  await shell(
-    target,
-    `barnabas backup restore /tmp/backup --listen ${await namespace.field(`pod/${target}`, '.status.podIP')}:7999`,
-  );
+  const restore = `barnabas backup restore /tmp/backup --listen ${await namespace.field(`pod/${target}`, '.status.podIP')}:7999`;
+  await assert.rejects(shell(target, restore), /Connect worker/);
+  const scaleWorkers = (count: number) =>
+    namespace.kubectl('scale', `deploy/${restored.name}-connect`, `--replicas=${count}`);
+  await scaleWorkers(0);
+  await restored.waitForRollout();
+  await restored.cli('topics delete connect-configs connect-offsets connect-status');
+  await shell(target, restore);
+  await scaleWorkers(1);
   await restored.waitUntilHealthy();
 
   assert.deepEqual(await load.checkCopy(restored), []);
