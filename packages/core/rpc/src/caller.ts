@@ -24,6 +24,8 @@ export interface Caller {
   readonly isNode?: boolean;
   /** The caller authenticated with one of its principal's delegation tokens. */
   readonly isByToken?: boolean;
+  /** The console is building a page, which omits whatever the caller may not describe. Never forwarded. */
+  readonly isBrowsing?: boolean;
   /** The groups that the caller's credentials carry. Groups assigned in the cluster are looked up by principal. */
   readonly groups?: readonly string[];
 }
@@ -48,6 +50,8 @@ const PRINCIPAL_HEADER = 'barnabas-client-principal';
 const ADDRESS_HEADER = 'barnabas-client-address';
 const BY_TOKEN_HEADER = 'barnabas-client-by-token';
 const GROUPS_HEADER = 'barnabas-client-groups';
+/** Sets `isBrowsing`. It is trusted only from this node's own front ends. */
+export const BROWSING_HEADER = 'barnabas-browsing';
 /** Nodes add this header to all their calls. */
 export const NODE_HEADER = 'barnabas-node';
 export const NODE_HEADERS: Readonly<Record<string, string>> = { [NODE_HEADER]: '1' };
@@ -106,16 +110,17 @@ export class ConnectionCallers {
     const isNode = headers.has(NODE_HEADER) && !isOwn && this.forwarding !== 'nothing';
     const isByToken = headers.has(BY_TOKEN_HEADER);
     const groups = headers.get(GROUPS_HEADER) ?? '';
+    const isBrowsing = this.forwarding === 'clients' && headers.has(BROWSING_HEADER);
     const key =
       client === undefined
         ? `${clientId}${isNode ? '\n' : ''}`
-        : `${clientId}\n${client}\n${address}\n${groups}${isByToken ? '\n' : ''}`;
+        : `${clientId}\n${client}\n${address}\n${groups}\n${isBrowsing}${isByToken ? '\n' : ''}`;
     const existing = this.#callers.get(key);
     if (existing !== undefined) return existing;
     const caller =
       client === undefined
         ? this.#ownCaller(clientId, isNode)
-        : this.#forwardedCaller(clientId, client, address, isByToken, groups);
+        : { ...this.#forwardedCaller(clientId, client, address, isByToken, groups), ...(isBrowsing && { isBrowsing }) };
     if (this.#callers.size >= MAX_CACHED) this.#callers.clear();
     this.#callers.set(key, caller);
     return caller;

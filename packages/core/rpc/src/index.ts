@@ -1,6 +1,13 @@
 export { groupsOfPeer, isCertified, principalOfPeer } from './admission.js';
 export type { Authenticator, CertificateMapping, Identity, ListenerIdentity, PeerFacts } from './admission.js';
-export { ANONYMOUS_PRINCIPAL, fitsInHeader, forwardingHeaders, NODE_HEADERS, REQUEST_ID_HEADER } from './caller.js';
+export {
+  ANONYMOUS_PRINCIPAL,
+  BROWSING_HEADER,
+  fitsInHeader,
+  forwardingHeaders,
+  NODE_HEADERS,
+  REQUEST_ID_HEADER,
+} from './caller.js';
 export type { Caller } from './caller.js';
 export * from './types.js';
 export * from './role.js';

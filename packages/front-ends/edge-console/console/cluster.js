@@ -1,10 +1,22 @@
 /** The cluster overview (health, activity, brokers and controllers) and the broker configuration page. */
 import { activity } from './activity.js';
 import { configTable } from './configs.js';
-import { badge, button, count, element, heading, link, pluralize, notice, renderPart, table } from './elements.js';
-import { fetchJson, change } from './gateway.js';
+import {
+  badge,
+  button,
+  count,
+  element,
+  heading,
+  link,
+  linkIf,
+  pluralize,
+  notice,
+  renderPart,
+  table,
+} from './elements.js';
+import { fetchJson, change, may } from './gateway.js';
 
-export async function overviewPage(_, { signal, reload }) {
+export async function overviewPage(_, { me, signal, reload }) {
   const [all, { range, parts }] = await Promise.all([fetchJson('overview', {}, signal), activity(signal)]);
   const { verdict, findings, brokers, quorum, notPreferred } = all;
   const canDescribeCluster = 'value' in quorum || quorum.error !== 'CLUSTER_AUTHORIZATION_FAILED';
@@ -12,12 +24,12 @@ export async function overviewPage(_, { signal, reload }) {
     heading('Cluster', { within: element('span', { class: 'data' }, all.clusterId), actions: [range] }),
     healthBanner({ verdict, findings, canDescribeCluster, brokers: brokers.length }, all),
     ...all.warnings.map((text) => notice('warn', text)),
-    all.topics === 0 && brokers.length > 0 && canDescribeCluster && gettingStarted(),
+    all.topics === 0 && brokers.length > 0 && canDescribeCluster && may(me, 'create-topic') && gettingStarted(),
     parts,
     element('h2', {}, 'Brokers'),
     table(
       [
-        ['ID', ({ id }) => link(String(id), 'broker', id), 'number', ({ id }) => id],
+        ['ID', ({ id }) => linkIf(may(me, 'view-configs'), String(id), 'broker', id), 'number', ({ id }) => id],
         ['Address', ({ address }) => address, 'data line'],
         ['Rack', ({ rack }) => rack, 'wide'],
         ['State', brokerState],
@@ -31,31 +43,37 @@ export async function overviewPage(_, { signal, reload }) {
     element(
       'p',
       { class: 'soft' },
-      link('Cluster-wide broker configuration', 'broker', 'all'),
+      may(me, 'view-configs') && [
+        link('Cluster-wide broker configuration', 'broker', 'all'),
+        notPreferred > 0 && ' · ',
+      ],
       notPreferred > 0 && [
-        ` · ${count(notPreferred)} ${notPreferred === 1 ? 'partition is not led by its' : 'partitions are not led by their'} preferred leader. `,
-        button('Elect preferred leaders', async (event) => {
-          event.target.disabled = true;
-          await change('elect-leaders', {}).then(reload, (error) =>
-            event.target.replaceWith(notice('bad', error.message)),
-          );
-        }),
+        `${count(notPreferred)} ${notPreferred === 1 ? 'partition is not led by its' : 'partitions are not led by their'} preferred leader. `,
+        may(me, 'alter-cluster') &&
+          button('Elect preferred leaders', async (event) => {
+            event.target.disabled = true;
+            await change('elect-leaders', {}).then(reload, (error) =>
+              event.target.replaceWith(notice('bad', error.message)),
+            );
+          }),
       ],
     ),
-    element('h2', {}, 'Self-healing'),
-    renderPart(all.healing, renderHealing),
-    element('h2', {}, 'Controllers'),
-    renderPart(quorum, ({ leaderId, voters, observers }) =>
-      table(
-        [
-          ['ID', ({ id }) => String(id), 'number'],
-          ['Address', ({ address }) => address, 'data line'],
-          ['Role', ({ id, votes }) => (id === leaderId ? badge('good', 'leader') : votes ? 'voter' : 'observer')],
-          ['Lag (entries)', ({ lag }) => count(lag), 'number'],
-        ],
-        [...voters.map((voter) => ({ ...voter, votes: true })), ...observers],
+    canDescribeCluster && [
+      element('h2', {}, 'Self-healing'),
+      renderPart(all.healing, renderHealing),
+      element('h2', {}, 'Controllers'),
+      renderPart(quorum, ({ leaderId, voters, observers }) =>
+        table(
+          [
+            ['ID', ({ id }) => String(id), 'number'],
+            ['Address', ({ address }) => address, 'data line'],
+            ['Role', ({ id, votes }) => (id === leaderId ? badge('good', 'leader') : votes ? 'voter' : 'observer')],
+            ['Lag (entries)', ({ lag }) => count(lag), 'number'],
+          ],
+          [...voters.map((voter) => ({ ...voter, votes: true })), ...observers],
+        ),
       ),
-    ),
+    ],
     'value' in all.nodes && [
       element('h2', {}, 'Versions'),
       table(
@@ -153,12 +171,12 @@ function brokerState({ fenced, inControlledShutdown, decommissioning }) {
   return decommissioning ? badge('warn', 'decommissioning') : badge('good', 'running');
 }
 
-export async function brokerPage([id], { signal, reload }) {
+export async function brokerPage([id], { me, signal, reload }) {
   const isAll = id === 'all';
   const entries = isAll ? await fetchJson('all-brokers', {}, signal) : await fetchJson('broker', { id }, signal);
   const save = (changes) => change('broker-configs', { name: isAll ? '' : id, ...changes }).then(reload);
   return [
     heading(isAll ? 'Cluster-wide broker configuration' : `Broker ${id}`, { within: link('Cluster', '') }),
-    configTable(entries, save),
+    configTable(entries, may(me, 'alter-configs') && save),
   ];
 }

@@ -28,6 +28,8 @@ export interface CallerView {
   readonly address: string;
   /** False if the gateway does not require credentials. */
   readonly isSignedIn: boolean;
+  /** The remaining lifetime of the credentials, if they expire. */
+  readonly expiresInMs: number | undefined;
   readonly client: BarnabasClient;
   readonly log: ServiceClient<v1.LogServiceDefinition>;
   readonly security: ServiceClient<v1.SecurityServiceDefinition>;
@@ -35,6 +37,8 @@ export interface CallerView {
   /** The cluster changes that this gateway has observed. `permits` determines which of them the caller may see. */
   readonly changes: Pick<RecentChanges, 'sinceMs' | 'all'>;
   readonly permits: Admitted['permits'];
+  readonly permitsOnSomeTopic: Admitted['permitsOnSomeTopic'];
+  readonly startBrowsing: Admitted['startBrowsing'];
   readonly connect: ConnectWorkers;
   /** Throws once the credentials have expired. Long-running requests call it. */
   check(): void;
@@ -70,7 +74,8 @@ export async function viewOf(
   { connect, changes }: Pick<CallerView, 'connect' | 'changes'>,
   signOn?: SingleSignOn,
 ): Promise<CallerView> {
-  const { identity, principal, caller, channel, permits, connector } = await admit(localServer, from, signOn);
+  const admitted = await admit(localServer, from, signOn);
+  const { identity, principal, caller, channel, permits, permitsOnSomeTopic, startBrowsing, connector } = admitted;
   const { clock, timers, random } = localServer.environment;
   const client = new BarnabasClient({
     bootstrap: LOCAL_ADDRESS,
@@ -84,12 +89,15 @@ export async function viewOf(
     principal,
     address: caller?.address ?? '',
     isSignedIn: identity !== undefined,
+    expiresInMs: identity?.expiresAtMs === undefined ? undefined : identity.expiresAtMs - clock.now(),
     client,
     log: channel.client(v1.LogServiceDefinition),
     security: channel.client(v1.SecurityServiceDefinition),
     history: channel.client(v1.HistoryServiceDefinition),
     changes,
     permits,
+    permitsOnSomeTopic,
+    startBrowsing,
     connect,
     check() {
       if (identity?.isValid() === false) {

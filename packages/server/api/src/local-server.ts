@@ -7,6 +7,7 @@
 import { ConnectionMemory } from '@barnabas/common/connection-memory';
 import {
   ANONYMOUS_PRINCIPAL,
+  BROWSING_HEADER,
   fitsInHeader,
   forwardingHeaders,
   certificateFacts,
@@ -40,6 +41,8 @@ export interface CallerAccess extends CertificateMapping {
   readonly require?: ((caller: Caller, needs: readonly Access[], method: string) => void) | undefined;
   /** Whether the ACLs allow the access. Absent if ACLs are disabled. */
   readonly permits?: ((caller: Caller, access: Access, method?: string) => boolean) | undefined;
+  /** Whether the ACLs allow the operation on at least one topic name. Absent if ACLs are disabled. */
+  readonly permitsOnSomeTopic?: ((caller: Caller, operation: Access['operation']) => boolean) | undefined;
   /** Moves the groups that ACLs name to the front. */
   readonly groupsByRelevance?: ((groups: readonly string[]) => readonly string[]) | undefined;
   /** For events that are not calls of the node's services. Those are recorded anyway. */
@@ -81,6 +84,9 @@ export interface Admitted {
   readonly channel: Channel;
   /** Checks a permission, for clients that query what they may do. With `method`, a denial is audited. */
   readonly permits: (access: Access, method?: string) => boolean;
+  readonly permitsOnSomeTopic: (operation: Access['operation']) => boolean;
+  /** From now on, a call that lacks only DESCRIBE or DESCRIBE_CONFIGS fails without being reported as a denial. */
+  readonly startBrowsing: () => void;
   /** The receiver of this object must close the connector. */
   readonly connector: Connector;
 }
@@ -164,7 +170,18 @@ export class LocalServer {
     const headers = forwardingHeaders(caller, Infinity);
     const connector = createConnector({ local: this.#local, logger, interceptors: [{ headers: () => headers }] });
     const permits = (access: Access, method?: string): boolean => this.access.permits?.(caller, access, method) ?? true;
-    return { identity, principal, caller, channel: connector.channel(LOCAL_ADDRESS), permits, connector };
+    return {
+      identity,
+      principal,
+      caller,
+      channel: connector.channel(LOCAL_ADDRESS),
+      permits,
+      permitsOnSomeTopic: (operation) => this.access.permitsOnSomeTopic?.(caller, operation) ?? true,
+      startBrowsing() {
+        headers[BROWSING_HEADER] = '1';
+      },
+      connector,
+    };
   }
 
   close(): void {

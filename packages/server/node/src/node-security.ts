@@ -291,6 +291,9 @@ export class NodeSecurity {
     const require: CallerAccess['require'] = hasRules
       ? (...requested) => this.#access.require(...requested)
       : undefined;
+    const permitsOnSomeTopic: CallerAccess['permitsOnSomeTopic'] = hasRules
+      ? (...requested) => this.#access.permitsOnSomeTopic(...requested)
+      : undefined;
     const permits: CallerAccess['permits'] = hasRules
       ? (...requested) => this.#access.permits(...requested)
       : undefined;
@@ -303,6 +306,7 @@ export class NodeSecurity {
         secure,
         require,
         permits,
+        permitsOnSomeTopic,
         audit: this.audit,
       };
     }
@@ -318,6 +322,7 @@ export class NodeSecurity {
       secure,
       require,
       permits,
+      permitsOnSomeTopic,
       audit: this.audit,
     };
   }

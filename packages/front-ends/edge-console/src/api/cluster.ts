@@ -8,10 +8,17 @@ import { z } from 'zod';
 import type { CallerView } from '../gateway-access.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
+import { forbiddenOnCluster } from '../permissions.js';
 import { configChange, configsOf } from './configs.js';
 
 export const pages: Readonly<Record<string, Page>> = {
-  me: async ({ principal, isSignedIn, connect }) => ({ principal, isSignedIn, connect: connect.isDefault !== true }),
+  me: async (view) => ({
+    principal: view.principal,
+    isSignedIn: view.isSignedIn,
+    expiresInMs: view.expiresInMs,
+    connect: view.connect.isDefault !== true,
+    forbidden: forbiddenOnCluster(view),
+  }),
   overview: async (view) => ({ ...(await overview(view.client.admin())), warnings: await securityWarnings(view) }),
   broker: async ({ client }, parameters) => configsOf(client.admin(), 'broker', String(parameters.integer('id'))),
   'all-brokers': async ({ client }) => configsOf(client.admin(), 'broker', ''),

@@ -9,6 +9,7 @@ import type { CallerView } from '../gateway-access.js';
 import { historyOf } from '../metric-history.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
+import { forbiddenInTopicList, forbiddenOnTopic } from '../permissions.js';
 import { topicRates, trafficRates } from './activity.js';
 import { health } from './cluster.js';
 import { configChange, configsOf, typedConfigValues } from './configs.js';
@@ -25,7 +26,10 @@ export const pages: Readonly<Record<string, Page>> = {
     });
     return Object.fromEntries(results);
   },
-  topic: ({ client }, parameters) => topic(client.admin(), parameters.text('topic')),
+  topic: async (view, parameters) => {
+    const found = await topic(view.client.admin(), parameters.text('topic'));
+    return { ...found, forbidden: forbiddenOnTopic(view, found.name) };
+  },
   'topic-traffic': async (view, parameters) => {
     const now = view.client.router.environment.clock.now();
     return { now, traffic: await part(topicTraffic(view, parameters.text('topic'), now)) };
@@ -110,7 +114,13 @@ async function topics(view: CallerView) {
     const offline = new Set(states.filter(isOffline).map(({ partition: at }) => `${item.name}-${at}`));
     const pace = 'value' in rates ? (rates.value.get(item.name) ?? { records: 0, bytes: 0 }) : undefined;
     const sizes = states.length === item.partitions.length ? sizesOf(states, recordsOf) : {};
-    return { ...summary(item, offline), internal: item.internal || support.has(item.name), ...sizes, pace };
+    return {
+      ...summary(item, offline),
+      internal: item.internal || support.has(item.name),
+      ...sizes,
+      pace,
+      forbidden: forbiddenInTopicList(view, item.name),
+    };
   });
 }
 

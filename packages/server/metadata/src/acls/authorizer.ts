@@ -149,13 +149,7 @@ export class AclAuthorizer {
     if (superUser !== undefined) return { allowed: true, rule: undefined, reason: `${superUser} is in super.users` };
     const { operation, resourceType, resourceName } = access;
     const rules = this.#aclsFor(resourceType, resourceName);
-    const tenant = this.#tenants?.ofUser(principal);
-    const principals = [
-      principal,
-      'User:*',
-      ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)]),
-      ...groupPrincipals,
-    ];
+    const principals = this.#principalsOf(principal, groupPrincipals);
     const matchesHost = (rule: AccessRule) => rule.host === host || rule.host === '*';
     const matchesOperation = (rule: AccessRule) => rule.operation === operation || rule.operation === 'ALL';
     const denies = (rule: AccessRule) => !rule.allow && matchesHost(rule) && matchesOperation(rule);
@@ -175,6 +169,21 @@ export class AclAuthorizer {
       return { allowed: true, rule: undefined, reason: 'the resource has no ACLs (allow.everyone.if.no.acl.found)' };
     }
     return { allowed: false, rule: undefined, reason: 'no ACL allows it' };
+  }
+
+  /** One topic name for each pattern that is granted to the caller, and one that only a wildcard covers. */
+  sampleTopicNames(principal: string, groups: readonly string[]): readonly string[] {
+    const rules = [...this.#explicit.ofType('TOPIC'), ...this.#implicit.ofType('TOPIC')];
+    const granted = this.#principalsOf(principal, groups.map(groupPrincipal))
+      .flatMap((name) => rules.flatMap((byPrincipal) => [...(byPrincipal.get(name) ?? [])]))
+      .filter(({ allow }) => allow);
+    // No topic name contains a question mark, so no narrower ACL covers these names.
+    return ['?', ...new Set(granted.map((rule) => rule.resourceName + (rule.patternType === 'PREFIXED' ? '?' : '')))];
+  }
+
+  #principalsOf(principal: string, groupPrincipals: readonly string[]): readonly string[] {
+    const tenant = this.#tenants?.ofUser(principal);
+    return [principal, 'User:*', ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)]), ...groupPrincipals];
   }
 
   /** The ACLs that can allow an access: those of the resource, and any broader ones. */

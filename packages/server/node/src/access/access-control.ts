@@ -160,6 +160,17 @@ export class AccessControl {
     return this.options.reportsOnly || this.#allows(caller, access);
   }
 
+  /** Whether the caller has the permission for at least one topic name, which need not exist. */
+  permitsOnSomeTopic(caller: Caller, operation: Access['operation']): boolean {
+    const { rules, users } = this.#policy();
+    const { principal, groups = [] } = caller;
+    const names = rules.sampleTopicNames(principal, [
+      ...groups,
+      ...groupsOfUser(users.get(principal.replace(/^User:/, ''))),
+    ]);
+    return names.some((resourceName) => this.#isAllowed(caller, { operation, resourceType: 'TOPIC', resourceName }));
+  }
+
   groupsByRelevance(groups: readonly string[]): readonly string[] {
     return groupsByRelevance(groups, this.#policy().rules.all, this.options.superUsers);
   }
@@ -457,6 +468,8 @@ export class AccessControl {
     if (first === undefined) return undefined;
     const { reportsOnly, onDenied } = this.options;
     const missing = needs.filter((access) => !this.#allows(caller, access));
+    // Like a listing, a console page omits the parts that its user may not see.
+    if (caller.isBrowsing && missing.every(({ operation }) => operation.startsWith('DESCRIBE'))) return first;
     const permissions = new Map(missing.map((access) => [`${access.operation} ${access.resourceType}`, access]));
     for (const { operation, resourceType } of permissions.values()) {
       const alike = missing.filter((access) => access.operation === operation && access.resourceType === resourceType);
