@@ -61,7 +61,7 @@ function filterForm(filters, reload) {
 function eventList({ events, next }, filters) {
   const columns = [
     [`Time (${zone()})`, ({ time }) => timeCell(Date.parse(time)), 'time'],
-    ['Principal', ({ principal }) => principal, 'data'],
+    ['Principal', ({ principal }) => principal, 'data principal'],
     ['Action', ({ action }) => action],
     ['Resources', resourceCell, 'data'],
     ['Outcome', ({ outcome }) => badge(OUTCOMES[outcome] ?? 'info', outcome)],
