@@ -1,9 +1,8 @@
 /** Takes a backup under load, and restores it into a new release whose Connect worker is already running. */
 import assert from 'node:assert/strict';
-import { waitFor } from '../../../../support/until.js';
 import { RESTORED_RELEASE } from '../credentials.js';
-import { POLLING, Release } from '../release.js';
-import { helmTest, startConnector } from './installation.js';
+import { Release } from '../release.js';
+import { helmTest, startConnector, waitForTask } from './installation.js';
 import type { Context } from './scenario.js';
 
 export async function backup({ namespace, release, load }: Context): Promise<void> {
@@ -32,8 +31,7 @@ export async function backup({ namespace, release, load }: Context): Promise<voi
 
   assert.deepEqual(await load.checkCopy(restored), []);
   assert.match(await restored.cli('groups list'), new RegExp(`${load.prefix}direct`));
-  const isRunning = async () => /RUNNING/i.test(await restored.cli(`connect status ${connector}`));
-  await waitFor('the restored connector to run', isRunning, POLLING);
+  await waitForTask(restored, connector);
   assert.deepEqual(
     await restored.json(`connect offsets ${connector}`),
     await release.json(`connect offsets ${connector}`),

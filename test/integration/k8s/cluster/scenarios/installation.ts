@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { Kafka, logLevel } from 'kafkajs';
+import { waitFor } from '../../../../support/until.js';
+import { POLLING } from '../release.js';
 import type { Release } from '../release.js';
 import type { Context } from './scenario.js';
 
@@ -17,6 +19,14 @@ export async function startConnector(release: Release): Promise<string> {
   await release.cli(`connect create ${name} ${settings}`);
   assert.match(await release.cli(`consume ${name} --from-beginning --max-messages 2 --timeout-ms 120000`), /barnabas/);
   return name;
+}
+
+export function waitForTask(release: Release, connector: string): Promise<void> {
+  const isRunning = async () => {
+    const { tasks } = await release.json<{ tasks: readonly { state: string }[] }>(`connect status ${connector}`);
+    return tasks[0]?.state === 'RUNNING';
+  };
+  return waitFor(`the task of ${connector} to run`, isRunning, POLLING);
 }
 
 async function checkKafkaListener({ namespace, release }: Context): Promise<void> {

@@ -8,7 +8,7 @@ import type { CertifiedKey } from '@barnabas/auth';
 import { waitFor } from '../../../../support/until.js';
 import { issueCertificate, storeCertificate, storePassword } from '../credentials.js';
 import { POLLING } from '../release.js';
-import { helmTest, startConnector } from './installation.js';
+import { helmTest, startConnector, waitForTask } from './installation.js';
 import type { Context } from './scenario.js';
 
 /** Nodes and clients reload certificate files within 10 s (docs/security-rollout.md). */
@@ -42,8 +42,11 @@ export async function passwords(context: Context): Promise<void> {
   const { namespace, release, load } = context;
   const previous = (await namespace.secret('users', 'users')).slice('admin:'.length).trimEnd();
   const password = `a\\n "b' $HOME:%41#@=é/${randomUUID()}`;
+  const connector = await startConnector(release);
+  await release.cli('users set admin', `${password}\n`);
   await storePassword(namespace, `${password}\n`);
   await release.upgrade();
+  await release.cli('users remove admin');
   for (const address of [
     `${release.host('gateway')}:7600`,
     `${release.name}-broker-0.${release.host('broker')}:7700`,
@@ -52,7 +55,8 @@ export async function passwords(context: Context): Promise<void> {
     assert.match(await authenticate(context, address, previous), /AUTHENTICATION_FAILED/);
   }
   await helmTest(release);
-  await release.cli(`connect delete ${await startConnector(release)}`);
+  await waitForTask(release, connector);
+  await release.cli(`connect delete ${connector}`);
   await load.check('password rotation');
 }
 
