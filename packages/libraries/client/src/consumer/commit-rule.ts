@@ -6,8 +6,8 @@
  * records between the last two are in an open batch, queued for a handler, held by the application, or have failed.
  *
  * Invariants:
- *   CR1  a commit exceeds `done` only at the application's request, and only by records that it currently holds
- *   CR2  with manual commits, the consumer itself commits only records that the filter skipped
+ *   CMR1  a commit exceeds `done` only at the application's request, and only by records that it currently holds
+ *   CMR2  with manual commits, the consumer itself commits only records that the filter skipped
  */
 import type { Position } from '../group/core/partition-progress.js';
 import type { AssignedPartition } from './assigned-partition.js';
