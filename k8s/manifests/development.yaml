@@ -125,7 +125,7 @@ spec:
             httpGet:
               path: /readyz
               port: http
-            periodSeconds: 2
+            periodSeconds: 5
             timeoutSeconds: 3
           livenessProbe:
             httpGet:

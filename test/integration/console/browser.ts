@@ -6,9 +6,7 @@ import type { Browser } from 'playwright-core';
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
 
 export async function startBrowser(): Promise<Browser> {
-  // Names under .test lead to the tests' own proxies.
-  const args = ['--no-sandbox', '--no-proxy-server', '--host-resolver-rules=MAP *.test 127.0.0.1'];
-  return chromium.launch({ executablePath: findChromium() ?? installed(), args });
+  return chromium.launch({ executablePath: findChromium() ?? installed(), args: ['--no-sandbox'] });
 }
 
 function findChromium(): string | undefined {

@@ -8,7 +8,7 @@ metadata:
     {{- toYaml $pod.metadata.labels | nindent 4 }}
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     {{- with $pod.metadata.annotations }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

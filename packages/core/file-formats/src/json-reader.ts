@@ -40,7 +40,6 @@ function memberOf(object: unknown, name: string): unknown {
   return hasField ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
-/** Reads JSON Lines, or the elements of a top-level JSON array, incrementally. */
 export class JsonReader implements DataReader {
   readonly #input: EncodedInput;
   readonly #lines: TextLines;
@@ -54,7 +53,6 @@ export class JsonReader implements DataReader {
   #line: number;
   #elementLine: number | undefined;
 
-  /** Creates a reader. With `resume`, the input must start at its byte position. */
   constructor(
     private readonly options: DataOptions,
     resume?: Resume,
@@ -65,12 +63,10 @@ export class JsonReader implements DataReader {
     this.#mode = resume === undefined ? 'start' : resume.isInArray === true ? 'array' : 'lines';
   }
 
-  /** Whether `flush` may return more items. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
 
-  /** Reads the next chunk of input, and returns the items that are ready. */
   push(chunk: Buffer): DataItem[] {
     this.#input.append(chunk);
     this.#read(false);
@@ -78,7 +74,6 @@ export class JsonReader implements DataReader {
     return this.#items.splice(0);
   }
 
-  /** Returns held items when the input pauses. `mayBeEnd` also accepts a complete last line without a newline. */
   flush(mayBeEnd: boolean): DataItem[] {
     this.#isHolding = false;
     this.#read(true);
@@ -87,7 +82,6 @@ export class JsonReader implements DataReader {
     return this.#items.splice(0);
   }
 
-  /** Ends the input, and returns the remaining items. */
   end(): DataItem[] {
     this.#isHolding = false;
     this.#read(true);

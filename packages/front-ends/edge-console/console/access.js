@@ -1,19 +1,17 @@
-/** The pages for users, groups, ACLs and quotas. */
+/** The pages for users, ACLs and quotas. */
 import { choice, confirmByName, dialog, field, labelled } from './dialog.js';
 import { badge, button, bytes, count, element, heading, renderPart, table } from './elements.js';
-import { fetchJson, change, may } from './gateway.js';
-import { groupDialog, groupTable } from './user-groups.js';
+import { fetchJson, change } from './gateway.js';
 
-export async function accessPage(_, { me, signal, reload }) {
+export async function accessPage(_, { signal, reload }) {
   const { users, rules, quotas } = await fetchJson('access', {}, signal);
   const after = (task) => async () => (await task()) !== undefined && void reload();
-  const [mayAlter, maySetQuotas] = [may(me, 'alter-cluster'), may(me, 'alter-configs')];
-  const section = (title, isAllowed, text, action, ...content) => [
+  const section = (title, text, action, ...content) => [
     element(
       'div',
       { class: 'heading' },
       element('h2', {}, title),
-      isAllowed && element('div', { class: 'actions' }, button(text, after(action))),
+      element('div', { class: 'actions' }, button(text, after(action))),
     ),
     ...content,
   ];
@@ -21,36 +19,26 @@ export async function accessPage(_, { me, signal, reload }) {
     heading('Access'),
     section(
       'Users',
-      mayAlter,
       'Set password',
       () => passwordDialog(),
-      renderPart(users, (all) => userTable(all, mayAlter, after)),
-    ),
-    section(
-      'Groups',
-      mayAlter,
-      'Add group',
-      () => groupDialog(),
-      renderPart(users, (all) => groupTable(all, rules.value ?? [], mayAlter, after)),
+      renderPart(users, (all) => userTable(all, after)),
     ),
     section(
       'ACLs',
-      mayAlter,
       'Add ACL',
       ruleDialog,
-      renderPart(rules, (all) => ruleTable(all, mayAlter, after)),
+      renderPart(rules, (all) => ruleTable(all, after)),
     ),
     section(
       'Quotas',
-      maySetQuotas,
       'Set quota',
       () => quotaDialog(),
-      renderPart(quotas, (all) => quotaTable(all, maySetQuotas, after)),
+      renderPart(quotas, (all) => quotaTable(all, after)),
     ),
   ];
 }
 
-function userTable(users, mayEdit, after) {
+function userTable(users, after) {
   const remove = (name) =>
     confirmByName({
       ...{ title: 'Delete user', name, action: 'Delete user' },
@@ -65,7 +53,6 @@ function userTable(users, mayEdit, after) {
       [
         '',
         ({ name }) =>
-          mayEdit &&
           element(
             'div',
             { class: 'actions' },
@@ -103,7 +90,7 @@ const passwordDialog = (name) =>
     send: (input) => change('set-password', input),
   });
 
-function ruleTable(rules, mayEdit, after) {
+function ruleTable(rules, after) {
   const remove = ({ allow, ...rule }) =>
     dialog({
       title: 'Delete ACL',
@@ -122,7 +109,6 @@ function ruleTable(rules, mayEdit, after) {
       [
         '',
         (rule) =>
-          mayEdit &&
           button(
             'Delete',
             after(() => remove(rule)),
@@ -144,11 +130,7 @@ const ruleDialog = () =>
   dialog({
     title: 'Add ACL',
     fields: [
-      field('Principal', 'principal', {
-        required: true,
-        value: 'User:',
-        hint: 'User:NAME, Group:NAME, or User:* for everyone',
-      }),
+      field('Principal', 'principal', { required: true, value: 'User:', hint: 'User:NAME, or User:* for everyone' }),
       choice('Effect', 'effect', [
         ['allow', 'allow'],
         ['deny', 'deny'],
@@ -202,7 +184,7 @@ const entityText = (entity) =>
     .map(([kind, value]) => `${kind === 'clientId' ? 'client' : kind} ${value ?? '(default)'}`)
     .join(', ');
 
-function quotaTable(all, mayEdit, after) {
+function quotaTable(all, after) {
   const remove = ({ entity, quotas }) =>
     dialog({
       title: 'Delete quotas',
@@ -229,7 +211,6 @@ function quotaTable(all, mayEdit, after) {
       [
         '',
         (item) =>
-          mayEdit &&
           element(
             'div',
             { class: 'actions' },

@@ -9,12 +9,11 @@ import {
   filtered,
   heading,
   link,
-  linkIf,
   pluralize,
   notice,
   table,
 } from './elements.js';
-import { fetchJson, change, may } from './gateway.js';
+import { fetchJson, change } from './gateway.js';
 
 export async function queuesPage(_, { signal }) {
   const queues = await fetchJson('queues', {}, signal);
@@ -52,11 +51,7 @@ export async function queuePage([groupId], { signal, reload }) {
       `A record is delivered at most ${pluralize(queue.deliveryCountLimit, 'time')} and is then `,
       deadLetterTopic === ''
         ? 'dropped, because the group has no dead letter topic.'
-        : [
-            'moved to the dead letter topic ',
-            linkIf(may(queue, 'read-dead-letters'), deadLetterTopic, 'messages', deadLetterTopic),
-            '.',
-          ],
+        : ['moved to the dead letter topic ', link(deadLetterTopic, 'messages', deadLetterTopic), '.'],
     ),
     deadLetters !== undefined && 'error' in deadLetters && notice('warn', deadLetters.message),
     element('h2', {}, 'Partitions'),
@@ -84,8 +79,7 @@ export async function queuePage([groupId], { signal, reload }) {
   ];
 }
 
-function queueActions(queue, reload) {
-  const { groupId, deadLetterTopic } = queue;
+function queueActions({ groupId, deadLetterTopic }, reload) {
   const redrive = async () => {
     const done = await dialog({
       title: 'Redrive dead letters',
@@ -126,8 +120,8 @@ function queueActions(queue, reload) {
     if (done !== undefined) location.hash = '#/queues';
   };
   return [
-    deadLetterTopic !== '' && may(queue, 'redrive') && button('Redrive dead letters', redrive, 'main'),
-    may(queue, 'reset') && button('Reset', reset),
-    may(queue, 'delete') && button('Delete', remove),
+    deadLetterTopic !== '' && button('Redrive dead letters', redrive, 'main'),
+    button('Reset', reset),
+    button('Delete', remove),
   ].filter(Boolean);
 }

@@ -1,14 +1,4 @@
-import {
-  boolean,
-  defineConfig,
-  isLoopback,
-  key,
-  list,
-  long,
-  parseUserList,
-  password,
-  string,
-} from '@barnabas/common/config';
+import { boolean, defineConfig, isLoopback, key, list, long, password, string } from '@barnabas/common/config';
 import type { ConfigOf } from '@barnabas/common/config';
 
 function isPlainUrl(text: string): boolean {
@@ -91,8 +81,7 @@ export const consoleConfig = defineConfig(
     },
     {
       key: 'console.connect.basic.auth.user.info',
-      holds: ({ 'console.connect.basic.auth.user.info': login }) =>
-        login === null || Boolean(parseUserList(login)?.[0]?.[1]),
+      holds: ({ 'console.connect.basic.auth.user.info': login }) => login === null || /^[^:,]+:[^,]/.test(login),
       allowed: 'USER:PASSWORD',
     },
     {

@@ -199,18 +199,8 @@ export class SqlSite {
           budget: memory,
           client: { protocol: 'sql', address, principal, clientId: effectiveCaller.clientId },
         },
-        audit: (action, name, error, effect) =>
-          access.audit?.changed(
-            effectiveCaller,
-            {
-              action,
-              resourceType: 'SQL',
-              resources: [name],
-              details: { topic: effect?.topic },
-              isUnchanged: effect?.isChanged === false,
-            },
-            error,
-          ),
+        audit: (action, name, error) =>
+          access.audit?.changed(effectiveCaller, { action, resourceType: 'SQL', resources: [name] }, error),
         require: (operation, topic) =>
           access.require?.(effectiveCaller, [{ operation, resourceType: 'TOPIC', resourceName: topic }], 'Execute'),
       }),

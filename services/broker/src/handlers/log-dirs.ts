@@ -40,14 +40,11 @@ export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: Log
           .sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1)),
       }));
     },
-    cleanup: () => {
-      const { setAsideLogs, strayLogs } = requireLogManager().stats();
-      return { stalled: [...stalls()], setAsideLogs, strayLogs };
-    },
+    cleanup: () => ({ stalled: [...stalls()] }),
     move: ({ topic, partition, logDir }) => {
       const topicId = source.image.topics.named(topic)?.id;
       if (topicId === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} does not exist`);
-      return requireLogManager().moveLog({ topic, topicId, partition }, logDir);
+      requireLogManager().moveLog({ topic, topicId, partition }, logDir);
     },
   };
 }

@@ -21,9 +21,7 @@ const PLACEHOLDER_BYTES = 160;
 
 /** The partition and offset range to decode. */
 export interface WantedRecords {
-  /** The topic name. */
   readonly topic: string;
-  /** The partition number, starting at 0. */
   readonly partition: number;
   /** The first offset, inclusive. */
   readonly from: number;
@@ -31,7 +29,6 @@ export interface WantedRecords {
   readonly until: number;
 }
 
-/** Options for decoding fetched batches as ConsumedRecord messages. */
 export interface ConsumedRecordsOptions {
   /** Whether to verify CRCs. Disable it if the batches were verified when they were read. */
   readonly checkCrcs: boolean;
@@ -45,7 +42,6 @@ export interface ConsumedRecordsOptions {
 
 /** Records for one message. */
 export interface ConsumedChunk {
-  /** The decoded records, in offset order. */
   readonly records: v1.ConsumedRecord[];
   /** The size of the records in bytes. */
   readonly bytes: number;

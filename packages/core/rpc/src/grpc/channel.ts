@@ -18,9 +18,7 @@ import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcClientStream } from './client-stream.js';
 import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
 import { Hedging } from './hedging.js';
-import { Dialer } from './dialer.js';
-import type { HandshakeTimes } from './dialer.js';
-import { DIALER_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
+import { CONNECT_TIMEOUT_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
 import './disable-grpc-logging.js';
 import { ServerProfile } from './learned-server-limits.js';
 
@@ -38,7 +36,6 @@ export interface ClientTls {
 
 export class GrpcChannel {
   readonly #client: Client;
-  readonly #dialer: Dialer;
   readonly #server = new ServerProfile(() => performance.now());
   readonly #hedging: Hedging | undefined;
   #openStreams = 0;
@@ -49,11 +46,9 @@ export class GrpcChannel {
     tls: ClientTls | ChannelTls | undefined,
     private readonly limits: ClientLimits,
     private readonly onStreamClosed: () => void = () => {},
-    handshakes: HandshakeTimes = {},
   ) {
-    this.#dialer = new Dialer(address, limits, handshakes);
     tuneClients();
-    this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls, this.#dialer));
+    this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls));
     if (limits.hedgingDelayMs === undefined) return;
     this.#hedging = new Hedging(limits.hedgingDelayMs, {
       timers: systemTimers,
@@ -70,7 +65,6 @@ export class GrpcChannel {
   close(): void {
     this.#isClosed = true;
     this.#client.close();
-    this.#dialer.close();
   }
 
   unary(call: OutgoingCall, request: unknown): Promise<unknown> {
@@ -202,7 +196,7 @@ function channelCredentials(tls: ClientTls | ChannelTls | undefined): ChannelCre
   return credentials.createSsl(tls.ca ?? null, tls.key ?? null, tls.cert ?? null);
 }
 
-function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | undefined, dialer: Dialer): ClientOptions {
+function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | undefined): ClientOptions {
   return {
     'grpc.max_receive_message_length': limits.maxMessageBytes,
     'grpc.max_send_message_length': -1,
@@ -211,7 +205,7 @@ function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | unde
     // connection.
     'grpc.keepalive_time_ms': 10_000,
     'grpc.keepalive_timeout_ms': 20_000,
-    [DIALER_OPTION]: dialer,
+    [CONNECT_TIMEOUT_OPTION]: limits.connectTimeoutMs,
     'grpc.initial_reconnect_backoff_ms': 100,
     'grpc.max_reconnect_backoff_ms': 1_000,
     // A replaced pod has a new address under its old name.

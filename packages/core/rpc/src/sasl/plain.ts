@@ -17,16 +17,12 @@ export interface ScramUsers {
   credentialsOf(user: string): readonly ScramCredential[];
   /** Returns the owner if `user` is a delegation token, and otherwise undefined. */
   ownerOf?(user: string): string | undefined;
-  /** Returns the groups that a delegation token carries. */
-  groupsOfToken?(user: string): readonly string[];
 }
 
 /** Returns the principal that a user's credentials in the metadata log authenticate. */
-export function authenticatedBy(users: ScramUsers, user: string): Pick<Identity, 'principal' | 'isByToken' | 'groups'> {
+export function authenticatedBy(users: ScramUsers, user: string): Pick<Identity, 'principal' | 'isByToken'> {
   const owner = users.ownerOf?.(user);
-  if (owner === undefined) return { principal: `User:${user}` };
-  const groups = users.groupsOfToken?.(user) ?? [];
-  return { principal: owner, isByToken: true, ...(groups.length > 0 && { groups }) };
+  return owner === undefined ? { principal: `User:${user}` } : { principal: owner, isByToken: true };
 }
 
 export class PlainMechanism {

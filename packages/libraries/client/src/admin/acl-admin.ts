@@ -4,9 +4,7 @@ import type { AccessRule, AccessRuleFilter, Operation, PatternType, ResourceType
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { mapResults } from './partial-failure.js';
 
-/** An ACL to create. */
 export interface NewAcl {
-  /** The type of resource that the ACL applies to. */
   readonly resourceType: ResourceType;
   /** The resource name. It may be omitted for CLUSTER, which has only one resource. */
   readonly resourceName?: string;
@@ -14,7 +12,6 @@ export interface NewAcl {
   readonly patternType?: PatternType;
   /** `User:name`, `Group:name`, or `User:*` for everyone. */
   readonly principal: string;
-  /** The operation that is allowed or denied. */
   readonly operation: Operation;
   /** The client's address. Default `*`. */
   readonly host?: string;
@@ -28,7 +25,6 @@ export interface AclFilter extends Partial<Omit<NewAcl, 'patternType'>> {
   readonly patternType?: PatternType | 'MATCH';
 }
 
-/** An existing ACL, with all defaults filled in. */
 export type AclDescription = Required<NewAcl>;
 
 /** Administers ACLs. Obtain it from `Admin.acls`. */
@@ -36,7 +32,6 @@ export class AclAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
 
-  /** Use `Admin.acls` to obtain an instance. */
   constructor(router: ClusterRouter, timeoutMs: number) {
     this.#router = router;
     this.#timeoutMs = timeoutMs;

@@ -22,7 +22,6 @@ export interface StickyOptions {
 /** The bytes that a transaction may write to one partition before switching. */
 const TRANSACTION_BYTES = 1024 * 1024;
 
-/** Partitions records without keys, switching partitions after a batch's worth of bytes (KIP-794). */
 export class StickyPartitions {
   readonly #topic: PartitionerTopic;
   readonly #options: StickyOptions;
@@ -31,7 +30,6 @@ export class StickyPartitions {
   /** The current switching threshold. */
   #stickyBytes: number;
 
-  /** Creates the partitioning state for one topic. */
   constructor(topic: PartitionerTopic, options: StickyOptions) {
     this.#topic = topic;
     this.#options = options;

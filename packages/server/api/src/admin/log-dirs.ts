@@ -20,7 +20,7 @@ export interface LocalLogDirs {
   describe(topics: readonly string[]): Promise<readonly v1.LogDir[]>;
   cleanup?(): v1.CleanupStatus;
   /** Starts moving a replica to another directory, or throws. */
-  move(replica: v1.ReplicaLogDir): 'requested' | 'unchanged';
+  move(replica: v1.ReplicaLogDir): void;
 }
 
 export interface LogDirsOptions {
@@ -76,12 +76,13 @@ export async function alterReplicaLogDirs(
         throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} has no partition ${partition}`);
       }
       if (brokerId === logDirs?.brokerId) {
-        return { replica, error: undefined, unchanged: logDirs.move(replica) === 'unchanged' || undefined };
+        logDirs.move(replica);
+        return { replica, error: undefined };
       }
       const { results } = await queryBroker(options, brokerId, context, (client, call) =>
         client.alterReplicaLogDirs({ replicas: [replica] }, call),
       );
-      return { replica, error: results[0]?.error, unchanged: results[0]?.unchanged };
+      return { replica, error: results[0]?.error };
     } catch (error) {
       return { replica, error: errorToProto(toBarnabasError(error)) };
     }

@@ -32,16 +32,13 @@ export async function deleteOffsets(
         errors.set(index, rejectionOf(error));
       }
     }
-    const { outcomes, unchanged } = await runner.request((shard, _now, newest) => {
-      const decision = shard.deleteOffsets(groupId, ids, newest);
-      return { ...decision, response: { outcomes: decision.response, unchanged: decision.records.length === 0 } };
-    });
+    const outcomes = await runner.request((shard, _now, newest) => shard.deleteOffsets(groupId, ids, newest));
     let next = 0;
     const results = partitions.map((partition, index): v1.CommittedOffsetResult => {
       const error = errors.get(index) ?? outcomes[next++]?.error;
       return { partition: completePartition(partition, image), error: error && errorToProto(error) };
     });
-    return { results, error: undefined, ...(unchanged && { unchanged }) };
+    return { results, error: undefined };
   } catch (error) {
     return { results: [], error: errorOf(error) };
   }

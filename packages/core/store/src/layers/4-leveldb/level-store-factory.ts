@@ -162,9 +162,7 @@ export const levelStoreFactory: StateStoreFactory & Disk = {
 
   diskNow(directory: string): DiskSpace | undefined {
     const space = spaceOf(directory);
-    if (space === undefined) return undefined;
-    const { bavail, bfree, blocks, bsize } = space;
-    return { totalBytes: blocks * bsize, usableBytes: bavail * bsize, reservedBytes: (bfree - bavail) * bsize };
+    return space && { totalBytes: space.blocks * space.bsize, usableBytes: space.bavail * space.bsize };
   },
 
   openFilesLimit(): number | undefined {

@@ -92,11 +92,7 @@ export interface RegisterSchemaResponse {
     | SchemaVersion
     | undefined;
   /** The schema as stored. */
-  schema:
-    | Schema
-    | undefined;
-  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
-  unchanged?: boolean | undefined;
+  schema: Schema | undefined;
 }
 
 /** Looks up a schema under a subject. */
@@ -278,8 +274,6 @@ export interface AlterSchemaConfigRequest {
 
 /** The settings have been changed. */
 export interface AlterSchemaConfigResponse {
-  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
-  unchanged?: boolean | undefined;
 }
 
 function createBaseSchemaReference(): SchemaReference {
@@ -597,7 +591,7 @@ export const RegisterSchemaRequest = {
 };
 
 function createBaseRegisterSchemaResponse(): RegisterSchemaResponse {
-  return { version: undefined, schema: undefined, unchanged: undefined };
+  return { version: undefined, schema: undefined };
 }
 
 export const RegisterSchemaResponse = {
@@ -607,9 +601,6 @@ export const RegisterSchemaResponse = {
     }
     if (message.schema !== undefined) {
       Schema.encode(message.schema, writer.uint32(18).fork()).ldelim();
-    }
-    if (message.unchanged !== undefined) {
-      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -635,13 +626,6 @@ export const RegisterSchemaResponse = {
 
           message.schema = Schema.decode(reader, reader.uint32());
           continue;
-        case 15:
-          if (tag !== 120) {
-            break;
-          }
-
-          message.unchanged = reader.bool();
-          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -662,7 +646,6 @@ export const RegisterSchemaResponse = {
     message.schema = (object.schema !== undefined && object.schema !== null)
       ? Schema.fromPartial(object.schema)
       : undefined;
-    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -1684,14 +1667,11 @@ export const AlterSchemaConfigRequest = {
 };
 
 function createBaseAlterSchemaConfigResponse(): AlterSchemaConfigResponse {
-  return { unchanged: undefined };
+  return {};
 }
 
 export const AlterSchemaConfigResponse = {
-  encode(message: AlterSchemaConfigResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
-    if (message.unchanged !== undefined) {
-      writer.uint32(120).bool(message.unchanged);
-    }
+  encode(_: AlterSchemaConfigResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     return writer;
   },
 
@@ -1702,13 +1682,6 @@ export const AlterSchemaConfigResponse = {
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
-        case 15:
-          if (tag !== 120) {
-            break;
-          }
-
-          message.unchanged = reader.bool();
-          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1721,9 +1694,8 @@ export const AlterSchemaConfigResponse = {
   create(base?: DeepPartial<AlterSchemaConfigResponse>): AlterSchemaConfigResponse {
     return AlterSchemaConfigResponse.fromPartial(base ?? {});
   },
-  fromPartial(object: DeepPartial<AlterSchemaConfigResponse>): AlterSchemaConfigResponse {
+  fromPartial(_: DeepPartial<AlterSchemaConfigResponse>): AlterSchemaConfigResponse {
     const message = createBaseAlterSchemaConfigResponse();
-    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
