@@ -96,6 +96,8 @@ function writeBuiltInObjects(name, text) {
     .split(/^---$/m)
     .filter((document) => /^apiVersion: (v1|[a-z.]+\.k8s\.io\/\w+|apps\/v1|policy\/v1|batch\/v1)$/m.test(document))
     .filter((document) => !/^apiVersion: gateway\.networking\.k8s\.io\//m.test(document))
+    // The oldest supported Kubernetes has no such kind, and the chart omits it there.
+    .filter((document) => !/^kind: ValidatingAdmissionPolicy/m.test(document))
     .filter((document) => !seen.has(document));
   if (builtIn.length === 0) return [];
   for (const document of builtIn) seen.add(document);
@@ -141,7 +143,7 @@ if (restarted !== undefined) fail(`Changing only the chart version restarts ${re
 
 const stale = [];
 for (const [file, mode] of Object.entries(manifestModes)) {
-  const result = template('barnabas', '--set', `mode=${mode}`);
+  const result = template('barnabas', '--no-hooks', '--set', `mode=${mode}`);
   if (result.status !== 0) fail(result.stderr);
   const text = `# Rendered from k8s/chart by node scripts/k8s.mjs (mode=${mode}, namespace barnabas); change it there.\n${result.stdout}`;
   const target = path.join(root, 'k8s', 'manifests', file);

@@ -15,10 +15,10 @@ export const suites = {
     data: ['100 MB of real text, written and read back', program('integration/data/main')],
     console: ['the web console in Chromium', program('integration/console/main')],
     'sign-on': ["the console's single sign-on in Chromium, with a real provider", program('integration/sign-on/main')],
+    'k8s:cluster': ['the chart on a real Kubernetes cluster, under load', program('integration/k8s/cluster/main')],
     'k8s:server': ['the chart against a Kubernetes API server', program('integration/k8s/main')],
     'k8s:operator': ['the operator against a Kubernetes API server', program('integration/k8s/operator')],
     containers: ['the image and compose.yaml in network namespaces', program('integration/containers/main')],
-    pods: ["the chart's pods as local processes", program('integration/pods/main')],
   },
   Faults: {
     sim: ['whole clusters in virtual time', [...YOUNG_HEAP, 'packages/tools/sim/dist/main.js']],
@@ -64,6 +64,10 @@ export const suites = {
     gaps: ['six Kafka clients reading across offset gaps', program('compatibility/gaps/main')],
     'from-kafka': ['migrating a cluster from Apache Kafka', program('compatibility/from-kafka/main')],
     schemas: ["the schema registry with Confluent's serializers", program('compatibility/schemas/main')],
+    'typed-values': [
+      'generated schemas and values between all serializers',
+      program('compatibility/typed-values/main'),
+    ],
     sql: ['SQL results compared with PostgreSQL', program('compatibility/sql/main')],
     patterns: ['Java regular expressions compared with a JVM', program('compatibility/patterns/main')],
     'streams:oracle': ['streams results compared with Kafka Streams', program('compatibility/streams/main')],

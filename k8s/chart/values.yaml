@@ -33,6 +33,11 @@ containerSpec: {}
 clusterId: ""
 
 clusterDomain: cluster.local
+# How long DNS responses are cached, including negative ones. A rolling restart waits this long for each broker and controller.
+dnsCacheSeconds: 30
+# On Kubernetes 1.30 and later, reject changes that remove brokers or controllers unchecked, such as kubectl scale. Set it to
+# false if you may not create a ValidatingAdmissionPolicy, which is cluster-scoped.
+shrinkPolicy: true
 logLevel: info
 
 # Configuration keys, by their Kafka names, applied to every role that supports them (docs/configuration.md).
@@ -65,6 +70,7 @@ auth:
   # A Secret whose key "users" lists the initial users: "admin:secret,alice:hush". Add more with `barnabas users`. The
   # chart's own jobs use the first user. Pods read the Secret at startup, so after a change run helm upgrade, which restarts
   # them in order. With tools that render the chart offline, such as Argo CD, run kubectl rollout restart instead.
+  # If a password ends with a comma or has a colon after one, use JSON: {"admin": "a,b:c"}.
   secretName: ""
   superUsers: User:admin
   # Enforce ACLs (`barnabas acls`).
@@ -72,6 +78,8 @@ auth:
   # Metrics contain the names of all topics and groups. With requireCredentials, brokers and gateways serve them only to
   # users with DESCRIBE on the cluster. The PodMonitor takes its user from secretName, with the keys username and password.
   metrics: { requireCredentials: false, secretName: "" }
+  # Accept the service account tokens that pods project for this audience (docs/security.md#workload-identity).
+  serviceAccounts: { enabled: false, audience: "" }
   # Accept client certificates as well as passwords. The operator issues them to users with authentication.type tls.
   certificates:
     enabled: false
@@ -137,7 +145,7 @@ controller:
 broker:
   replicas: 3
   # Broker processes per pod. Each uses about one CPU (docs/operations.md#run-multiple-brokers-per-machine). The
-  # resources below are shared by all of them. Before you lower this, decommission the brokers that will be removed.
+  # resources below are shared by all of them.
   perPod: 1
   config: {}
   files: {}
@@ -155,7 +163,7 @@ broker:
   # in different zones. Requires permission to read nodes, which the chart requests.
   rackFromNodeLabel: ""
   # When you lower replicas, the upgrade decommissions the removed brokers, and fails if it cannot. With tools that render
-  # the chart offline, set this to the previous replica count for that upgrade.
+  # the chart offline, set this to the previous replica count for an upgrade that removes brokers or controllers.
   shrinkFrom: 0
   # Runs `barnabas rebalance` on a cron schedule, such as "0 3 * * *", to balance broker load. An empty schedule disables it.
   rebalance:

@@ -77,11 +77,62 @@ metadata:
     app.kubernetes.io/component: controller
 data:
   barnabas.yaml: |
+    barnabas.dns.cache.ms: 33000
     cluster.id: 78e4fae7c2469932b3db1b
     controller.quorum.bootstrap.servers: barnabas-controller-0.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-1.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-2.barnabas-controller.barnabas.svc.cluster.local:7800
     controller.quorum.voters: 0@barnabas-controller-0.barnabas-controller.barnabas.svc.cluster.local:7800,1@barnabas-controller-1.barnabas-controller.barnabas.svc.cluster.local:7800,2@barnabas-controller-2.barnabas-controller.barnabas.svc.cluster.local:7800
     default.replication.factor: 3
     min.insync.replicas: 2
+  # For commands in these pods: kubectl exec … -- barnabas topics list.
+  client.sh: |
+    BOOTSTRAP=barnabas-gateway.barnabas.svc.cluster.local:7600
+    USERS=${BARNABAS_BARNABAS_SASL_PLAIN_USERS:-}
+    PROFILE_DIR=/tmp
+    # Writes the command line's profile from BOOTSTRAP, CONNECT, the mounted certificates and the first of USERS.
+    export BARNABAS_PROFILE="${PROFILE_DIR:-/tmp}/client.properties"
+    first_user() { # properties, url or json
+      USERS=$USERS node -e '
+        const text = process.env.USERS;
+        let name, password;
+        try {
+          if (/^\s*\{\s*"/.test(text)) [[name, password]] = Object.entries(JSON.parse(text));
+          else [, name, password] = /([^,:\s][^,:\r\n]*?)\s*:(.*?)(?:[,\r\n]+(?:[^,:\r\n]+:|\s*$)|$)/s.exec(text);
+        } catch {
+          console.error("The users Secret is invalid. It must list USER:PASSWORD pairs, or be a JSON object.");
+          process.exit(1);
+        }
+        const escaped = (value) => value.replace(/\W/g, (unit) => "\\u" + unit.charCodeAt(0).toString(16).padStart(4, "0"));
+        console.log({
+          properties: "sasl.username=" + escaped(name) + "\nsasl.password=" + escaped(password),
+          url: encodeURIComponent(name + ":" + password) + "@",
+          json: JSON.stringify({ [name]: password }),
+        }[process.argv[1]]);
+      ' "$1"
+    }
+    # Commands may run concurrently, so the file is replaced atomically.
+    draft=$(mktemp "$BARNABAS_PROFILE.XXXXXX")
+    {
+      echo "bootstrap.servers=$BOOTSTRAP"
+      protocol=PLAINTEXT
+      if [ -e /etc/barnabas-tls/ca.crt ]; then
+        protocol=SSL
+        echo "ssl.truststore.location=/etc/barnabas-tls/ca.crt"
+        echo "ssl.keystore.location=/etc/barnabas-tls"
+      fi
+      if [ -n "${USERS:-}" ]; then
+        protocol=SASL_SSL
+        first_user properties || exit 1
+      fi
+      echo "security.protocol=$protocol"
+    } > "$draft"
+    mv "$draft" "$BARNABAS_PROFILE"
+    if [ -n "${CONNECT:-}" ]; then
+      export BARNABAS_CONNECT_URL="http://$CONNECT"
+      if [ "$protocol" != PLAINTEXT ]; then
+        export NODE_EXTRA_CA_CERTS=/etc/barnabas-tls/ca.crt
+        BARNABAS_CONNECT_URL="https://${USERS:+$(first_user url)}$CONNECT"
+      fi
+    fi
 ---
 # Source: barnabas/templates/configmap.yaml
 apiVersion: v1
@@ -97,9 +148,62 @@ metadata:
     app.kubernetes.io/component: broker
 data:
   barnabas.yaml: |
+    barnabas.dns.cache.ms: 33000
+    barnabas.ready.timeout.ms: "2000000000"
+    barnabas.shutdown.wait.ms: 50000
     controller.quorum.bootstrap.servers: barnabas-controller-0.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-1.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-2.barnabas-controller.barnabas.svc.cluster.local:7800
     default.replication.factor: 3
     min.insync.replicas: 2
+  # For commands in these pods: kubectl exec … -- barnabas topics list.
+  client.sh: |
+    BOOTSTRAP=barnabas-gateway.barnabas.svc.cluster.local:7600
+    USERS=${BARNABAS_BARNABAS_SASL_PLAIN_USERS:-}
+    PROFILE_DIR=/tmp
+    # Writes the command line's profile from BOOTSTRAP, CONNECT, the mounted certificates and the first of USERS.
+    export BARNABAS_PROFILE="${PROFILE_DIR:-/tmp}/client.properties"
+    first_user() { # properties, url or json
+      USERS=$USERS node -e '
+        const text = process.env.USERS;
+        let name, password;
+        try {
+          if (/^\s*\{\s*"/.test(text)) [[name, password]] = Object.entries(JSON.parse(text));
+          else [, name, password] = /([^,:\s][^,:\r\n]*?)\s*:(.*?)(?:[,\r\n]+(?:[^,:\r\n]+:|\s*$)|$)/s.exec(text);
+        } catch {
+          console.error("The users Secret is invalid. It must list USER:PASSWORD pairs, or be a JSON object.");
+          process.exit(1);
+        }
+        const escaped = (value) => value.replace(/\W/g, (unit) => "\\u" + unit.charCodeAt(0).toString(16).padStart(4, "0"));
+        console.log({
+          properties: "sasl.username=" + escaped(name) + "\nsasl.password=" + escaped(password),
+          url: encodeURIComponent(name + ":" + password) + "@",
+          json: JSON.stringify({ [name]: password }),
+        }[process.argv[1]]);
+      ' "$1"
+    }
+    # Commands may run concurrently, so the file is replaced atomically.
+    draft=$(mktemp "$BARNABAS_PROFILE.XXXXXX")
+    {
+      echo "bootstrap.servers=$BOOTSTRAP"
+      protocol=PLAINTEXT
+      if [ -e /etc/barnabas-tls/ca.crt ]; then
+        protocol=SSL
+        echo "ssl.truststore.location=/etc/barnabas-tls/ca.crt"
+        echo "ssl.keystore.location=/etc/barnabas-tls"
+      fi
+      if [ -n "${USERS:-}" ]; then
+        protocol=SASL_SSL
+        first_user properties || exit 1
+      fi
+      echo "security.protocol=$protocol"
+    } > "$draft"
+    mv "$draft" "$BARNABAS_PROFILE"
+    if [ -n "${CONNECT:-}" ]; then
+      export BARNABAS_CONNECT_URL="http://$CONNECT"
+      if [ "$protocol" != PLAINTEXT ]; then
+        export NODE_EXTRA_CA_CERTS=/etc/barnabas-tls/ca.crt
+        BARNABAS_CONNECT_URL="https://${USERS:+$(first_user url)}$CONNECT"
+      fi
+    fi
 ---
 # Source: barnabas/templates/configmap.yaml
 apiVersion: v1
@@ -121,9 +225,29 @@ data:
     BOOTSTRAP=barnabas-gateway.barnabas.svc.cluster.local:7600
     USERS=${BARNABAS_BARNABAS_SASL_PLAIN_USERS:-}
     PROFILE_DIR=/var/lib/barnabas
-    # How the command line reaches the cluster and its workers of Connect: BOOTSTRAP and CONNECT, the certificates if they are
-    # mounted, the first of USERS.
+    # Writes the command line's profile from BOOTSTRAP, CONNECT, the mounted certificates and the first of USERS.
     export BARNABAS_PROFILE="${PROFILE_DIR:-/tmp}/client.properties"
+    first_user() { # properties, url or json
+      USERS=$USERS node -e '
+        const text = process.env.USERS;
+        let name, password;
+        try {
+          if (/^\s*\{\s*"/.test(text)) [[name, password]] = Object.entries(JSON.parse(text));
+          else [, name, password] = /([^,:\s][^,:\r\n]*?)\s*:(.*?)(?:[,\r\n]+(?:[^,:\r\n]+:|\s*$)|$)/s.exec(text);
+        } catch {
+          console.error("The users Secret is invalid. It must list USER:PASSWORD pairs, or be a JSON object.");
+          process.exit(1);
+        }
+        const escaped = (value) => value.replace(/\W/g, (unit) => "\\u" + unit.charCodeAt(0).toString(16).padStart(4, "0"));
+        console.log({
+          properties: "sasl.username=" + escaped(name) + "\nsasl.password=" + escaped(password),
+          url: encodeURIComponent(name + ":" + password) + "@",
+          json: JSON.stringify({ [name]: password }),
+        }[process.argv[1]]);
+      ' "$1"
+    }
+    # Commands may run concurrently, so the file is replaced atomically.
+    draft=$(mktemp "$BARNABAS_PROFILE.XXXXXX")
     {
       echo "bootstrap.servers=$BOOTSTRAP"
       protocol=PLAINTEXT
@@ -133,19 +257,17 @@ data:
         echo "ssl.keystore.location=/etc/barnabas-tls"
       fi
       if [ -n "${USERS:-}" ]; then
-        user=$(printf '%s' "${USERS%%,*}" | tr -d '\r')
         protocol=SASL_SSL
-        printf 'sasl.username=%s\n' "${user%%:*}" | sed 's/\\/&&/g'
-        printf 'sasl.password=%s\n' "${user#*:}" | sed 's/[\\[:blank:]]/\\&/g'
+        first_user properties || exit 1
       fi
       echo "security.protocol=$protocol"
-    } > "$BARNABAS_PROFILE"
+    } > "$draft"
+    mv "$draft" "$BARNABAS_PROFILE"
     if [ -n "${CONNECT:-}" ]; then
       export BARNABAS_CONNECT_URL="http://$CONNECT"
       if [ "$protocol" != PLAINTEXT ]; then
         export NODE_EXTRA_CA_CERTS=/etc/barnabas-tls/ca.crt
-        login=$(LOGIN="${user:-}" node -p 'encodeURIComponent(process.env.LOGIN)')
-        BARNABAS_CONNECT_URL="https://${login:+$login@}$CONNECT"
+        BARNABAS_CONNECT_URL="https://${USERS:+$(first_user url)}$CONNECT"
       fi
     fi
 ---
@@ -323,7 +445,7 @@ spec:
             httpGet:
               path: /readyz
               port: http
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 3
           livenessProbe:
             httpGet:
@@ -394,7 +516,7 @@ spec:
         app.kubernetes.io/instance: barnabas
         app.kubernetes.io/component: broker
       annotations:
-        checksum/config: 5e30536d1c9abbd4130ff5d9823bf50e69c824a962dd78ed591585a1c44f00ce
+        checksum/config: cd749da257dca68f2a4282e93ff78e7455c034004075c8f2f9cb3a31312edd82
         prometheus.io/scrape: "true"
         prometheus.io/port: "7780"
     spec:
@@ -469,7 +591,7 @@ spec:
             httpGet:
               path: /readyz
               port: http
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 3
           livenessProbe:
             httpGet:
@@ -545,7 +667,7 @@ spec:
         app.kubernetes.io/instance: barnabas
         app.kubernetes.io/component: controller
       annotations:
-        checksum/config: 5e30536d1c9abbd4130ff5d9823bf50e69c824a962dd78ed591585a1c44f00ce
+        checksum/config: 3e23a078203a9ce72f53ea488e8ed1c9d08350a4a6cdd686bc29b572eb300b6d
         prometheus.io/scrape: "true"
         prometheus.io/port: "7880"
     spec:
@@ -615,7 +737,7 @@ spec:
             httpGet:
               path: /readyz
               port: http
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 3
           livenessProbe:
             httpGet:

@@ -19,7 +19,7 @@ const PUBLIC_API = `These stay compatible between releases. Correcting a wrong r
 
 - The gRPC package \`barnabas.v1\`, the HTTP routes and Kafka's port.
 - Commands, flags, \`--json\` output and exit statuses; configuration keys, error codes, metric names and chart values.
-- Every import path in the \`exports\` of the six TypeScript libraries above, except \`@barnabas/client/internals\`.
+- Every import path in the \`exports\` of the six TypeScript libraries above, except \`@barnabas/client/internals\` and \`@barnabas/client/health\`.
 - The libraries in \`clients/python\` and \`clients/go\`.
 
 All other packages, \`barnabas.internal.v1\`, and the wording of messages and logs are internal.`;

@@ -100,7 +100,17 @@ function signatureOf(node) {
     .replace(/[ ;]+$/, '');
 }
 
+/** Callers see only the overload signatures, not that of their implementation. */
+const implementsOverloads = (member) =>
+  member.body !== undefined &&
+  member.parent.members.some(
+    (other) =>
+      other.kind === member.kind && other.body === undefined && other.name?.getText() === member.name?.getText(),
+  );
+
 const isPublic = (member) =>
+  !implementsOverloads(member) &&
+  !docOf(member)?.tags?.some((tag) => tag.tagName.text === 'internal') &&
   !(member.name !== undefined && ts.isPrivateIdentifier(member.name)) &&
   !ts.isClassStaticBlockDeclaration(member) &&
   ![ts.SyntaxKind.PrivateKeyword, ts.SyntaxKind.ProtectedKeyword].some((kind) => hasModifier(member, kind));
@@ -115,11 +125,26 @@ function sectionOf(name, node) {
   return [`## ${name}`, code(signatureOf(node)), description, examples, table(['Member', 'Description'], members)];
 }
 
+/** Throws if an export or one of its public members has no description. */
+function checkDescriptions(root, exported) {
+  const missing = exported.flatMap(([name, node]) =>
+    [node, ...(node.members ?? []).filter(isPublic)]
+      .filter((declaration) => textOf(declaration).description === '')
+      .map((declaration) => {
+        const source = declaration.getSourceFile();
+        const { line } = source.getLineAndCharacterOfPosition(declaration.getStart());
+        const member = declaration === node ? '' : `.${declaration.name?.getText() ?? signatureOf(declaration)}`;
+        return `  ${path.relative(root, source.fileName)}:${line + 1} ${name}${member}`;
+      }),
+  );
+  if (missing.length > 0)
+    throw new Error(`These public declarations have no description. Add a doc comment to each:\n${missing.join('\n')}`);
+}
+
 export function libraryPage(root, name) {
   const exported = [...exportsOf(root, path.join(root, folderOf(root, name), 'src/index.ts'))];
   exported.sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1));
-  return page(
-    `@barnabas/${name}`,
-    exported.map(([exportedName, node]) => sectionOf(exportedName, node)),
-  );
+  const sections = exported.map(([exportedName, node]) => sectionOf(exportedName, node));
+  checkDescriptions(root, exported);
+  return page(`@barnabas/${name}`, sections);
 }

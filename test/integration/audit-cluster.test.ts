@@ -1,5 +1,6 @@
 /** The audit log and group rights on separate nodes, whose brokers have one listener for clients and nodes alike. */
 import type { AuditRecord } from '@barnabas/node';
+import { clusterFacts, diagnose } from '@barnabas/client/health';
 import { AUDIT_TOPIC } from '@barnabas/metadata';
 import type { RunningNode } from '@barnabas/node';
 import { addressOf, Nodes, readAll, until } from '../support/nodes.js';
@@ -65,7 +66,14 @@ test('each change is audited once: after an upgrade, when forwarded, and while t
 
   await nodes.stop('broker-1');
   await admin.createTopics([{ name: 'during-outage', partitions: 1 }]);
+  const isFailing = async (): Promise<boolean> =>
+    (await admin.describeNodes()).some(({ auditFailures }) => auditFailures);
+  await until(isFailing, { intervalMs: 200 });
+  expect(diagnose(await clusterFacts(admin))).toContainEqual(
+    expect.objectContaining({ check: 'audit-log', severity: 'critical' }),
+  );
   await startBroker(1);
+  await until(async () => !(await isFailing()), { intervalMs: 200 });
   expect(await recorded('during-outage')).toEqual([
     'User:admin UpdateFeatures metadata.version',
     'User:admin CommitOffsets billing',

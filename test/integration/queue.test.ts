@@ -1,6 +1,5 @@
 /** Queues from an application's view, through the gateway of one node. */
-import { RejectRecord } from '@barnabas/client';
-import type { BarnabasClient } from '@barnabas/client';
+import { BarnabasClient, RejectRecord, silentLogger } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
@@ -80,4 +79,44 @@ test('a request sent to a queue gets its handler’s reply, and a delayed record
   await client.queue('sums').send({ value: 'later', delayMs: 50 });
   expect(await first.promise).toBe('later');
   await consumer.close();
+}, 120_000);
+
+test('queue failures are logged, and closing lets handlers reply and loop bodies acknowledge', async () => {
+  const lines: string[] = [];
+  const log = (line: string): void => void lines.push(line);
+  const service = new BarnabasClient({
+    bootstrap,
+    environment: { logger: { ...silentLogger, warn: log, error: log } },
+  });
+  const [inHandler, inBody, closing] = [deferred<void>(), deferred<void>(), deferred<void>()];
+  try {
+    const broken = service.queue('jobs', { deadLetterTopic: 'not valid' }).process(() => undefined);
+    await expect(broken.done).rejects.toThrow();
+    service.queue('jobs', { retryBackoffMs: 1 }).process(async ({ deliveryCount }) => {
+      if (deliveryCount === 1) throw new Error('outage');
+      inHandler.resolve();
+      await closing.promise;
+      return 'charged';
+    });
+    const consumer = service.queue('jobs', { groupId: 'audit' }).consumer();
+    const loop = (async () => {
+      for await (const record of consumer) {
+        inBody.resolve();
+        await closing.promise;
+        await service.queue('mails').send({ value: 'receipt' });
+        await consumer.acknowledge(record);
+      }
+    })();
+    const reply = client.queue('jobs').request({ value: 'order' }, { timeoutMs: 100_000 });
+    await Promise.all([inHandler.promise, inBody.promise]);
+    const closed = service.close();
+    closing.resolve();
+    await Promise.all([closed, loop]);
+    expect(String((await reply).value)).toBe('charged');
+    expect(lines).toEqual(
+      expect.arrayContaining(['The worker of queue jobs has stopped', 'A handler failed for queue jobs']),
+    );
+  } finally {
+    await service.close(1_000);
+  }
 }, 120_000);

@@ -30,7 +30,7 @@ func (m *member) poll() (*Record, *rebalance, <-chan struct{}, error) {
 	}
 	m.busySince = time.Now()
 	if m.err != nil {
-		return nil, nil, nil, m.err
+		return nil, nil, nil, m.reportError()
 	}
 	if len(m.events) > 0 {
 		event := m.events[0]
@@ -84,21 +84,61 @@ func (m *member) next() *Record {
 			}
 		}
 		m.batches[0], m.batches = nil, m.batches[1:]
-		if b.isJump || b.end.Offset >= p.next {
-			// Skipped offsets need no processing, so they are committed once the records before them are.
-			if p.target == p.next {
-				p.target = b.end.Offset
-			}
-			if p.offset == p.next {
-				p.offset = b.end.Offset
-			}
-			p.next, p.leaderEpoch = b.end.Offset, b.end.LeaderEpoch
-		}
-		if m.stream != nil && !b.isJump {
-			m.stream.send(&pb.SubscribeRequest{Request: &pb.SubscribeRequest_Ack{Ack: &pb.SubscribeAck{Positions: []*pb.SubscribePosition{b.end}}}})
-		}
+		m.finishBatch(b)
 	}
 	return nil
+}
+
+func (m *member) finishBatch(b *pushedBatch) {
+	p := b.source
+	if b.isJump || b.end.Offset >= p.next {
+		// Skipped offsets need no processing, so they are committed once the records before them are.
+		if p.target == p.next {
+			p.target = b.end.Offset
+		}
+		if p.offset == p.next {
+			p.offset = b.end.Offset
+		}
+		p.next, p.leaderEpoch = b.end.Offset, b.end.LeaderEpoch
+	}
+	if m.stream != nil && !b.isJump {
+		m.stream.send(&pb.SubscribeRequest{Request: &pb.SubscribeRequest_Ack{Ack: &pb.SubscribeAck{Positions: []*pb.SubscribePosition{b.end}}}})
+	}
+}
+
+// skipFiltered advances past the skipped offsets that directly follow the records taken, without waiting for a poll.
+func (m *member) skipFiltered() {
+	if m.isClosing {
+		return
+	}
+	blocked := map[*partition]bool{}
+	m.batches = slices.DeleteFunc(m.batches, func(b *pushedBatch) bool {
+		if len(b.records) > 0 || b.isJump || blocked[b.source] {
+			blocked[b.source] = true
+			return false
+		}
+		m.finishBatch(b)
+		return true
+	})
+}
+
+// reportError returns the error that has ended the member, for the program.
+func (m *member) reportError() error {
+	m.isErrReported = m.err != nil
+	return m.err
+}
+
+// inBody runs the body of a loop. Only during that time can a commit cover its records before they are processed.
+func (m *member) inBody(records []*Record, body func([]*Record) bool) bool {
+	m.setCurrent(records)
+	defer m.setCurrent(nil)
+	return body(records)
+}
+
+func (m *member) setCurrent(records []*Record) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.current = records
 }
 
 func (m *member) deliver(p *partition, r *Record) *Record {
@@ -150,6 +190,7 @@ func (m *member) hasHandedOver(p *partition) bool { return p.releasing && !m.own
 func (m *member) markThrough(r *Record) (partitions []*partition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.skipFiltered()
 	count := max(0, r.run-m.firstRun)
 	for _, one := range append(slices.Clone(m.runs[:count]), run{r.source, r.seeks, r.Offset + 1}) {
 		if one.seeks == one.source.seeks && (one.source == r.source || !m.hasHandedOver(one.source)) {
@@ -161,10 +202,27 @@ func (m *member) markThrough(r *Record) (partitions []*partition) {
 	return partitions
 }
 
-// markAll selects all that was delivered for a commit, and returns the partitions, including those lost meanwhile.
+// markPartition selects the record and the earlier ones of its partition for a commit.
+func (m *member) markPartition(r *Record) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.skipFiltered()
+	if r.seeks == r.source.seeks {
+		r.source.advance(r.Offset+1, true)
+	}
+}
+
+// markAll selects the processed records and those of the running loop body for a commit. It returns the partitions,
+// including those lost meanwhile.
 func (m *member) markAll() (partitions []*partition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.skipFiltered()
+	for _, r := range m.current {
+		if r.seeks == r.source.seeks {
+			r.source.advance(r.Offset+1, false)
+		}
+	}
 	partitions = m.ownedWhere(nil)
 	for _, one := range m.runs {
 		if !m.hasHandedOver(one.source) {
@@ -172,10 +230,24 @@ func (m *member) markAll() (partitions []*partition) {
 		}
 	}
 	for _, p := range partitions {
-		p.advance(p.next, true)
+		p.advance(p.offset, true)
 	}
-	m.forgetRuns(len(m.runs))
+	// Record.Commit still needs the runs of a batch that is being collected.
+	covered := slices.IndexFunc(m.runs, func(one run) bool {
+		return m.owns(one.source) && one.seeks == one.source.seeks && one.end > one.source.target
+	})
+	if covered < 0 {
+		covered = len(m.runs)
+	}
+	m.forgetRuns(covered)
 	return partitions
+}
+
+// move continues the partition at another offset.
+func (m *member) move(p *partition, offset int64) {
+	p.seeks++
+	p.next, p.offset, p.delivered, p.leaderEpoch = offset, offset, -1, nil
+	m.refetch(p)
 }
 
 // refetch drops the partition's buffered records. The seek to its position returns their credit.
@@ -230,6 +302,8 @@ func (m *member) commit(ctx context.Context, also ...*partition) error {
 func (m *member) finalEvents() []*rebalance {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.skipFiltered()
+	m.isClosing = true
 	for _, p := range m.owned { // A commit in a callback must not cover unfinished records.
 		if p.next != p.offset {
 			p.next, p.leaderEpoch = p.offset, nil
@@ -253,6 +327,9 @@ func (m *member) leave() {
 	defer m.abort()
 	select {
 	case <-m.done:
+		if m.err != nil && !m.isErrReported {
+			m.client.logger.Warn("barnabas: failed to leave the group cleanly", "error", m.err)
+		}
 	case <-time.After(leaveTimeout):
 		m.client.logger.Warn("barnabas: timed out while leaving the group; uncommitted records will be delivered again", "group", m.config.Group)
 	}

@@ -16,10 +16,12 @@ import (
 
 const leaveTimeout = 10 * time.Second
 
-// GroupConfig configures [Client.Consume]. Group and Topics are required.
+// GroupConfig configures [Client.Consume]. Group is required, and so is Topics or Pattern.
 type GroupConfig struct {
 	Group  string
 	Topics []string
+	// Pattern adds all present and future topics whose whole name matches this RE2 expression.
+	Pattern string
 	// Start is Earliest or Latest (the default). It applies only where the group has not committed yet.
 	Start Start
 	// InstanceID makes the member static, so that a quick restart moves no partition.
@@ -72,7 +74,7 @@ type Consumer struct {
 	member    atomic.Pointer[member]
 }
 
-// NewConsumer is for programs that need batches, pauses or seeks. Others can use [Client.Consume].
+// NewConsumer is for programs that need concurrent handlers, batches, pauses or seeks. Others can use [Client.Consume].
 func (c *Client) NewConsumer(config GroupConfig) *Consumer {
 	return &Consumer{client: c, config: config}
 }
@@ -102,11 +104,16 @@ func (c *Consumer) Batches(ctx context.Context, config BatchConfig) iter.Seq2[[]
 }
 
 func (c *Consumer) run(ctx context.Context, limits BatchConfig, commitsEach bool, body func([]*Record) bool) error {
+	return c.asMember(ctx, 0, func(ctx context.Context, m *member) error { return c.loop(ctx, m, limits, commitsEach, body) })
+}
+
+// asMember runs f between joining and leaving the group. The context of f ends when it should stop.
+func (c *Consumer) asMember(ctx context.Context, grace time.Duration, f func(context.Context, *member) error) error {
 	if !c.isRunning.CompareAndSwap(false, true) {
 		return invalid("the consumer is already in a loop; create one for each goroutine")
 	}
 	defer c.isRunning.Store(false)
-	ctx, end, err := c.client.beginSession(ctx, 0)
+	ctx, end, err := c.client.beginSession(ctx, grace)
 	if err != nil {
 		return err
 	}
@@ -123,6 +130,10 @@ func (c *Consumer) run(ctx context.Context, limits BatchConfig, commitsEach bool
 			c.config.report(event)
 		}
 	}()
+	return f(ctx, m)
+}
+
+func (c *Consumer) loop(ctx context.Context, m *member, limits BatchConfig, commitsEach bool, body func([]*Record) bool) error {
 	for ctx.Err() == nil {
 		record, event, changed, err := m.poll()
 		switch {
@@ -130,7 +141,7 @@ func (c *Consumer) run(ctx context.Context, limits BatchConfig, commitsEach bool
 			return err
 		case record != nil:
 			batch, oversized := m.collect(ctx, record, limits)
-			if len(batch) > 0 && !inProcessSpan(ctx, c.config.Group, func() bool { return body(batch) }, batch...) {
+			if len(batch) > 0 && !inProcessSpan(ctx, c.config.Group, func() bool { return m.inBody(batch, body) }, batch...) {
 				return nil
 			}
 			m.processed(batch...)
@@ -193,21 +204,37 @@ func (a TopicPartition) compare(b TopicPartition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// Commit commits this record and all that the loop returned before it, and waits for the confirmation. It is for
-// records of a group, while their loop runs.
+// Commit commits this record and all that the loop returned before it, from any partition, and waits for the
+// confirmation. It is for records of a group, while their loop runs.
 func (r *Record) Commit(ctx context.Context) error {
 	if r.member == nil || r.member.transactional {
 		return invalid("Commit is only for records from Consume")
 	}
-	if err := r.member.commit(ctx, r.member.markThrough(r)...); err != nil {
+	if r.isConcurrent {
+		return invalid("Record.Commit is not available in Run, where earlier records may be unfinished; use Consumer.Commit")
+	}
+	return r.awaitCommit(ctx, r.member.markThrough(r)...)
+}
+
+// CommitPartition commits this record and the earlier ones of its partition only, and waits for the confirmation.
+func (r *Record) CommitPartition(ctx context.Context) error {
+	if r.member == nil || r.member.transactional {
+		return invalid("CommitPartition is only for records from Consume")
+	}
+	r.member.markPartition(r)
+	return r.awaitCommit(ctx, r.source)
+}
+
+func (r *Record) awaitCommit(ctx context.Context, partitions ...*partition) error {
+	if err := r.member.commit(ctx, partitions...); err != nil {
 		return cannot(fmt.Sprintf("commit offset %d of topic %q, partition %d", r.Offset, r.Topic, r.Partition), err)
 	}
 	return nil
 }
 
 func (c *Client) join(config GroupConfig, transactional bool) (*member, error) {
-	if config.Group == "" || len(config.Topics) == 0 {
-		return nil, invalid("Group and Topics are required")
+	if config.Group == "" || (len(config.Topics) == 0 && config.Pattern == "") {
+		return nil, invalid("Group and Topics (or a consumer's Pattern) are required")
 	}
 	if err := nonNegative("GroupConfig", map[string]int64{
 		"CommitInterval": int64(config.CommitInterval), "MaxProcessingTime": int64(config.MaxProcessingTime),

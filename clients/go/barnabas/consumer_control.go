@@ -10,10 +10,10 @@ import (
 	pb "barnabas.example/client/barnabas/v1"
 )
 
-var errNoLoop = invalid("the consumer is not in a loop; call this while Records or Batches runs")
+var errNoLoop = invalid("the consumer is not in a loop; call this while Records, Batches or Run runs")
 
-// Commit commits all records that the loop has returned, including the current ones, and waits for the confirmation.
-// It fails if some of them are from a partition that has been lost. Call it from the loop or a callback.
+// Commit commits the processed records and those of the running loop body, and waits for the confirmation.
+// It fails if some of them are from a partition that has been lost.
 func (c *Consumer) Commit(ctx context.Context) error {
 	m := c.member.Load()
 	if m == nil {
@@ -55,12 +55,10 @@ func (c *Consumer) Seek(ctx context.Context, name TopicPartition, to Start) erro
 		return err
 	}
 	return c.change([]TopicPartition{name}, func(m *member, p *partition) {
-		p.seeks++
-		p.next, p.offset, p.delivered, p.leaderEpoch, p.mayRewind = offset, offset, -1, nil, true
-		if !c.config.DisableAutoCommit {
+		m.move(p, offset)
+		if p.mayRewind = true; !c.config.DisableAutoCommit {
 			p.advance(offset, true)
 		}
-		m.refetch(p)
 	})
 }
 

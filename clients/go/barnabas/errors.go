@@ -24,6 +24,8 @@ var (
 	ErrNotFound = errors.New("barnabas: not found")
 	// ErrAlreadyExists means that the topic exists already.
 	ErrAlreadyExists = errors.New("barnabas: already exists")
+	// ErrConflict means that the condition of an append does not hold, and nothing was written. See [ConflictError].
+	ErrConflict = errors.New("barnabas: append conflict")
 	// ErrInvalid means that a name, a setting or a record was rejected.
 	ErrInvalid = errors.New("barnabas: invalid request")
 	// ErrTooLarge means that a record exceeds a limit of the topic, the producer or a proxy.
@@ -54,6 +56,8 @@ func (e *Error) Is(target error) bool {
 		return target == ErrAuthentication
 	case "UNKNOWN_TOPIC_OR_PARTITION", "GROUP_ID_NOT_FOUND":
 		return target == ErrNotFound
+	case "APPEND_CONFLICT":
+		return target == ErrConflict
 	case "TOPIC_ALREADY_EXISTS":
 		return target == ErrAlreadyExists
 	case "MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE":

@@ -26,3 +26,20 @@ func RegisteredProducers(c *Client) int {
 	defer c.mu.Unlock()
 	return len(c.producers)
 }
+
+// Stopping is closed once Close has begun.
+func Stopping(c *Client) <-chan struct{} { return c.stopping.Done() }
+
+// StateOf counts the records that a consumer has taken from its buffers, and its full and revoked partitions.
+func StateOf(c *Consumer) (state struct{ Taken, Full, Revoked int64 }) {
+	_ = c.change(nil, func(_ *member, p *partition) {
+		state.Taken += p.next
+		if p.isFull {
+			state.Full++
+		}
+		if p.revocation != nil {
+			state.Revoked++
+		}
+	})
+	return state
+}

@@ -104,7 +104,7 @@ func (h *hedging) shortTimeout(usual time.Duration, failures int) time.Duration 
 func (h *hedging) invoke(ctx context.Context, conn *grpc.ClientConn, method string, request, response proto.Message) (trailer metadata.MD, err error) {
 	if !hedgedMethods[method] {
 		began := time.Now()
-		if err = conn.Invoke(ctx, method, request, response, grpc.Trailer(&trailer)); err == nil {
+		if err = conn.Invoke(ctx, method, request, response, grpc.Trailer(&trailer), compressorFor(request)); err == nil {
 			h.noteLatency(time.Since(began))
 		}
 		return trailer, err
@@ -122,7 +122,7 @@ func (h *hedging) invoke(ctx context.Context, conn *grpc.ClientConn, method stri
 		if copies == 0 || h.isActive() {
 			result := outcome{response: response.ProtoReflect().New().Interface(), isCopy: copies > 0, began: time.Now()}
 			go func() {
-				result.err = conn.Invoke(ctx, method, request, result.response, grpc.Trailer(&result.trailer))
+				result.err = conn.Invoke(ctx, method, request, result.response, grpc.Trailer(&result.trailer), compressorFor(request))
 				select {
 				case first <- result:
 				default:

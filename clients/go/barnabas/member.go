@@ -35,6 +35,7 @@ type partition struct {
 	isStale                bool
 	seekID                 uint64
 	paused, pausedOnServer bool
+	isFull                 bool // Too many of its records are waiting for handlers.
 	firstOffset            int64
 	committed              int64
 	transacted             int64 // the offset that the last transaction committed
@@ -43,6 +44,8 @@ type partition struct {
 	revocation             *rebalance
 	releasing              bool
 }
+
+func (p *partition) isSuspended() bool { return p.paused || p.isFull }
 
 func (p *partition) position(offset int64) *pb.SubscribePosition {
 	position := &pb.SubscribePosition{Topic: p.Topic, TopicId: p.topicID, Partition: p.Partition, Offset: offset}
@@ -106,6 +109,9 @@ type member struct {
 	stalled            bool
 	hasChanges         bool  // a seek or a pause may have to be sent
 	failure            error // reported after leaving the group
+	isErrReported      bool
+	isClosing          bool
+	current            []*Record // those of the running loop body
 	// runs has the deliveries that Record.Commit may have to cover. The first one has the index firstRun.
 	runs     []run
 	firstRun int
@@ -164,9 +170,6 @@ func (m *member) run(ctx context.Context) {
 	defer m.mu.Unlock()
 	if err != nil {
 		m.err = cannot(m.pauses.what, err)
-		if m.leaving && ctx.Err() == nil {
-			m.client.warn("failed to leave the group cleanly", m.err)
-		}
 	}
 	m.loseAll()
 }
@@ -216,7 +219,7 @@ func (m *member) startRequest() *pb.SubscribeRequest {
 	}
 	m.incarnation++
 	start := &pb.SubscribeStart{
-		GroupId: m.config.Group, Topics: m.config.Topics, InstanceId: m.config.InstanceID, ClientId: m.client.clientID,
+		GroupId: m.config.Group, Topics: m.config.Topics, Pattern: m.config.Pattern, InstanceId: m.config.InstanceID, ClientId: m.client.clientID,
 		AutoOffsetReset: m.reset, AutoCommitIntervalMs: -1, MaxPollIntervalMs: millis(m.config.MaxProcessingTime),
 		IsolationLevel: isolation(m.config.ReadUncommitted), MemberId: ptr(m.id), Incarnation: ptr(m.incarnation),
 		AcceptsMore: ptr(true), Filter: m.config.Filter.message(), MaxRecordBytes: ptr[int32](maxReceivedRecordBytes),
@@ -300,14 +303,14 @@ func (m *member) sendChanges() {
 	m.correlationID++
 	pause, seek := &pb.SubscribePause{}, &pb.SubscribeSeek{CorrelationId: m.correlationID}
 	for _, p := range m.ownedWhere(func(p *partition) bool { return p.confirmed && p.revocation == nil }) {
-		if p.paused != p.pausedOnServer {
-			if p.paused {
+		if p.isSuspended() != p.pausedOnServer {
+			if p.isSuspended() {
 				pause.Paused = append(pause.Paused, p.message())
 			} else {
 				pause.Resumed = append(pause.Resumed, p.message())
 			}
 			// A new stream may have pushed records before the pause.
-			p.pausedOnServer, p.isStale, p.seekID = p.paused, true, 0
+			p.pausedOnServer, p.isStale, p.seekID = p.isSuspended(), true, 0
 		}
 		if p.isStale && p.seekID == 0 {
 			p.seekID, seek.Positions = seek.CorrelationId, append(seek.Positions, p.position(p.next))
@@ -357,7 +360,7 @@ func (m *member) handle(response *pb.SubscribeResponse) (err error) {
 	}
 	switch r := response.GetResponse().(type) {
 	case *pb.SubscribeResponse_Records:
-		if p := m.owned[TopicPartition{r.Records.Topic, r.Records.Partition}]; p != nil && p.revocation == nil && !p.paused && !p.isStale {
+		if p := m.owned[TopicPartition{r.Records.Topic, r.Records.Partition}]; p != nil && p.revocation == nil && !p.isSuspended() && !p.isStale {
 			m.batches = append(m.batches, &pushedBatch{source: p, records: r.Records.Records, end: r.Records.Position})
 		}
 	case *pb.SubscribeResponse_Joined:

@@ -39,6 +39,8 @@ type ProducerConfig struct {
 	BufferBytes int
 	// DeliveryTimeout is the time after which a record fails, including all retries. Default 2 minutes, at most 9.
 	DeliveryTimeout time.Duration
+	// Compression is Gzip, Snappy, LZ4 or Zstd. Default: none.
+	Compression Compression
 }
 
 // Producer batches records and writes each once, in the order of Send. It is safe for concurrent use.
@@ -145,6 +147,9 @@ func (c *Client) NewProducer(config ProducerConfig) (*Producer, error) {
 	}
 	if config.DeliveryTimeout > maxDeliveryTimeout {
 		return nil, invalid("ProducerConfig.DeliveryTimeout must be at most %v, not %v", maxDeliveryTimeout, config.DeliveryTimeout)
+	}
+	if config.Compression.isSet() && !slices.Contains([]Compression{Gzip, Snappy, LZ4, Zstd}, config.Compression) {
+		return nil, invalid("ProducerConfig.Compression must be none, gzip, snappy, lz4 or zstd, not %q", config.Compression)
 	}
 	wait := max(closeTimeout, config.DeliveryTimeout+time.Second)
 	config.BatchBytes = cmp.Or(config.BatchBytes, maxBatchBytes)

@@ -139,7 +139,7 @@ func (l *lane) sendOnStream(b *batch, now time.Time) {
 	f := &flight{produceRequest: l.producer.series.begin(newRequest(l.to, b.deliveries)), batch: b, sent: now}
 	ordered := slices.ContainsFunc(l.inFlight, func(earlier *flight) bool { return earlier.batch.precedes.Load() })
 	timeoutMs := min(l.producer.client.serverTimeout(), millis(b.deadline.Sub(now)))
-	f.correlationID = l.stream.send(f.message(timeoutMs), b.size, !ordered)
+	f.correlationID = l.stream.send(f.message(timeoutMs, l.producer.config.Compression), b.size, !ordered)
 	l.inFlight = append(l.inFlight, f)
 }
 
@@ -156,7 +156,7 @@ func (l *lane) sendUnary(b *batch, now time.Time) {
 		p.lastCallAt = time.Now()
 		p.mu.Unlock()
 		if isBusy && l.stream == nil {
-			l.stream = p.client.openProduceStream()
+			l.stream = p.client.openProduceStream(p.config.Compression)
 		}
 	}
 	l.complete(b)

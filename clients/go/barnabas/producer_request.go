@@ -26,7 +26,7 @@ func newRequest(to destination, deliveries []*Delivery) *produceRequest {
 	return &produceRequest{to: to, id: newID(), deliveries: deliveries}
 }
 
-func (r *produceRequest) message(timeoutMs int32) *pb.ProduceRequest {
+func (r *produceRequest) message(timeoutMs int32, codec Compression) *pb.ProduceRequest {
 	records := make([]*pb.Record, len(r.deliveries))
 	for i, delivery := range r.deliveries {
 		records[i] = delivery.record
@@ -35,7 +35,7 @@ func (r *produceRequest) message(timeoutMs int32) *pb.ProduceRequest {
 		Topic: r.to.Topic, Partition: r.to.partition(),
 		Payload: &pb.ProduceEntry_Records{Records: &pb.RecordList{Records: records}},
 	}
-	return &pb.ProduceRequest{RequestId: &r.id, Series: r.series, TimeoutMs: timeoutMs, Entries: []*pb.ProduceEntry{entry}}
+	return &pb.ProduceRequest{RequestId: &r.id, Series: r.series, TimeoutMs: timeoutMs, Compression: codec.message(), Entries: []*pb.ProduceEntry{entry}}
 }
 
 // apply stores the successes of a response, and reports the failures.
@@ -83,9 +83,10 @@ func (p *Producer) deliver(ctx context.Context, r *produceRequest) {
 			}
 		}
 		response := &pb.ProduceResponse{}
-		if err := c.attempt(ctx, what, pb.LogService_Produce_FullMethodName, r.message(c.serverTimeout()), response); err != nil {
+		if err := c.attempt(ctx, what, pb.LogService_Produce_FullMethodName, r.message(c.serverTimeout(), p.config.Compression), response); err != nil {
 			onFailure(r.deliveries, err)
 		} else {
+			p.checkCompression(response)
 			r.apply(response, onFailure)
 		}
 		r.deliveries = again

@@ -81,7 +81,7 @@ type produceStream struct {
 }
 
 // openProduceStream starts the call in the background. It returns nil if the client may not open another one now.
-func (c *Client) openProduceStream() *produceStream {
+func (c *Client) openProduceStream(codec Compression) *produceStream {
 	ok, isLimited := c.produceStreams.acquire()
 	if !ok {
 		return nil
@@ -97,12 +97,12 @@ func (c *Client) openProduceStream() *produceStream {
 	go func() {
 		defer close(s.inbox)
 		defer s.cancel()
-		s.err = s.read(ctx)
+		s.err = s.read(ctx, codec)
 	}()
 	return s
 }
 
-func (s *produceStream) read(ctx context.Context) error {
+func (s *produceStream) read(ctx context.Context, codec Compression) error {
 	ctx, err := s.client.withHeaders(ctx, s.gateway)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (s *produceStream) read(ctx context.Context) error {
 	s.client.mu.Lock()
 	s.renewAt = s.client.renewAt
 	s.client.mu.Unlock()
-	call, err := pb.NewLogServiceClient(s.gateway.conn).ProduceStream(ctx, withStreamCodec)
+	call, err := pb.NewLogServiceClient(s.gateway.conn).ProduceStream(ctx, withStreamCodec, codec.callOption())
 	if err != nil {
 		return err
 	}

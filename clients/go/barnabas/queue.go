@@ -406,6 +406,8 @@ func (w *worker) runHandler(j *job) {
 			if !errors.As(err, new(rejection)) {
 				outcome = pb.AcknowledgeType_ACKNOWLEDGE_TYPE_RELEASE
 				w.client.logger.Warn("barnabas: the handler failed", append(attributes, "error", err)...)
+			} else {
+				w.client.logger.Warn("barnabas: the handler rejected a record", append(attributes, "error", err)...)
 			}
 		}
 		w.mu.Lock()

@@ -71,21 +71,7 @@ func (c *Client) Read(ctx context.Context, config ReadConfig) iter.Seq2[*Record,
 			client: c, config: config, start: start, positions: map[int32]int64{},
 			pauses: backoff{client: c, what: fmt.Sprintf("read topic %q", config.Topic)},
 		}
-		for {
-			err := r.read(ctx, yield)
-			if err == nil {
-				return
-			}
-			if ctx.Err() == nil && r.shouldRetry(err) && r.pauses.wait(ctx, err) {
-				continue
-			}
-			if ctx.Err() == nil {
-				yield(nil, cannot(r.pauses.what, err))
-			} else if config.StopAtEnd {
-				yield(nil, cannot(r.pauses.what+" to its end", ctx.Err()))
-			}
-			return
-		}
+		r.run(ctx, yield)
 	}
 }
 
@@ -104,6 +90,32 @@ type reader struct {
 	reported     *pb.ConsumePositions
 	positions    map[int32]int64
 	failingSince time.Time
+	isUntraced   bool
+}
+
+func (r *reader) run(ctx context.Context, yield func(*Record, error) bool) {
+	for {
+		err := r.read(ctx, yield)
+		if err == nil {
+			return
+		}
+		if ctx.Err() == nil && r.shouldRetry(err) && r.pauses.wait(ctx, err) {
+			continue
+		}
+		if ctx.Err() == nil {
+			yield(nil, cannot(r.pauses.what, err))
+		} else if r.config.StopAtEnd {
+			yield(nil, cannot(r.pauses.what+" to its end", ctx.Err()))
+		}
+		return
+	}
+}
+
+func (r *reader) deliver(ctx context.Context, record *Record, yield func(*Record, error) bool) bool {
+	if r.isUntraced {
+		return yield(record, nil)
+	}
+	return inProcessSpan(ctx, "", func() bool { return yield(record, nil) }, record)
 }
 
 func (r *reader) shouldRetry(err error) bool {
@@ -181,7 +193,7 @@ func (r *reader) read(ctx context.Context, yield func(*Record, error) bool) erro
 					yield(nil, err)
 					return nil
 				}
-			} else if !inProcessSpan(ctx, "", func() bool { return yield(decoded, nil) }, decoded) {
+			} else if !r.deliver(ctx, decoded, yield) {
 				return nil
 			}
 		}

@@ -60,6 +60,8 @@ type Record struct {
 	span  trace.Span
 	// oversized is set if this is only a placeholder.
 	oversized error
+	// isConcurrent is set for the records of Run.
+	isConcurrent bool
 }
 
 // TopicPartition names a partition.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -39,6 +40,18 @@ type Codec[T any] interface {
 	Decoder(writer string) (func([]byte) (T, error), error)
 }
 
+// An indexer is a codec whose payloads start with the position of their type in its schema, which may differ from the
+// position in the registered version.
+type indexer interface {
+	Indexes(schema string) ([]byte, error)
+}
+
+// framing has the header of each record, and the number of leading payload bytes that it replaces.
+type framing struct {
+	header   []byte
+	replaced int
+}
+
 // SerdeConfig configures a [Serde]. Topic is required.
 type SerdeConfig struct {
 	Topic string
@@ -55,13 +68,18 @@ type Serde[T any] struct {
 	config   SerdeConfig
 	codec    Codec[T]
 	schema   Schema
-	id       atomic.Pointer[uint32]
+	subject  string
+	indexer  indexer
+	framing  atomic.Pointer[framing]
 	decoders sync.Map // schema id -> func([]byte) (T, error)
 }
 
 // NewSerde returns a Serde. Nothing is sent until its first use.
 func NewSerde[T any](client *Client, config SerdeConfig, codec Codec[T]) *Serde[T] {
-	return &Serde[T]{client: client, config: config, codec: codec, schema: codec.Schema()}
+	s := &Serde[T]{client: client, config: config, codec: codec, schema: codec.Schema()}
+	s.subject = config.Topic + "-" + s.part()
+	s.indexer, _ = codec.(indexer)
+	return s
 }
 
 func (s *Serde[T]) part() string {
@@ -76,19 +94,36 @@ func (s *Serde[T]) Encode(ctx context.Context, value T) ([]byte, error) {
 	if s.config.Topic == "" {
 		return nil, invalid("SerdeConfig.Topic is required")
 	}
-	subject := s.config.Topic + "-" + s.part()
 	payload, err := s.codec.Encode(value)
 	if err != nil {
-		return nil, cannot(fmt.Sprintf("encode a %s for subject %q", s.part(), subject), mismatch(err))
+		return nil, cannot(fmt.Sprintf("encode a %s for subject %q", s.part(), s.subject), mismatch(err))
 	}
-	if s.id.Load() == nil {
-		version, err := s.publish(ctx, subject, s.schema)
-		if err != nil {
+	frame := s.framing.Load()
+	if frame == nil {
+		if frame, err = s.newFraming(ctx); err != nil {
 			return nil, err
 		}
-		s.id.Store(ptr(uint32(version.GetId())))
+		s.framing.Store(frame)
 	}
-	return append(binary.BigEndian.AppendUint32(make([]byte, 1, schemaHeaderBytes+len(payload)), *s.id.Load()), payload...), nil
+	return slices.Concat(frame.header, payload[frame.replaced:]), nil
+}
+
+func (s *Serde[T]) newFraming(ctx context.Context) (*framing, error) {
+	version, err := s.publish(ctx, s.subject, s.schema)
+	header := binary.BigEndian.AppendUint32([]byte{0}, uint32(version.GetId()))
+	if err != nil || s.indexer == nil {
+		return &framing{header: header}, err
+	}
+	registered, err := s.fetchSchema(ctx, version.GetId())
+	if err != nil {
+		return nil, err
+	}
+	own, err := s.indexer.Indexes(s.schema.Text)
+	if err != nil {
+		return nil, err
+	}
+	indexes, err := s.indexer.Indexes(registered.GetText())
+	return &framing{append(header, indexes...), len(own)}, err
 }
 
 // Decode returns the record's value or key. A tombstone is an error, so check for a nil Value first.
@@ -128,21 +163,26 @@ func schemaType(name string) pb.SchemaType {
 	return pb.SchemaType(pb.SchemaType_value["SCHEMA_TYPE_"+name])
 }
 
-func (s *Serde[T]) fetchDecoder(ctx context.Context, id int32) (func([]byte) (T, error), error) {
+func (s *Serde[T]) fetchSchema(ctx context.Context, id int32) (*pb.Schema, error) {
 	what, response := fmt.Sprintf("fetch schema %d", id), &pb.GetSchemaResponse{}
 	err := s.client.request(ctx, what, func(ctx context.Context) error {
 		request := &pb.GetSchemaRequest{Id: id, Serialized: true, Resolved: ptr(true)}
 		return s.client.attempt(ctx, what, pb.SchemaService_GetSchema_FullMethodName, request, response)
 	})
+	return response.Schema, err
+}
+
+func (s *Serde[T]) fetchDecoder(ctx context.Context, id int32) (func([]byte) (T, error), error) {
+	writer, err := s.fetchSchema(ctx, id)
 	if details(err).Code == "RESOURCE_NOT_FOUND" {
 		return nil, mismatch(err)
 	} else if err != nil {
 		return nil, err
 	}
-	if found := cmp.Or(response.Schema.GetType(), pb.SchemaType_SCHEMA_TYPE_AVRO); found != schemaType(s.schema.Type) {
+	if found := cmp.Or(writer.GetType(), pb.SchemaType_SCHEMA_TYPE_AVRO); found != schemaType(s.schema.Type) {
 		return nil, final("INVALID_RECORD", "its schema %d is a %v", id, found)
 	}
-	decoder, err := s.codec.Decoder(response.Schema.GetText())
+	decoder, err := s.codec.Decoder(writer.GetText())
 	if err != nil {
 		return nil, mismatch(err)
 	}
@@ -159,15 +199,18 @@ func (s *Serde[T]) publish(ctx context.Context, subject string, schema Schema) (
 	}
 	what := fmt.Sprintf("get a schema id for subject %q", subject)
 	err = s.client.request(ctx, what, func(ctx context.Context) (err error) {
-		if s.config.LookUpOnly {
+		// Registering a known Protobuf file could add a version that differs only in its message indexes.
+		if s.config.LookUpOnly || s.indexer != nil {
 			response := &pb.LookupSchemaResponse{}
 			err = s.client.attempt(ctx, what, pb.SchemaService_LookupSchema_FullMethodName, &pb.LookupSchemaRequest{Subject: subject, Schema: message}, response)
 			version = response.Version
-		} else {
-			response := &pb.RegisterSchemaResponse{}
-			err = s.client.attempt(ctx, what, pb.SchemaService_RegisterSchema_FullMethodName, &pb.RegisterSchemaRequest{Subject: subject, Schema: message}, response)
-			version = response.Version
+			if s.config.LookUpOnly || details(err).Code != "RESOURCE_NOT_FOUND" {
+				return err
+			}
 		}
+		response := &pb.RegisterSchemaResponse{}
+		err = s.client.attempt(ctx, what, pb.SchemaService_RegisterSchema_FullMethodName, &pb.RegisterSchemaRequest{Subject: subject, Schema: message}, response)
+		version = response.Version
 		return err
 	})
 	return version, err

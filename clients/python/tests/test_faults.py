@@ -82,6 +82,11 @@ def test_a_retry_repeats_the_request_id(gateway: Gateway, client: barnabas.Clien
     assert ids[5] not in ("", ids[0])
 
 
+def test_a_gateway_that_ignores_the_codec_is_logged(client: barnabas.Client, caplog: pytest.LogCaptureFixture) -> None:
+    client.producer(compression="zstd").send("t", "a").result()
+    assert "compressed only in transit" in caplog.text
+
+
 def test_only_the_failed_partition_is_retried_and_later_records_wait(gateway: Gateway, client: barnabas.Client) -> None:
     error = errors.Error(code=errors.ERROR_CODE_NOT_ENOUGH_REPLICAS, retriable=True)
     producer = client.producer()

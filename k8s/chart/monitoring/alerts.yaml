@@ -44,6 +44,27 @@ groups:
         annotations:
           summary: "{{ $value }} partition(s) are under-replicated."
           runbook: docs/runbooks.md#barnabaspartitionsunderreplicated
+      - alert: BarnabasInternalTopicsUnderReplicated
+        expr: max by (namespace) (barnabas_controller_under_replicated_internal_topics) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} internal topic(s) have fewer replicas than configured, although more brokers are available."
+          runbook: docs/runbooks.md#barnabasinternaltopicsunderreplicated
+      - alert: BarnabasAuditLogFailing
+        expr: barnabas_audit_failing > 0 or increase(barnabas_audit_dropped_records_total[10m]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the audit log, or has dropped audit records."
+          runbook: docs/runbooks.md#barnabasauditlogfailing
+      - alert: BarnabasHealingStuck
+        expr: max by (namespace) (barnabas_controller_healing_problems) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Self-healing has {{ $value }} problem(s) that need an operator."
+          runbook: docs/runbooks.md#barnabashealingstuck
       - alert: BarnabasInSyncSetsUnsteady
         expr: sum by (namespace) (increase(barnabas_isr_shrinks_total[30m])) > 20 and sum by (namespace) (increase(barnabas_isr_expands_total[30m])) > 20
         for: 15m
@@ -93,6 +114,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has set aside data that may be the last copy."
           runbook: docs/runbooks.md#barnabasdatasetaside
+      - alert: BarnabasStrayLogs
+        expr: barnabas_log_stray_copies > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} stray log(s) that may be the last copy. The controllers may have lost metadata."
+          runbook: docs/runbooks.md#barnabasstraylogs
       - alert: BarnabasScrubProblems
         expr: barnabas_scrub_problems > 0
         for: 1m

@@ -69,7 +69,7 @@ spec:
         - sh
         - -ec
         - |
-          {{- $root.Files.Get "scripts/profile.sh" | nindent 10 }}
+          {{- include "barnabas.clientSetup" $root | nindent 10 }}
           {{- $root.Files.Get (printf "scripts/%s" .script) | nindent 10 }}
         - {{ .script }}
         {{- range .args }}
@@ -92,6 +92,11 @@ spec:
         {{- with .ports }}
         {{- . | nindent 8 }}
         {{- end }}
+      startupProbe:
+        httpGet: { path: /livez, port: http }
+        periodSeconds: 2
+        timeoutSeconds: 5
+        failureThreshold: 150
       readinessProbe:
         httpGet: { path: /readyz, port: http }
         periodSeconds: 5
@@ -143,6 +148,8 @@ spec:
 {{/*
 The pod of a job, which runs a script of this chart with the command line: its template. Call with a dict:
   root, role     role: for its labels
+  serviceAccount an account whose token is mounted, if any
+  env            a list of further variables
   script, args   of the chart's scripts, and the arguments for it
 */}}
 {{- define "barnabas.jobPod" -}}
@@ -164,7 +171,7 @@ metadata:
   {{- end }}
 spec:
   restartPolicy: Never
-  serviceAccountName: {{ include "barnabas.serviceAccount" $root }}
+  serviceAccountName: {{ .serviceAccount | default (include "barnabas.serviceAccount" $root) }}
   automountServiceAccountToken: false
   enableServiceLinks: false
   {{- with $values.priorityClassName }}
@@ -190,7 +197,7 @@ spec:
         - sh
         - -ec
         - |
-          {{- $root.Files.Get "scripts/profile.sh" | nindent 10 }}
+          {{- include "barnabas.clientSetup" $root | nindent 10 }}
           {{- $root.Files.Get (printf "scripts/%s" .script) | nindent 10 }}
         - {{ .script }}
         {{- range .args }}
@@ -198,7 +205,7 @@ spec:
         {{- end }}
       env:
         {{- include "barnabas.clientEnv" $root | nindent 8 }}
-        {{- with $values.env }}
+        {{- with concat (default list .env) (default list $values.env) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       resources:
@@ -207,12 +214,18 @@ spec:
         {{- include "barnabas.containerSecurity" $root | nindent 8 }}
       volumeMounts:
         - { name: tmp, mountPath: /tmp }
+        {{- if .serviceAccount }}
+        - { name: kubernetes, mountPath: /run/kubernetes, readOnly: true }
+        {{- end }}
         {{- if $root.Values.tls.enabled }}
         - { name: tls, mountPath: /etc/barnabas-tls, readOnly: true }
         {{- end }}
   volumes:
     - name: tmp
       emptyDir: {}
+    {{- if .serviceAccount }}
+    {{- include "barnabas.accountVolume" . | nindent 4 }}
+    {{- end }}
     {{- if $root.Values.tls.enabled }}
     - name: tls
       secret:
@@ -223,6 +236,8 @@ spec:
 
 {{/* How a script reaches the cluster and its workers of Connect: scripts/profile.sh reads it. Call with the chart. */}}
 {{- define "barnabas.clientEnv" -}}
+- name: CLIENT_FILE
+  value: /tmp/client.sh
 - name: BOOTSTRAP
   value: {{ include "barnabas.front" . }}:7600
 {{- if .Values.connect.enabled }}
@@ -236,4 +251,11 @@ spec:
       name: {{ .Values.auth.secretName }}
       key: users
 {{- end }}
+{{- end -}}
+
+{{/* Saves scripts/profile.sh where the image's entry point finds it for kubectl exec, and runs it. Call with the chart. */}}
+{{- define "barnabas.clientSetup" -}}
+cat > "$CLIENT_FILE" <<'PROFILE'
+{{ .Files.Get "scripts/profile.sh" }}PROFILE
+. "$CLIENT_FILE"
 {{- end -}}

@@ -148,6 +148,14 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- $own := dict -}}
 {{- if has .role (list "controller" "broker") -}}
 {{- $_ := set $own "default.replication.factor" (min 3 (int $values.broker.replicas)) -}}
+{{- /* Kubernetes needs a moment to publish a new pod's address, and peers to look it up. */ -}}
+{{- with int (ternary $values.dnsCacheSeconds 30 (hasKey $values "dnsCacheSeconds")) -}}
+{{- $_ := set $own "barnabas.dns.cache.ms" (mul 1000 (add . 3)) -}}
+{{- end -}}
+{{- if eq .role "broker" -}}
+{{- $_ := set $own "barnabas.ready.timeout.ms" "2000000000" -}}
+{{- $_ := set $own "barnabas.shutdown.wait.ms" 50000 -}}
+{{- end -}}
 {{- if ge (int $values.broker.replicas) 3 -}}
 {{- $_ := set $own "min.insync.replicas" 2 -}}
 {{- end -}}
@@ -169,6 +177,12 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- $_ := set $own "authorizer.class.name" "StandardAuthorizer" -}}
 {{- $_ := set $own "super.users" $values.auth.superUsers -}}
 {{- end -}}
+{{- end -}}
+{{- if and (ne .role "controller") (dig "serviceAccounts" "enabled" false $values.auth) -}}
+{{- if not $values.auth.enabled -}}{{ fail "auth.serviceAccounts.enabled requires auth.enabled" }}{{- end -}}
+{{- $_ := set $own "sasl.enabled.mechanisms" (append (splitList "," (nospace $values.auth.mechanisms)) "OAUTHBEARER" | uniq | join ",") -}}
+{{- $_ := set $own "barnabas.sasl.kubernetes.audience" (required "auth.serviceAccounts.enabled requires auth.serviceAccounts.audience, such as barnabas" $values.auth.serviceAccounts.audience) -}}
+{{- $_ := set $own "barnabas.sasl.kubernetes.credentials.location" "/etc/barnabas-kubernetes" -}}
 {{- end -}}
 {{- if and (ne .role "controller") (dig "metrics" "requireCredentials" false $values.auth) -}}
 {{- if not $values.auth.enabled -}}{{ fail "auth.metrics.requireCredentials requires auth.enabled" }}{{- end -}}

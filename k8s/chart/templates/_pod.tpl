@@ -12,9 +12,8 @@ The pod of one role. Call with a dict:
 Its configuration is mounted, and read when a pod starts. The checksum covers what the operator has set, so that a
 change for one role restarts that role alone; addresses of controllers and the first voters are not in it.
 
-Probes. A node listens from its first moment, and is ready once it has caught up; a broker, once its replicas are in
-sync (for barnabas.ready.timeout.ms at most), so that a rolling restart takes no partition below
-min.insync.replicas. Liveness only asks whether the process still answers, which one that hangs does not: killing a broker
+Readiness follows docs/operations.md#readiness.
+Liveness only asks whether the process still answers, which one that hangs does not: killing a broker
 because the controllers are away would not help.
 */}}
 {{- define "barnabas.pod" -}}
@@ -29,6 +28,9 @@ because the controllers are away would not help.
 {{- $encrypts := and $root.Values.encryption.secretName (has .role (list "controller" "broker" "all-in-one")) }}
 {{- $clientsCa := ternary "" (include "barnabas.clientsCa" $root) (has .role (list "controller" "all-in-one")) }}
 {{- $hasUsers := and $root.Values.auth.enabled (ne .role "controller") (ne .role "all-in-one") }}
+{{- $verifiesPods := and $hasUsers (dig "serviceAccounts" "enabled" false $root.Values.auth) }}
+{{- /* Only commands read this file, so a new password does not restart the controllers. */}}
+{{- $mountsUsers := and $root.Values.auth.enabled (eq .role "controller") }}
 {{- /* The root file system is read-only. A directory that the values already mount at /tmp takes precedence. */}}
 {{- $addsTmp := true }}
 {{- range $values.volumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}{{ $addsTmp = false }}{{ end }}{{ end }}
@@ -148,7 +150,7 @@ spec:
           {{- if eq $scheme "https" }}
           scheme: HTTPS
           {{- end }}
-        periodSeconds: 5
+        periodSeconds: 2
         timeoutSeconds: 3
       livenessProbe:
         httpGet:
@@ -181,6 +183,16 @@ spec:
         {{- if $root.Values.tls.enabled }}
         - name: tls
           mountPath: /etc/barnabas-tls
+          readOnly: true
+        {{- end }}
+        {{- if $verifiesPods }}
+        - name: barnabas-kubernetes
+          mountPath: /etc/barnabas-kubernetes
+          readOnly: true
+        {{- end }}
+        {{- if $mountsUsers }}
+        - name: barnabas-users
+          mountPath: /etc/barnabas-users
           readOnly: true
         {{- end }}
         {{- if $clientsCa }}
@@ -219,6 +231,20 @@ spec:
     - name: tls
       secret:
         secretName: {{ include "barnabas.tlsSecret" $root }}
+        defaultMode: 0440
+    {{- end }}
+    {{- if $verifiesPods }}
+    # Credentials for the API server's public keys, which every service account may read by default.
+    - name: barnabas-kubernetes
+      projected:
+        sources:
+          - serviceAccountToken: { path: token }
+          - configMap: { name: kube-root-ca.crt, items: [{ key: ca.crt, path: ca.crt }] }
+    {{- end }}
+    {{- if $mountsUsers }}
+    - name: barnabas-users
+      secret:
+        secretName: {{ $root.Values.auth.secretName }}
         defaultMode: 0440
     {{- end }}
     {{- with $clientsCa }}

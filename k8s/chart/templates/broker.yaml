@@ -163,6 +163,10 @@ kafka{{ $suffix }}: {{ add 9092 $index }}
 {{- define "barnabas.rackVolumes" -}}
 - name: rack
   emptyDir: {}
+{{ include "barnabas.accountVolume" . }}
+{{- end -}}
+
+{{- define "barnabas.accountVolume" -}}
 - name: kubernetes
   projected:
     sources:

@@ -17,17 +17,20 @@ data:
     {{- end }}
     {{- end }}
     {{- toYaml (mergeOverwrite $own (fromYaml (include "barnabas.ownConfig" (dict "root" $ "role" $role)))) | nindent 4 }}
-  {{- if eq $role "gateway" }}
   # For commands in these pods: kubectl exec … -- barnabas topics list.
   client.sh: |
     BOOTSTRAP={{ include "barnabas.front" $ }}:7600
     {{- if $.Values.connect.enabled }}
     CONNECT={{ include "barnabas.connect" $ }}
     {{- end }}
+    {{- if and (eq $role "controller") $.Values.auth.enabled }}
+    USERS=$(cat /etc/barnabas-users/users)
+    {{- else }}
     USERS=${BARNABAS_BARNABAS_SASL_PLAIN_USERS:-}
-    PROFILE_DIR=/var/lib/barnabas
+    {{- end }}
+    {{- /* The profile contains a password, so it stays off persistent volumes. */}}
+    PROFILE_DIR={{ ternary "/var/lib/barnabas" "/tmp" (eq $role "gateway") }}
     {{- $.Files.Get "scripts/profile.sh" | nindent 4 }}
-  {{- end }}
   {{- with (index $.Values $role).files }}
   {{- toYaml . | nindent 2 }}
   {{- end }}

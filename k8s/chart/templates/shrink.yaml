@@ -1,40 +1,77 @@
 {{/*
-An upgrade to fewer brokers: those that go are emptied before, and forgotten after. A broker that cannot be emptied
-fails the upgrade while all brokers still run. The job that did not end in time, or failed, stays: an upgrade that keeps its
-brokers after all finds it, and lets them have replicas again.
+Hooks that run scripts/shrink.cjs. A rollback uses the hooks stored with its target, so every revision has them. An upgrade
+runs them only if it shrinks the cluster, or follows an unfinished attempt.
 */}}
-{{- define "barnabas.shrinkJob" -}}
-{{- $name := printf "%s-broker" (include "barnabas.name" .root) -}}
+{{- define "barnabas.shrinkHook" -}}
+labels:
+  {{- include "barnabas.labels" .root | nindent 2 }}
+  {{- include "barnabas.selector" (dict "root" .root "role" "shrink") | nindent 2 }}
+annotations:
+  helm.sh/hook: {{ .hook }}
+  helm.sh/hook-weight: {{ .weight | quote }}
+  helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end -}}
+{{- if eq .Values.mode "cluster" }}
+{{- $name := include "barnabas.name" . }}
+{{- $perPod := int (include "barnabas.perPod" .) }}
+{{- $shrinks := gt (int .Values.broker.shrinkFrom) 0 }}
+{{- range $role := list "broker" "controller" }}
+{{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace (printf "%s-%s" $name $role) }}
+{{- $shrinks = or $shrinks (gt (int .spec.replicas) (int (index $.Values $role).replicas)) (dig "annotations" "barnabas.internal/draining" "" .metadata) }}
+{{- range (first .spec.template.spec.containers).env }}
+{{- $shrinks = or $shrinks (and (eq .name "BARNABAS_BARNABAS_BROKERS_PER_MACHINE") (gt (int .value) $perPod)) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $hooks := dict "empty" "pre-rollback" "forget" "post-rollback" }}
+{{- if $shrinks }}{{ $hooks = dict "empty" "pre-upgrade,pre-rollback" "forget" "post-upgrade,post-rollback" }}{{ end }}
+{{- $account := printf "%s-shrink" $name }}
+{{- $access := include "barnabas.shrinkHook" (dict "root" . "hook" (printf "%s,%s" $hooks.empty $hooks.forget) "weight" -1) }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $account }}
+  {{- $access | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $account }}
+  {{- $access | nindent 2 }}
+rules:
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: [{{ $name }}-broker, {{ $name }}-controller]
+    verbs: [get, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $account }}
+  {{- $access | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $account }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ $account }}
+    namespace: {{ .Release.Namespace }}
+{{- $env := list
+  (dict "name" "SHRINK_PROGRAM" "value" (.Files.Get "scripts/shrink.cjs"))
+  (dict "name" "ACCOUNT_DIR" "value" "/run/kubernetes") }}
+{{- range $step, $hook := $hooks }}
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-{{ .what }}
-  labels:
-    {{- include "barnabas.labels" .root | nindent 4 }}
-    {{- include "barnabas.selector" (dict "root" .root "role" "shrink") | nindent 4 }}
-  annotations:
-    helm.sh/hook: {{ .hook }}
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  name: {{ $name }}-broker-{{ $step }}
+  {{- include "barnabas.shrinkHook" (dict "root" $ "hook" $hook "weight" 0) | nindent 2 }}
 spec:
   backoffLimit: 0
   ttlSecondsAfterFinished: 604800
   template:
-    {{- include "barnabas.jobPod" (dict "root" .root "role" "shrink" "script" "shrink.sh" "args" (list .first .last .what (include "barnabas.perPod" .root))) | nindent 4 }}
----
-{{- end -}}
-{{- if eq .Values.mode "cluster" }}
-{{- $name := printf "%s-broker" (include "barnabas.name" .) }}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | default dict }}
-{{- $before := int (.Values.broker.shrinkFrom | default (dig "spec" "replicas" 0 $running)) }}
-{{- $after := int .Values.broker.replicas }}
-{{- if gt $before $after }}
-{{ include "barnabas.shrinkJob" (dict "root" . "what" "empty" "hook" "pre-upgrade" "first" $after "last" (sub $before 1)) }}
-{{ include "barnabas.shrinkJob" (dict "root" . "what" "forget" "hook" "post-upgrade" "first" $after "last" (sub $before 1)) }}
-{{- end }}
-{{- with lookup "batch/v1" "Job" .Release.Namespace (printf "%s-empty" $name) }}
-{{- $first := index (first .spec.template.spec.containers).command 4 | int }}
-{{- if lt $first (min $before $after) }}
-{{ include "barnabas.shrinkJob" (dict "root" $ "what" "keep" "hook" "pre-upgrade" "first" $first "last" (sub (min $before $after) 1)) }}
-{{- end }}
+    {{- $args := list $step $.Release.Namespace $name $.Values.broker.replicas $perPod $.Values.controller.replicas }}
+    {{- include "barnabas.jobPod" (dict "root" $ "role" "shrink" "script" "shrink.sh" "args" $args "serviceAccount" $account "env" $env) | nindent 4 }}
 {{- end }}
 {{- end }}

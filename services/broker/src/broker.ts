@@ -18,12 +18,12 @@ import { openLogDisks } from '@barnabas/log';
 import { LogReaders } from '@barnabas/api/log';
 import { configuredBroker } from '@barnabas/metadata';
 import type { MetadataSource } from '@barnabas/metadata';
-import { ControllerClient, ControllerDirectory, MetadataFollower } from '@barnabas/metadata/follower';
+import { ControllerClient, ControllerDirectory, MetadataFollower, PeerSurvey } from '@barnabas/metadata/follower';
 import { adminForwarder, createMetadataService, delegationTokens, historyService, telemetry } from '@barnabas/api';
 import type { LocalLinks, MetadataService } from '@barnabas/api';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
-import type { BoundAddress, Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
+import type { BoundAddress, Connector, Environment, NotReady, Role, ServiceRegistration } from '@barnabas/rpc';
 import { makeSchemasTopic, schemaService, SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ObjectStore } from '@barnabas/store';
 import { RoutedShares, SubscribeMetrics, SubscribeService, TransactService } from '@barnabas/api/subscribe';
@@ -39,6 +39,7 @@ import { localReplicas } from './handlers/describe-replicas.js';
 import { localLogDirs } from './handlers/log-dirs.js';
 import type { ProducerIdBlock } from './handlers/init-producer-id.js';
 import { BrokerHistory } from './history/broker-history.js';
+import { loginService } from './handlers/redeem-scram-exchange.js';
 import { auditService } from './handlers/append-audit-records.js';
 import { logService, whileServing } from './log-service.js';
 import type { Serving } from './log-service.js';
@@ -49,8 +50,10 @@ import { brokerStreams } from './replication/broker-streams.js';
 import type { OpenKafkaLink } from './mirror/source-cluster.js';
 import { ReplicaNode } from './replica-node.js';
 import type { ChangeCoordinator, OpenLogs } from './assembly/options.js';
+import { internalTopicGoals } from './coordinator/internal-topic.js';
 import { DiskReports } from './runtime/disk-reports.js';
 import { endpointsOf } from './runtime/endpoints.js';
+import { BrokerReadiness } from './runtime/readiness.js';
 import { whenInSync } from './runtime/startup-readiness.js';
 import { BrokerLifecycle } from './runtime/lifecycle.js';
 import { MetadataCopy } from './runtime/metadata-copy.js';
@@ -90,6 +93,8 @@ export interface BrokerOptions {
   readonly metadataCopies?: Pick<ObjectStore, 'put' | 'read'>;
   /** Request producer ids before they are needed, so that producers can start without a controller quorum. */
   readonly reservesProducerIds?: boolean;
+  /** barnabas.dns.cache.ms. */
+  readonly dnsCacheMs?: number;
   /** Observes the role's internal state. */
   readonly observer?: BrokerObserver;
 }
@@ -135,6 +140,7 @@ class Broker implements Role {
   readonly #copy: MetadataCopy | undefined;
   readonly #metadataService: MetadataService;
   readonly #lifecycle: BrokerLifecycle;
+  readonly #readiness: BrokerReadiness;
   readonly #readers = new LogReaders(() => this.#requireServing().reads);
   /** Routes the fetches and offset commits of group members' streams to any broker in the cluster. */
   readonly #routing: NodeRouting;
@@ -238,6 +244,7 @@ class Broker implements Role {
     options.observer?.onMetadata(source);
     options.onMetadata?.(source);
     this.#lifecycle = this.#makeLifecycle();
+    this.#readiness = this.#makeReadiness();
     const replicas = localReplicas({
       brokerId: nodeId,
       clock,
@@ -258,6 +265,7 @@ class Broker implements Role {
     };
     this.services = [
       logService(() => this.#requireServing(), this.#readers, clock, this.#fail, this.#routing.view),
+      loginService(clock),
       auditService(() => this.#requireServing().produce, clock, this.#fail),
       groupService(
         () => (this.#isServing ? this.#node?.groups : undefined),
@@ -326,6 +334,10 @@ class Broker implements Role {
     });
   }
 
+  checkReadiness(): Promise<NotReady | undefined> {
+    return this.#readiness.check();
+  }
+
   stop(graceMs: number): Promise<void> {
     this.#stopping ??= this.#stop(graceMs);
     return this.#stopping;
@@ -353,6 +365,8 @@ class Broker implements Role {
       );
     }
     const others = (this.options.endpoints?.() ?? []).map((endpoint) => ({ ...endpoint }));
+    if (this.options.dnsCacheMs !== undefined) await this.#readiness.waitForDnsCaches(this.options.dnsCacheMs);
+    this.#assertStarting();
     const previousRun = this.#copy && (await this.#copy.examine(node.logs, this.#follower.image));
     await this.#lifecycle.start([...endpoints, ...others], clusterId, node, previousRun);
     await node.begin(this.#copy && (await this.#copy.begin(this.#follower.image, this.#lifecycle.wasMetadataOlder)));
@@ -435,9 +449,13 @@ class Broker implements Role {
     if (this.#stopping !== undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker was stopped');
   }
 
-  async #stop(graceMs: number): Promise<void> {
+  async #stop(totalGraceMs: number): Promise<void> {
     const { logger } = this.#environment;
-    logger.info('Stopping broker', { graceMs });
+    logger.info('Stopping broker', { graceMs: totalGraceMs });
+    const waitMs = Math.min(this.options.config['barnabas.shutdown.wait.ms'], totalGraceMs / 2);
+    const graceMs = totalGraceMs - waitMs;
+    if (waitMs > 0 && this.#isServing && !this.#controller.isLeaderless)
+      await this.#readiness.waitUntilSafeToStop(waitMs);
     // End these streams first, so that their clients resume elsewhere while this broker hands over its leaderships.
     this.#subscribe.stop(stoppingError());
     this.#transact.stop(stoppingError());
@@ -477,6 +495,33 @@ class Broker implements Role {
     timer.cancel();
   }
 
+  #makeReadiness(): BrokerReadiness {
+    const { config, connector, controllers: toControllers = connector, interBrokerListener } = this.options;
+    const { clock, logger } = this.#environment;
+    const nodeId = config['node.id'];
+    const source = this.#follower;
+    const survey = new PeerSurvey({
+      brokerId: nodeId,
+      source,
+      controllers: this.#controllers,
+      toControllers,
+      toBrokers: connector,
+      interBrokerListener,
+      clock,
+    });
+    return new BrokerReadiness({
+      nodeId,
+      source,
+      minIsrOf: (topic) => this.#configs.topicConfig(topic)['min.insync.replicas'],
+      hasUsableDisk: () =>
+        this.#node?.logs.identity?.haveAllFailed !== true && this.#node?.hungDisks.report([])?.areAllHung !== true,
+      isolation: async () => (this.#lifecycle.isOutOfContact ? survey.isolation() : undefined),
+      catchUpTimeoutMs: config['barnabas.ready.timeout.ms'],
+      clock,
+      logger,
+    });
+  }
+
   #makeLifecycle(): BrokerLifecycle {
     const { config } = this.options;
     const { clock, timers, random, logger, probe } = this.#environment;
@@ -494,6 +539,7 @@ class Broker implements Role {
       haveAllDisksFailed: () => this.#node?.logs.identity?.haveAllFailed === true,
       stalledDisks: () => this.#node?.hungDisks.report(this.#node.driver.partitions()),
       disks: () => this.#node && disks.next(this.#node.logs),
+      internalTopics: internalTopicGoals(config),
       clusterClock: this.#clock,
       heartbeatIntervalMs: config['broker.heartbeat.interval.ms'],
       registrationTimeoutMs: config['initial.broker.registration.timeout.ms'],

@@ -103,7 +103,11 @@ export const brokerConfig = defineConfig(
     }),
     'barnabas.ready.timeout.ms': key(integer({ min: 0 }), {
       default: 10 * MINUTE_MS,
-      doc: 'Maximum time after startup that the broker reports NOT_SERVING while its replicas catch up.',
+      doc: 'Maximum time that the broker is not ready while its replicas catch up.',
+    }),
+    'barnabas.shutdown.wait.ms': key(integer({ min: 0 }), {
+      default: 0,
+      doc: 'Maximum time that a stopping broker waits for other replicas to catch up, if a partition would reject writes without it. Limited to half of the grace period.',
     }),
 
     // Limits per request and client.

@@ -19,7 +19,7 @@ import {
   startRaft,
 } from '@barnabas/raft';
 import type { RaftConfig, RaftNode } from '@barnabas/raft';
-import type { BoundAddress, Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
+import type { BoundAddress, Connector, Environment, NotReady, Role, ServiceRegistration } from '@barnabas/rpc';
 import { orderWrites } from '@barnabas/rpc';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
@@ -35,6 +35,7 @@ import { membershipOf } from './membership.js';
 import { CustomPolicies } from './policies.js';
 import { ControllerRuntime } from './runtime/controller-runtime.js';
 import { handOverWhileHung } from './runtime/hung-disk-handover.js';
+import { QuorumReadiness, handOverBeforeStop } from './runtime/readiness.js';
 import { RecoveryFence, superseded } from './runtime/recovery-fence.js';
 import { MetadataScrubber } from './scrub/metadata-scrubber.js';
 import type { MetadataScrubberOptions } from './scrub/metadata-scrubber.js';
@@ -61,6 +62,8 @@ export interface ControllerOptions {
   readonly firstUsers?: readonly FirstUser[] | undefined;
   /** Ask voters that are out of contact whether a recovery has replaced this quorum. */
   readonly watchesRecoveries?: boolean;
+  /** Transfer the quorum leadership before a graceful shutdown. */
+  readonly handsOverOnStop?: boolean;
   /** A read-only hook that lets the simulator inspect the running role. */
   readonly observer?: (runtime: ControllerRuntime) => void;
 }
@@ -84,6 +87,7 @@ class ControllerRole implements Role {
   readonly #policies = new CustomPolicies();
   readonly #runtime: ControllerRuntime;
   readonly #quorum: ReturnType<typeof createGrpcTransport>;
+  readonly #readiness: QuorumReadiness;
   readonly #fence: RecoveryFence;
   readonly #scrubber: MetadataScrubber;
   readonly #fault = deferred<never>();
@@ -112,6 +116,7 @@ class ControllerRole implements Role {
       onFault: (fault) => this.#fault.reject(fault),
     });
     options.observer?.(this.#runtime);
+    this.#readiness = new QuorumReadiness(options.connector);
     this.#fence = new RecoveryFence({
       image: () => this.#runtime.timeline.committed,
       connector: options.connector,
@@ -155,8 +160,15 @@ class ControllerRole implements Role {
     return this.#starting;
   }
 
-  stop(_graceMs: number): Promise<void> {
-    this.#stopping ??= this.#stop();
+  async checkReadiness(): Promise<NotReady | undefined> {
+    if (this.#raft === undefined) return { reason: 'waiting for the other initial voters' };
+    const isHung = this.#runtime.disk?.isHung === true;
+    const reason = isHung ? 'the metadata disk is hung' : await this.#readiness.check(this.#raft.status);
+    return reason === undefined ? undefined : { reason, servesClients: true };
+  }
+
+  stop(graceMs: number): Promise<void> {
+    this.#stopping ??= this.#stop(graceMs);
     return this.#stopping;
   }
 
@@ -243,7 +255,10 @@ class ControllerRole implements Role {
     this.#fault.reject(superseded(this.options.config['metadata.log.dir']));
   }
 
-  async #stop(): Promise<void> {
+  async #stop(graceMs: number): Promise<void> {
+    if (this.options.handsOverOnStop === true && this.#raft !== undefined && graceMs > 0) {
+      await handOverBeforeStop(this.#raft, graceMs, this.options.environment.logger);
+    }
     this.#fence.stop();
     const scrubSaved = this.#scrubber.stop();
     this.#stopped.reject(new BarnabasError('NOT_CONTROLLER', 'The controller was stopped during startup'));

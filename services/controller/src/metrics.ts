@@ -37,6 +37,16 @@ export function registerMetrics(metrics: Metrics, runtime: ControllerRuntime): v
   sample('reassigning_partitions', 'Partitions that are being reassigned (ReassigningPartitions).', (image) =>
     partitions(image, ({ addingReplicas, removingReplicas }) => addingReplicas.length + removingReplicas.length > 0),
   );
+  sample(
+    'healing_problems',
+    'Problems that self-healing cannot solve, up to 20; reported by the active controller.',
+    () => runtime.healer.problemCount,
+  );
+  sample(
+    'under_replicated_internal_topics',
+    'Internal topics that lack replicas although brokers are available; reported by the active controller.',
+    (image) => (runtime.isActive ? runtime.healer.underReplicatedInternalTopics(image).length : 0),
+  );
   quorum('quorum_epoch', 'Current Raft term according to this controller (current-epoch).', ({ term }) => term);
   quorum(
     'quorum_leader_id',

@@ -19,7 +19,7 @@ import { startHttpServer } from '@barnabas/common/node';
 import type { HttpServer, HttpTls, MetricsPage } from '@barnabas/common/node';
 import type { Edge, EdgeParts, EdgePort, MakeEdge } from '@barnabas/edge';
 import type { MetadataSource } from '@barnabas/metadata';
-import { ControllerClient, ControllerDirectory, MetadataFollower } from '@barnabas/metadata/follower';
+import { ControllerClient, ControllerDirectory, MetadataFollower, PeerSurvey } from '@barnabas/metadata/follower';
 import {
   LocalServer,
   adminForwarder,
@@ -27,13 +27,14 @@ import {
   delegationTokens,
   historyService,
   makeSharedTopic,
+  sessionStore,
   telemetry,
 } from '@barnabas/api';
 import type { CallerAccess, MetadataService, PortAccess } from '@barnabas/api';
 import { ProduceHandler, WriteBudget } from '@barnabas/api/log';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { service, watchPauses } from '@barnabas/rpc';
-import type { BoundAddress, Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
+import type { BoundAddress, Connector, Environment, NotReady, Role, ServiceRegistration } from '@barnabas/rpc';
 import {
   RoutedShares,
   ServedGroupService,
@@ -132,6 +133,7 @@ class GatewayRole implements Gateway {
   readonly #shares: RoutedShares;
   readonly #edges: readonly Edge[];
   readonly #localServer: LocalServer | undefined;
+  readonly #survey: PeerSurvey;
   #pauses: Timer | undefined;
   #http: HttpServer | undefined;
   #notReady: string | undefined = 'starting';
@@ -168,6 +170,14 @@ class GatewayRole implements Gateway {
       timers,
       random,
       logger,
+    });
+    this.#survey = new PeerSurvey({
+      source: this.#follower,
+      controllers,
+      toControllers,
+      toBrokers: connector,
+      interBrokerListener,
+      clock,
     });
     this.#metadataService = createMetadataService({ source: this.#follower, controllers, controller, clock });
     this.#routing = new NodeRouting({
@@ -260,6 +270,7 @@ class GatewayRole implements Gateway {
       localServer: () => this.#localServer,
       services: () => this.services,
       follow: (publisher) => this.#follower.addPublisher(publisher),
+      sessions: sessionStore(this.#follower, controller),
       makeTopic: (name) => makeSharedTopic(name, { source: this.#follower, controller }),
       onFault: (error) =>
         logger.error('Gateway component failed; produce and fetch are unaffected', { action: REPORT_ACTION, error }),
@@ -340,6 +351,11 @@ class GatewayRole implements Gateway {
     if (http === undefined) return;
     const { clusterId } = this.#follower.image;
     this.#environment.logger.info('Started gateway', { clusterId, httpPort: http.port });
+  }
+
+  async checkReadiness(): Promise<NotReady | undefined> {
+    const reason = this.#controller.isLeaderless ? await this.#survey.isolation() : undefined;
+    return reason === undefined ? undefined : { reason };
   }
 
   #makeClockCheck(clock: ClusterClock): ClockCheck {

@@ -16,7 +16,7 @@ function findLog(dataDir: string, prefix: string): string {
 
 export const destructionDrills: readonly Drill[] = [
   {
-    alerts: ['BarnabasDataSetAside'],
+    alerts: ['BarnabasDataSetAside', 'BarnabasStrayLogs'],
     fault: 'a broker has a log that the controllers do not know',
     inject: async (drillCluster) => {
       const { client } = drillCluster;
@@ -28,6 +28,7 @@ export const destructionDrills: readonly Drill[] = [
       await drillCluster.start('b1');
     },
     remedy: async (drillCluster, runbook) => {
+      expectText(await runbook.run('barnabas cluster health', {}, true), 'stray logs');
       const DIRECTORY = findLog(drillCluster.dataDir('b1'), UNKNOWN_LOG);
       expectText(await runbook.run('barnabas log dump DIRECTORY --records', { DIRECTORY }), 'the last copy');
       rmSync(DIRECTORY, { recursive: true });

@@ -11,11 +11,13 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { endWith } from '../../support/suite-helpers.js';
 import { reservePorts } from '../../support/ports.js';
+import { auditDrills } from './audit-drills.js';
 import { clientDrills } from './client-drills.js';
 import { clusterDrills } from './cluster-drills.js';
 import { destructionDrills } from './destruction-drills.js';
 import { diskDrills } from './disk-drills.js';
 import { edgeDrills } from './edge-drills.js';
+import { healingDrills } from './healing-drills.js';
 import { play } from './drill.js';
 import { processDrills } from './process-drills.js';
 import { alertNames, Prometheus, prometheusProgram } from './prometheus.js';
@@ -45,7 +47,18 @@ async function main(): Promise<number> {
     console.error('Prometheus is not installed. Run "apt install prometheus", or set $PROMETHEUS to its path.');
     return 1;
   }
-  const all = [...destructionDrills, ...clusterDrills, ...diskDrills, ...clientDrills, ...edgeDrills, ...processDrills];
+  const all = [
+    ...destructionDrills,
+    ...clusterDrills,
+    ...diskDrills,
+    ...clientDrills,
+    ...edgeDrills,
+    ...processDrills,
+    ...healingDrills,
+    ...auditDrills,
+  ];
+  const undrilled = alertNames.filter((name) => !all.some(({ alerts }) => alerts.includes(name)));
+  if (undrilled.length > 0) throw new Error(`No drill fires ${undrilled.join(', ')}. Add one.`);
   const selectedNames = values.only?.split(',');
   const unknown = selectedNames?.filter((name) => !alertNames.includes(name)) ?? [];
   if (unknown.length > 0) throw new Error(`there is no alert ${unknown.join(', ')}`);

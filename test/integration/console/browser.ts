@@ -6,7 +6,9 @@ import type { Browser } from 'playwright-core';
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
 
 export async function startBrowser(): Promise<Browser> {
-  return chromium.launch({ executablePath: findChromium() ?? installed(), args: ['--no-sandbox'] });
+  // Names under .test lead to the tests' own proxies.
+  const args = ['--no-sandbox', '--no-proxy-server', '--host-resolver-rules=MAP *.test 127.0.0.1'];
+  return chromium.launch({ executablePath: findChromium() ?? installed(), args });
 }
 
 function findChromium(): string | undefined {

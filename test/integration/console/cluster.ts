@@ -45,6 +45,7 @@ export async function startCluster(bigRecords: number, isHostile: boolean): Prom
       'authorizer.class.name': 'StandardAuthorizer',
       // The broker's own listener needs no credentials, so the test creates its data there.
       'super.users': 'User:admin;User:ANONYMOUS',
+      'console.allowed.hosts': 'listed.test',
       'console.connect.url': `http://127.0.0.1:${connectPort}`,
     },
   });

@@ -24,6 +24,8 @@ export class Visitor {
     page.on('pageerror', (error) => this.#problems.push(`error of the page: ${error.stack ?? error.message}`));
     page.on('console', (message) => {
       const text = message.text();
+      // Browsers ignore this header over plain HTTP, except on loopback.
+      if (text.startsWith('The Cross-Origin-Opener-Policy header has been ignored')) return;
       // Error responses from the gateway are checked by the steps that expect them.
       if (message.type() === 'error' && !text.startsWith('Failed to load resource')) this.#problems.push(text);
     });

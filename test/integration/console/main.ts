@@ -1,19 +1,20 @@
 /**
  * Drives the console in a real browser, on a node with passwords and ACLs:
  *
- *   npm run suite -- console [-- --screenshots] [--topics 1000] [--records 100000] [--first-page-ms MS]
+ *   npm run suite -- console [-- --screenshots] [--topics 1000] [--records 100000]
  *
- * --first-page-ms sets a limit for the load time that is reported. Use it on a quiet machine.
+ * It needs nginx and HAProxy.
  * --screenshots only regenerates those of docs/console.md. A failure exits with status 1, and saves a screenshot.
  */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
+import { ACCESS_STEPS } from './access-steps.js';
 import { startBrowser } from './browser.js';
 import { startCluster } from './cluster.js';
 import { Visitor } from './console-tab.js';
-import { PICTURES, STEPS } from './steps.js';
+import { PICTURES, SCALE_STEPS, STEPS } from './steps.js';
 
 const IMAGES = path.join(__dirname, '../../../../docs/images');
 
@@ -23,17 +24,18 @@ async function main(): Promise<number> {
       screenshots: { type: 'boolean', default: false },
       topics: { type: 'string', default: '1000' },
       records: { type: 'string', default: '100000' },
-      'first-page-ms': { type: 'string', default: 'Infinity' },
     },
   });
   const browser = await startBrowser();
   const records = Number(values.records);
   const cluster = await startCluster(values.screenshots ? 0 : records, !values.screenshots);
   const visitor = await Visitor.open(browser, cluster.url, values.screenshots ? IMAGES : undefined);
-  const settings = { topics: Number(values.topics), records, firstPageMs: Number(values['first-page-ms']) };
+  const settings = { topics: Number(values.topics), records };
   let failures = 0;
   try {
-    for (const [name, step] of Object.entries(values.screenshots ? PICTURES : STEPS)) {
+    for (const [name, step] of Object.entries(
+      values.screenshots ? PICTURES : { ...STEPS, ...ACCESS_STEPS, ...SCALE_STEPS },
+    )) {
       const startedAt = performance.now();
       try {
         await step({ visitor, browser, cluster, settings });

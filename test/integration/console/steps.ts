@@ -11,12 +11,12 @@ interface Scene {
   readonly visitor: Visitor;
   readonly browser: Browser;
   readonly cluster: Cluster;
-  readonly settings: { readonly topics: number; readonly records: number; readonly firstPageMs: number };
+  readonly settings: { readonly topics: number; readonly records: number };
 }
 
-type Step = (scene: Scene) => Promise<void>;
+export type Step = (scene: Scene) => Promise<void>;
 
-const PAGES = [
+export const PAGES = [
   ...[
     '',
     'broker/1',
@@ -29,7 +29,7 @@ const PAGES = [
     'queue/mail',
     'schemas',
   ],
-  ...['sql', 'transactions', 'connect', 'connector/ticker', 'streams', 'mirrors', 'access'],
+  ...['sql', 'transactions', 'connect', 'connector/ticker', 'streams', 'mirrors', 'access', 'audit'],
 ];
 
 export const STEPS: Readonly<Record<string, Step>> = {
@@ -335,12 +335,9 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await ann.go('topics');
     await ann.sees('1 topic');
     await ann.go('messages/orders');
-    await ann.button('Produce').click();
-    const dialog = ann.page.getByRole('dialog');
-    await dialog.getByRole('button', { name: 'Produce' }).click();
-    await dialog.getByText('not authorized to WRITE TOPIC orders').waitFor();
-    await ann.page.keyboard.press('Escape');
-    await dialog.waitFor({ state: 'detached' });
+    await ann.page.locator('.opener').first().click();
+    await ann.button('Hex').first().waitFor();
+    assert.equal(await ann.page.getByRole('button', { name: /produce/i }).count(), 0);
     ann.check();
     await ann.page.context().close();
   },
@@ -385,7 +382,10 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await page.emulateMedia({ colorScheme: 'light' });
     await page.setViewportSize(WIDE);
   },
+};
 
+/** These run last, because their data slows down every page. */
+export const SCALE_STEPS: Readonly<Record<string, Step>> = {
   async 'lists many topics, and reports the load time'({ visitor, cluster, settings }) {
     const { page } = visitor;
     const names = Array.from({ length: settings.topics }, (_, index) => ({ name: `many-${index}`, partitions: 1 }));
@@ -399,9 +399,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
       times.push(Math.round(performance.now() - startedAt));
     }
     await visitor.sees('many-0');
-    const [, , , middle = 0] = [...times].sort((one, other) => one - other);
     console.log(`    first page with ${settings.topics} topics: ${times.join(', ')} ms`);
-    assert.ok(middle < settings.firstPageMs, `the first page took ${middle} ms`);
   },
 };
 

@@ -26,8 +26,6 @@ export const helm = [process.env['HELM'], 'helm', path.join(repository, '.cache/
 );
 
 interface RenderOptions {
-  /** The chart's directory. */
-  readonly chart?: string;
   /** The kubeconfig of a server that the chart may query, as during `helm upgrade`. */
   readonly kubeconfig?: string;
 }
@@ -35,14 +33,14 @@ interface RenderOptions {
 export function render(
   namespace: string,
   values: readonly string[],
-  { chart = 'k8s/chart', kubeconfig }: RenderOptions = {},
+  { kubeconfig }: RenderOptions = {},
 ): readonly Manifest[] {
   const given = values.flatMap((value) =>
     value.startsWith('@') ? ['--values', `k8s/examples/${value.slice(1)}`] : ['--set', value],
   );
   const server = kubeconfig === undefined ? [] : ['--dry-run=server', '--kubeconfig', kubeconfig];
   const locationArgs = ['--namespace', namespace, '--kube-version', '1.34.0', ...server];
-  const args = ['template', 'barnabas', chart, ...locationArgs, ...given];
+  const args = ['template', 'barnabas', 'k8s/chart', ...locationArgs, ...given];
   const { status, stdout, stderr } = spawnSync(helm ?? '', args, { cwd: repository, encoding: 'utf8' });
   if (status !== 0) throw new Error(stderr);
   const all = parseAllDocuments(stdout).map((document) => document.toJS() as Manifest | null);
@@ -89,19 +87,6 @@ export class Cluster {
     return rejected;
   }
 
-  /** Deletes the release like `helm uninstall`, and returns the server's errors. */
-  async remove(namespace: string, manifests: readonly Manifest[]): Promise<string[]> {
-    const rejected: string[] = [];
-    for (const manifest of manifests) {
-      if (annotationsOf(manifest)['helm.sh/resource-policy'] === 'keep') continue;
-      const { kind, metadata, apiVersion } = manifest;
-      const url = `${await this.#urlOf(apiVersion, kind, namespace)}/${metadata.name}`;
-      const { status, body } = await this.server.request('DELETE', url);
-      if (status > 202) rejected.push(`${kind} ${metadata.name}: ${body.message}`);
-    }
-    return rejected;
-  }
-
   /** The pod that the workload's controller would create from its template. */
   async #admit(namespace: string, { kind, metadata, spec }: Manifest): Promise<string[]> {
     if (spec?.template === undefined) return [];
@@ -126,7 +111,7 @@ export class Cluster {
         if (!resource.name.includes('/')) this.#resources.set(`${root} ${resource.kind}`, resource.name);
       }
     }
-    const isClusterScoped = kind.startsWith('Cluster') || kind === 'CustomResourceDefinition';
+    const isClusterScoped = /^(Cluster|ValidatingAdmission)/.test(kind) || kind === 'CustomResourceDefinition';
     return `${root}${isClusterScoped ? '' : `/namespaces/${namespace}`}/${this.#resources.get(`${root} ${kind}`)}`;
   }
 }

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { parseProperties } from '@barnabas/common/config';
+import { parseProperties, parseUserList } from '@barnabas/common/config';
 import { repository } from '../../support/node-process.js';
 
 const SCRIPT = path.join(repository, 'k8s/barnabas.sh');
@@ -64,14 +64,23 @@ test.each(['broker', 'controller', 'gateway'])(
   },
 );
 
-test.each(['k7\\q2\\nx\\', ' a b\t', "%s$HOME`id`'&:=#ü"])('the profile of a pod keeps the password %j', (password) => {
-  for (const end of ['', '\n', '\r\n', ',other:secret\n']) {
-    run(
-      [],
-      { USERS: `admin:${password}${end}`, PROFILE_DIR: directory },
-      path.join(repository, 'k8s/chart/scripts/profile.sh'),
-    );
-    const properties = parseProperties(readFileSync(path.join(directory, 'client.properties'), 'utf8'));
-    expect(properties.find(({ key }) => key === 'sasl.password')?.value).toBe(password);
-  }
+function expectPassword(users: string, password: string): void {
+  const env = { USERS: users, PROFILE_DIR: directory, PATH: process.env['PATH'] ?? '' };
+  run([], env, path.join(repository, 'k8s/chart/scripts/profile.sh'));
+  const properties = parseProperties(readFileSync(path.join(directory, 'client.properties'), 'utf8'));
+  expect(properties.find(({ key }) => key === 'sasl.password')?.value).toBe(password);
+  expect(parseUserList(users)?.[0]).toEqual(['admin', password]);
+}
+
+test.each(['k7\\q2\\nx\\', ' a b\t', "%s$HOME`id`'&:=#ü", '"a,b,,\n🔑"'])(
+  'nodes and the profile of a pod keep the password %j',
+  (password) => {
+    for (const end of ['', '\n', '\r\n', ',other:secret\n']) expectPassword(`admin:${password}${end}`, password);
+  },
+);
+
+test('users in JSON can have any password', () => {
+  const password = 'a,b:c\0,\n';
+  expectPassword(`${JSON.stringify({ admin: password, other: 'x' })}\n`, password);
+  expect(['{"admin": 1}', '{"admin": "x'].map(parseUserList)).toEqual([undefined, undefined]);
 });

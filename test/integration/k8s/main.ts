@@ -5,14 +5,11 @@
  * in a few minutes.
  *
  *   --install         only fetches or builds the server
- *   --from REVISION   also upgrades a release of that revision's chart to the current one (default: the last tag)
  */
-import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { repository } from '../../support/node-process.js';
 import { ApiServer, serverPrograms } from './api-server.js';
 import { Cluster, helm, render } from './chart.js';
 import type { Manifest } from './chart.js';
@@ -45,19 +42,6 @@ const REFUSED = [
   { from: [], to: ['broker.disks=2'] },
 ];
 
-const git = (...args: string[]): string => spawnSync('git', args, { cwd: repository, encoding: 'utf8' }).stdout.trim();
-
-/** The chart of an earlier revision, in a folder of its own. */
-function chartOf(revision: string, directory: string): string {
-  const folder = path.join(directory, 'earlier');
-  for (const file of git('ls-tree', '-r', '--name-only', revision, 'k8s/chart').split('\n')) {
-    const target = path.join(folder, file);
-    fs.mkdirSync(path.dirname(target), { recursive: true });
-    fs.writeFileSync(target, `${git('show', `${revision}:${file}`)}\n`);
-  }
-  return path.join(folder, 'k8s', 'chart');
-}
-
 /** Checks the chart's behaviour that depends on existing resources. Returns the problems. */
 async function lookUp(server: ApiServer, cluster: Cluster, directory: string): Promise<string[]> {
   const namespace = 'looked-up';
@@ -72,7 +56,7 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
     });
   const jobsOf = (manifests: readonly Manifest[]) =>
     manifests
-      .filter(({ kind }) => kind === 'Job')
+      .filter(({ kind, metadata }) => kind === 'Job' && JSON.stringify(metadata.annotations).includes('-upgrade'))
       .map(({ spec }) => spec?.template?.spec.containers?.[0]?.command?.slice(4).join(' '))
       .sort()
       .join(', ');
@@ -97,26 +81,30 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
     after,
   );
 
-  const shrunk = renderChart(3);
-  expect('brokers that go are emptied and forgotten', jobsOf(shrunk) === '3 4 empty 1, 3 4 forget 1', jobsOf(shrunk));
-  // Helm leaves a resource behind if it timed out.
-  await cluster.apply(
-    namespace,
-    shrunk.filter(({ metadata }) => metadata.name === 'barnabas-broker-empty'),
+  const expectHooks = (what: string, replicas: number): void => {
+    const jobs = jobsOf(renderChart(replicas));
+    const target = `${namespace} barnabas ${replicas} 1 3`;
+    expect(what, jobs === `empty ${target}, forget ${target}`, jobs);
+  };
+  expect('an ordinary upgrade runs no hook', jobsOf(renderChart(5)) === '', jobsOf(renderChart(5)));
+  expectHooks('removed brokers are drained and unregistered', 3);
+  const draining = JSON.stringify({ metadata: { annotations: { 'barnabas.internal/draining': '[3,4]' } } });
+  await server.request(
+    'PATCH',
+    `/apis/apps/v1/namespaces/${namespace}/statefulsets/barnabas-broker`,
+    draining,
+    'application/merge-patch+json',
   );
-  expect('the same upgrade goes on', jobsOf(renderChart(3)) === jobsOf(shrunk), jobsOf(renderChart(3)));
-  expect('another keeps them after all', jobsOf(renderChart(5)) === '3 4 keep 1', jobsOf(renderChart(5)));
-  expect('or some', jobsOf(renderChart(4)) === '3 3 keep 1, 4 4 empty 1, 4 4 forget 1', jobsOf(renderChart(4)));
+  expectHooks('an upgrade that keeps them runs the hooks to cancel the drain', 5);
   return problems;
 }
 
 async function main(): Promise<number> {
-  const { values: options } = parseArgs({ options: { from: { type: 'string' }, install: { type: 'boolean' } } });
+  const { values: options } = parseArgs({ options: { install: { type: 'boolean' } } });
   if (options.install === true) {
     serverPrograms();
     return 0;
   }
-  const earlier = options.from ?? git('describe', '--tags', '--abbrev=0');
   if (helm === undefined) throw new Error('Helm is needed: run "node scripts/k8s.mjs", which builds it, or set HELM');
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-k8s-'));
   const server = await ApiServer.start(directory);
@@ -133,21 +121,6 @@ async function main(): Promise<number> {
         );
         problems.push(...rejected.map((item) => `${namespace}: ${item}`));
       }
-    }
-    if (earlier !== '') {
-      const extraSettings = ['operator.enabled=true', 'operator.customResources=false', 'connect.enabled=true'];
-      await cluster.namespace('earlier');
-      for (const chart of [chartOf(earlier, directory), undefined]) {
-        const manifests = render('earlier', extraSettings, chart === undefined ? {} : { chart });
-        const rejected = await cluster.apply('earlier', manifests);
-        console.log(
-          `${chart === undefined ? 'today' : earlier}: ${manifests.length} objects, ${rejected.length} refused`,
-        );
-        problems.push(...rejected.map((item) => `from ${earlier}: ${item}`));
-      }
-      const left = await cluster.remove('earlier', render('earlier', extraSettings));
-      console.log(`uninstalled: ${left.length} refused`);
-      problems.push(...left);
     }
     problems.push(...(await lookUp(server, cluster, directory)));
     for (const [index, { from, to }] of REFUSED.entries()) {

@@ -16,6 +16,7 @@ export const variants = {
         const [{ livenessProbe }] = spec.containers;
         const mounts = spec.containers[0].volumeMounts.map(({ mountPath }) => mountPath);
         assert(mounts.includes('/tmp'), 'backups and SQL need a writable temporary directory');
+        if (spec.restartPolicy === 'Never') continue;
         assert.equal(livenessProbe?.httpGet.path, '/livez', 'a hung process still accepts connections');
       }
     },
@@ -28,6 +29,8 @@ export const variants = {
       ...[
         'auth.metrics.requireCredentials=true',
         'auth.metrics.secretName=scraper',
+        'auth.serviceAccounts.enabled=true',
+        'auth.serviceAccounts.audience=log',
         'monitoring.podMonitor.enabled=true',
       ],
     ],
@@ -35,7 +38,21 @@ export const variants = {
       assert.match(text, /http\.metrics\.require\.credentials: true/);
       assert.match(text, /console\.oidc\.issuer\.url: https:\/\/id\.example\.com/);
       assert.match(text, /BARNABAS_CONSOLE_OIDC_SESSION_SECRET/);
+      assert.match(
+        text,
+        /kubernetes\.audience: log[^]*SCRAM-SHA-512,OAUTHBEARER[^]*mountPath: \/etc\/barnabas-kubernetes/,
+      );
       assert.match(text, /basicAuth:\s+username: \{ name: "scraper", key: username \}/);
+    },
+  },
+  'shrink-guards': {
+    more: ['--api-versions', 'admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy'],
+    holds({ all }) {
+      const hooks = all
+        .filter(({ kind }) => kind === 'Job')
+        .map(({ metadata }) => metadata.annotations['helm.sh/hook']);
+      assert.deepEqual(hooks, ['pre-rollback', 'post-rollback']);
+      assert(all.some(({ kind }) => kind === 'ValidatingAdmissionPolicyBinding'));
     },
   },
   'own-tmp': {

@@ -27,6 +27,27 @@ tests:
         exp_samples: [{ labels: '{alertname="BarnabasDiskHung"}', value: 1 }]
   - interval: 1m
     input_series:
+      - { series: 'barnabas_controller_under_replicated_internal_topics{namespace="n"}', values: '1x30' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasInternalTopicsUnderReplicated",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="BarnabasInternalTopicsUnderReplicated"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'barnabas_controller_healing_problems{namespace="n"}', values: '1x30' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasHealingStuck",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="BarnabasHealingStuck"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'barnabas_log_stray_copies{namespace="n"}', values: '1x30' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasStrayLogs",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="BarnabasStrayLogs"}', value: 1 }]
+  - interval: 1m
+    input_series:
       - { series: 'barnabas_clock_suspect{instance="b0"}', values: '1x10' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertname="BarnabasClockWrong",alertstate="firing"})
@@ -286,3 +307,10 @@ tests:
       - { series: 'barnabas_memory_used_bytes{instance="b0",use="cache"}', values: '55x90' }
     promql_expr_test:
       - { expr: 'ALERTS', eval_time: 80m, exp_samples: [] }
+  - interval: 1m
+    input_series:
+      - { series: 'barnabas_audit_failing{namespace="n"}', values: '1x30' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="BarnabasAuditLogFailing",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="BarnabasAuditLogFailing"}', value: 1 }]

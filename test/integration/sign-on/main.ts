@@ -1,15 +1,18 @@
 /**
- * Single sign-on for the console, in Chromium against a real OpenID provider: group rights, the audit log, a second
- * gateway, signing out, an expired session, and sign-ins that must fail.
+ * Single sign-on for the console, in Chromium through a default proxy against a real OpenID provider: 500 groups, two
+ * tabs, the audit log, a second gateway, signing out, an expired session, and sign-ins that must fail.
  *
- *   npm run suite -- sign-on
+ *   npm run suite -- sign-on [--proxy nginx|haproxy]
  *
  * Exits with status 1 at the first step that fails.
  */
 import assert from 'node:assert/strict';
+import { parseArgs } from 'node:util';
+import { readAuditEvents } from '@barnabas/client/internals';
 import type { Page } from 'playwright-core';
 import { addressOf, Nodes, reservePorts, until } from '../../support/nodes.js';
 import { startBrowser } from '../console/browser.js';
+import { HTTP_PROXIES, startHttpProxy } from '../console/http-proxy.js';
 import { CLIENT, startProvider } from './provider.js';
 
 async function step(name: string, work: () => Promise<void>): Promise<void> {
@@ -18,8 +21,11 @@ async function step(name: string, work: () => Promise<void>): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  const [httpPort = 0, providerPort = 0] = await reservePorts(2);
-  const consoleUrl = `http://127.0.0.1:${httpPort}/console/`;
+  const { values } = parseArgs({ options: { proxy: { type: 'string', default: 'nginx' } } });
+  const proxy = HTTP_PROXIES.find((kind) => kind === values.proxy);
+  if (proxy === undefined) throw new Error(`--proxy must be ${HTTP_PROXIES.join(' or ')}`);
+  const [httpPort = 0, providerPort = 0, proxyPort = 0] = await reservePorts(3);
+  const consoleUrl = `http://127.0.0.1:${proxyPort}/console/`;
   const config = {
     'gateway.listeners': 'GATE://127.0.0.1:0',
     'listener.security.protocol.map': 'GATE:SASL_PLAINTEXT',
@@ -40,6 +46,7 @@ async function main(): Promise<void> {
   let closeProvider = (): void => {};
   try {
     const node = await nodes.start({ name: 'main', config: { ...config, 'http.port': httpPort } });
+    await startHttpProxy(proxy, proxyPort, httpPort);
     const client = nodes.client({ bootstrap: addressOf(node, 'broker') });
     await client.admin().createTopics([{ name: 'orders' }, { name: 'salaries' }]);
     await client.producer().send({ topic: 'orders', value: '{"total":17}' });
@@ -73,27 +80,51 @@ async function main(): Promise<void> {
     };
 
     await step('a gateway runs while its provider is down, and says so at sign-in', async () => {
-      const response = await fetch(`${consoleUrl}oidc/login`, { redirect: 'manual' });
+      const response = await fetch(`${consoleUrl}oidc/login`);
       assert.equal(response.status, 503);
       assert.match(await response.text(), /Cannot load the metadata of the OpenID provider/);
       assert.equal(await call('me', ''), 401);
     });
     const provider = await startProvider(providerPort, `${consoleUrl}oidc/callback`);
     closeProvider = () => provider.close();
-    // As many groups as Microsoft Entra ID puts in a token.
-    const others = Array.from({ length: 199 }, () => crypto.randomUUID());
-    provider.groups.set('ann', ['sales', ...others]);
+    const others = Array.from({ length: 499 }, () => crypto.randomUUID());
+    provider.groups.set('ann', [...others, 'sales']);
 
+    const second = await context.newPage();
+    second.on('pageerror', (error) => problems.push(error.message));
     let callback = '';
     page.on('request', (request) => void (request.url().includes('/oidc/callback?') && (callback = request.url())));
-    await step('a user signs in, returns to the requested page, and sees the topics of its group', async () => {
+    await step('a user with 500 groups signs in from two tabs at once, and each returns to its page', async () => {
       await page.goto(`${consoleUrl}#/topics`);
-      await signIn(page, 'ann');
+      await second.goto(`${consoleUrl}#/messages/orders`);
+      for (const tab of [page, second]) await openProvider(tab);
+      for (const tab of [page, second]) await authenticate(tab, 'ann');
+      await second.getByText(/^1 record;/).waitFor();
       await page.getByRole('link', { name: 'orders', exact: true }).waitFor();
       assert.equal(page.url(), `${consoleUrl}#/topics`);
       await page.locator('#who').getByText('ann@example.org').waitFor();
       assert.equal(await page.getByText('salaries').count(), 0);
       assert.equal(await page.evaluate('document.cookie'), '');
+    });
+
+    await step('signing in and browsing cause no denials or failed logins', async () => {
+      for (const link of await page.getByRole('navigation').getByRole('link').all()) {
+        const address = await link.getAttribute('href');
+        await link.click();
+        await page.locator(`#page[data-shows="${address}"]:not([aria-busy])`).waitFor();
+      }
+      await page.getByRole('navigation').getByRole('link', { name: 'Topics' }).click();
+      await page.getByRole('button', { name: 'Create topic' }).click();
+      await page.getByLabel('Name', { exact: true }).fill('not-hers');
+      await page.getByRole('button', { name: 'Create', exact: true }).click();
+      await page.getByText('not authorized to CREATE').waitFor();
+      await page.getByRole('button', { name: 'Cancel' }).click();
+      const rejected = async () =>
+        (await readAuditEvents(client)).events
+          .filter(({ outcome }) => outcome !== 'success')
+          .map(({ action }) => action);
+      await until(async () => (await rejected()).includes('CreateTopics'));
+      assert.deepEqual(await rejected(), ['CreateTopics']);
     });
 
     await step(
@@ -114,6 +145,7 @@ async function main(): Promise<void> {
       },
     );
 
+    let otherUrl = '';
     await step('another gateway accepts the session', async () => {
       const voters = `${node.nodeId}@${addressOf(node, 'controller')}`;
       const other = await nodes.start({
@@ -121,13 +153,14 @@ async function main(): Promise<void> {
         roles: ['gateway'],
         config: { ...config, 'controller.quorum.voters': voters },
       });
-      const url = `http://127.0.0.1:${other.http?.port}/console/`;
-      assert.equal(await call('sql', await cookies(), { sql: 'SELECT * FROM orders' }, url), 200);
+      otherUrl = `http://127.0.0.1:${other.http?.port}/console/`;
+      assert.equal(await call('sql', await cookies(), { sql: 'SELECT * FROM orders' }, otherUrl), 200);
     });
 
     await step("the provider's response cannot be replayed, in this browser or another", async () => {
       assert.equal((await fetch(callback, { redirect: 'manual' })).status, 403);
-      const started = await fetch(`${consoleUrl}oidc/login`, { redirect: 'manual' });
+      const started = await fetch(`${consoleUrl}oidc/login?moved=1`, { redirect: 'manual' });
+      assert.ok(started.headers.get('location')?.startsWith(provider.issuer));
       const cookie = started.headers
         .getSetCookie()
         .map((line) => line.split(';')[0])
@@ -135,11 +168,15 @@ async function main(): Promise<void> {
       assert.equal((await fetch(callback, { redirect: 'manual', headers: { cookie } })).status, 403);
     });
 
-    await step('signing out ends the session, also for a copy of its cookie', async () => {
+    await step('signing out ends the session, also in the other tab and on the other gateway', async () => {
       const copy = await cookies();
       await page.getByRole('button', { name: 'Sign out' }).click();
       await page.getByRole('heading', { name: 'Sign in' }).waitFor();
       assert.deepEqual([await call('me', await cookies()), await call('me', copy)], [401, 401]);
+      await until(async () => (await call('me', copy, undefined, otherUrl)) === 401);
+      await second.getByRole('link', { name: 'Consumer groups' }).click();
+      await second.getByText('was signed out').waitFor();
+      await second.close();
     });
 
     await step('the next sign-in asks for credentials, and the session expires with its ID token', async () => {
@@ -148,7 +185,8 @@ async function main(): Promise<void> {
       await page.locator('#who').getByText('ann@example.org').waitFor();
       const copy = await cookies();
       await until(async () => (await call('me', copy)) === 401, { intervalMs: 500 });
-      await page.getByRole('link', { name: 'Consumer groups' }).click();
+      await page.locator('#session-notice').getByText('Your session has expired').waitFor();
+      await page.reload();
       await page.getByText('Your session has expired').waitFor();
     });
 
@@ -184,9 +222,18 @@ async function main(): Promise<void> {
   }
 }
 
-/** Goes through the provider's login page, and its consent page if it shows one. */
 async function signIn(page: Page, user: string): Promise<void> {
+  await openProvider(page);
+  await authenticate(page, user);
+}
+
+async function openProvider(page: Page): Promise<void> {
   await page.getByRole('button', { name: 'Continue with single sign-on' }).click();
+  await page.locator('input[name=login]').waitFor();
+}
+
+/** Goes through the provider's login page, and its consent page if it shows one. */
+async function authenticate(page: Page, user: string): Promise<void> {
   await page.locator('input[name=login]').fill(user);
   await page.locator('input[name=password]').fill('any');
   const loginUrl = page.url();

@@ -2,8 +2,8 @@
 package avrocodec
 
 import (
-	"bytes"
 	"fmt"
+	"reflect"
 
 	"github.com/hamba/avro/v2"
 
@@ -17,16 +17,11 @@ type codec[T any] struct {
 
 // New returns the codec for T with this schema. Records of other versions are resolved to it by Avro's rules.
 func New[T any](schema string) (barnabas.Codec[T], error) {
-	parsed, err := parse(schema)
+	parsed, err := parse(schema, true)
 	if err != nil {
 		return nil, fmt.Errorf("avrocodec: invalid schema: %w", err)
 	}
 	return codec[T]{schema, parsed}, nil
-}
-
-// parse keeps the names of each schema apart, because its versions share them.
-func parse(text string) (avro.Schema, error) {
-	return avro.ParseWithCache(text, "", &avro.SchemaCache{})
 }
 
 // api lifts the default limit of 1 MiB on strings to the size of the largest record.
@@ -34,21 +29,33 @@ var api = avro.Config{MaxByteSliceSize: 64 << 20, MaxSliceAllocSize: 64 << 20}.F
 
 func (c codec[T]) Schema() barnabas.Schema { return barnabas.Schema{Type: "AVRO", Text: c.text} }
 
-func (c codec[T]) Encode(value T) ([]byte, error) { return api.Marshal(c.schema, value) }
+func (c codec[T]) Encode(value T) ([]byte, error) {
+	if err := check(c.schema, reflect.ValueOf(value)); err != nil {
+		return nil, err
+	}
+	return api.Marshal(c.schema, value)
+}
+
+func (c codec[T]) Named() (string, barnabas.Schema) { return fullName(c.schema), c.Schema() }
+
+func (codec[T]) NameReader(writer string) (func([]byte) (string, error), error) {
+	written, err := parse(writer, false)
+	return func(payload []byte) (string, error) {
+		r := newResolver(payload)
+		name := fullName(r.branch(written))
+		return name, r.err
+	}, err
+}
 
 func (c codec[T]) Decoder(writer string) (func([]byte) (T, error), error) {
-	written, err := parse(writer)
-	if err != nil {
-		return nil, err
-	}
-	resolved, err := avro.NewSchemaCompatibility().Resolve(c.schema, written)
-	if err != nil {
-		return nil, err
-	}
+	written, err := parse(writer, false)
 	return func(payload []byte) (value T, err error) {
-		// Unmarshal would accept a truncated payload.
-		reader := avro.NewReader(bytes.NewReader(payload), 512, avro.WithReaderConfig(api))
-		reader.ReadVal(resolved, &value)
-		return value, reader.Error
-	}, nil
+		r := newResolver(payload)
+		resolved := r.value(make([]byte, 0, len(payload)), c.schema, written, reflect.TypeFor[T]())
+		if r.err != nil {
+			return value, r.err
+		}
+		err = api.Unmarshal(c.schema, resolved, &value)
+		return value, err
+	}, err
 }

@@ -12,42 +12,69 @@ import (
 )
 
 type codec[T any] struct {
-	text     string
-	required []string
+	schema *jsonschema.Schema
+	name   string
+	// Only the schema of an event type has the name as its title.
+	text, titledText string
 }
 
 // New returns the codec for T. Fields are required unless their json tag has omitempty or omitzero.
 func New[T any]() (barnabas.Codec[T], error) {
-	// encoding/json writes a []byte in base64, and not as the array that its kind suggests.
-	types := map[reflect.Type]*jsonschema.Schema{reflect.TypeFor[[]byte](): {Types: []string{"null", "string"}}}
-	schema, err := jsonschema.For[T](&jsonschema.ForOptions{TypeSchemas: types})
+	t := reflect.TypeFor[T]()
+	schema, err := schemaOf(t, nil)
 	if err != nil {
 		return nil, fmt.Errorf("jsoncodec: cannot derive a schema: %w", err)
 	}
 	schema.Schema = "https://json-schema.org/draft/2020-12/schema"
 	text, err := json.Marshal(schema)
-	return codec[T]{string(text), schema.Required}, err
+	if err != nil {
+		return nil, err
+	}
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	schema.Title = t.Name()
+	titled, err := json.Marshal(schema)
+	return codec[T]{schema, t.Name(), string(text), string(titled)}, err
 }
 
 func (c codec[T]) Schema() barnabas.Schema { return barnabas.Schema{Type: "JSON", Text: c.text} }
 
-func (codec[T]) Encode(value T) ([]byte, error) { return json.Marshal(value) }
+func (c codec[T]) Named() (string, barnabas.Schema) {
+	return c.name, barnabas.Schema{Type: "JSON", Text: c.titledText}
+}
+
+func (codec[T]) NameReader(writer string) (func([]byte) (string, error), error) {
+	var schema struct{ Title string }
+	err := json.Unmarshal([]byte(writer), &schema)
+	return func([]byte) (string, error) { return schema.Title, nil }, err
+}
+
+// Encode writes a nil map as an empty object.
+func (c codec[T]) Encode(value T) ([]byte, error) {
+	// Marshalers with a pointer receiver are called only for addressable values.
+	payload, err := json.Marshal(&value)
+	if err != nil {
+		return nil, err
+	}
+	var in inspector
+	if err := in.inspect(reflect.ValueOf(&value)); err != nil {
+		return nil, err
+	}
+	if in.hasNilMap {
+		return conformed(c.schema, payload)
+	}
+	return payload, nil
+}
 
 // Decoder ignores unknown fields, which a newer writer may have added, but not missing ones.
 func (c codec[T]) Decoder(string) (func([]byte) (T, error), error) {
 	return func(payload []byte) (value T, err error) {
-		var fields map[string]json.RawMessage
-		if len(c.required) > 0 {
-			if err := json.Unmarshal(payload, &fields); err != nil {
-				return value, err
-			}
+		if payload, err = conformed(c.schema, payload); err != nil {
+			return value, err
 		}
-		for _, name := range c.required {
-			if _, ok := fields[name]; !ok {
-				return value, fmt.Errorf("the required field %q is missing", name)
-			}
-		}
-		err = json.Unmarshal(payload, &value)
+		err = unmarshalExactly(payload, &value)
+		restoreFloats(reflect.ValueOf(&value))
 		return value, err
 	}, nil
 }

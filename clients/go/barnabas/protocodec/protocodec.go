@@ -22,28 +22,53 @@ import (
 var errIndexes = errors.New("its Protobuf message indexes are invalid")
 
 type codec[T proto.Message] struct {
-	kind   protoreflect.MessageType
-	schema barnabas.Schema
-	prefix []byte
+	kind      protoreflect.MessageType
+	schema    barnabas.Schema
+	prefix    []byte
+	localName string // without the package
 }
 
 // New returns the codec for a generated message type, as in New[*shoppb.Order]().
 func New[T proto.Message]() (barnabas.Codec[T], error) {
 	var zero T
 	kind := zero.ProtoReflect().Type()
-	var path []int
-	for d := protoreflect.Descriptor(kind.Descriptor()); d.Parent() != nil; d = d.Parent() {
-		path = slices.Insert(path, 0, d.Index())
-	}
-	prefix := []byte{0}
-	if !slices.Equal(path, []int{0}) {
-		prefix = binary.AppendVarint(nil, int64(len(path)))
-		for _, index := range path {
-			prefix = binary.AppendVarint(prefix, int64(index))
-		}
-	}
 	schema, err := schemaOf(kind.Descriptor().ParentFile())
-	return codec[T]{kind, schema, prefix}, err
+	if err != nil {
+		return nil, err
+	}
+	name := strings.TrimPrefix(string(kind.Descriptor().FullName()), string(kind.Descriptor().ParentFile().Package())+".")
+	c := codec[T]{kind: kind, localName: name, schema: schema}
+	c.prefix, err = c.Indexes(schema.Text)
+	return c, err
+}
+
+// Indexes returns the encoded path to the message type in a version of its file.
+func (c codec[T]) Indexes(schema string) ([]byte, error) {
+	file, err := parseFile(schema)
+	if err != nil {
+		return nil, err
+	}
+	messages, names := file.MessageType, strings.Split(c.localName, ".")
+	path := binary.AppendVarint(nil, int64(len(names)))
+	for _, name := range names {
+		index := slices.IndexFunc(messages, func(m *descriptorpb.DescriptorProto) bool { return m.GetName() == name })
+		if index < 0 {
+			return nil, fmt.Errorf("protocodec: the registered schema has no message %s", c.localName)
+		} else if index == 0 && len(names) == 1 {
+			return []byte{0}, nil
+		}
+		messages, path = messages[index].NestedType, binary.AppendVarint(path, int64(index))
+	}
+	return path, nil
+}
+
+func parseFile(text string) (*descriptorpb.FileDescriptorProto, error) {
+	file := &descriptorpb.FileDescriptorProto{}
+	data, err := base64.StdEncoding.DecodeString(text)
+	if err == nil {
+		err = proto.Unmarshal(data, file)
+	}
+	return file, err
 }
 
 func schemaOf(file protoreflect.FileDescriptor) (barnabas.Schema, error) {
@@ -65,20 +90,28 @@ func (c codec[T]) Encode(value T) ([]byte, error) {
 	return proto.MarshalOptions{}.MarshalAppend(slices.Clone(c.prefix), value)
 }
 
+func (c codec[T]) Named() (string, barnabas.Schema) {
+	return string(c.kind.Descriptor().FullName()), c.schema
+}
+
+func (codec[T]) NameReader(writer string) (func([]byte) (string, error), error) {
+	file, err := parseFile(writer)
+	return func(payload []byte) (string, error) {
+		name, _, err := readName(file, payload)
+		return strings.TrimPrefix(file.GetPackage()+"."+name, "."), err
+	}, err
+}
+
 func (c codec[T]) Decoder(writer string) (func([]byte) (T, error), error) {
-	file := &descriptorpb.FileDescriptorProto{}
-	data, err := base64.StdEncoding.DecodeString(writer)
-	if err == nil {
-		err = proto.Unmarshal(data, file)
-	}
+	file, err := parseFile(writer)
 	return func(payload []byte) (value T, err error) {
 		name, rest, err := readName(file, payload)
 		if err != nil {
 			return value, err
 		}
 		// Protobuf would parse another message type without an error. The package may differ, as it is not on the wire.
-		if wanted := c.kind.Descriptor(); name != string(wanted.Name()) {
-			return value, fmt.Errorf("it is a message of type %s, not %s", name, wanted.FullName())
+		if name != c.localName {
+			return value, fmt.Errorf("it is a message of type %s, not %s", name, c.kind.Descriptor().FullName())
 		}
 		value = c.kind.New().Interface().(T)
 		return value, proto.Unmarshal(rest, value)
@@ -91,13 +124,28 @@ func readName(file *descriptorpb.FileDescriptorProto, payload []byte) (name stri
 	if size <= 0 || count < 0 || len(messages) == 0 {
 		return "", nil, errIndexes
 	}
-	name, rest = messages[0].GetName(), payload[size:]
+	if rest = payload[size:]; count == 0 {
+		return messages[0].GetName(), rest, nil
+	}
 	for range count {
 		index, size := binary.Varint(rest)
 		if size <= 0 || index < 0 || index >= int64(len(messages)) {
 			return "", nil, errIndexes
 		}
-		name, messages, rest = messages[index].GetName(), messages[index].NestedType, rest[size:]
+		message := messageAt(messages, int(index))
+		name, messages, rest = name+"."+message.GetName(), message.NestedType, rest[size:]
 	}
-	return name, rest, nil
+	return name[1:], rest, nil
+}
+
+// messageAt allows for a writer that has counted map entry types before the messages, if it can mean only one message.
+// The registry lists entry types last.
+func messageAt(messages []*descriptorpb.DescriptorProto, index int) *descriptorpb.DescriptorProto {
+	isEntry := func(m *descriptorpb.DescriptorProto) bool { return m.GetOptions().GetMapEntry() }
+	if isEntry(messages[index]) {
+		if declared := slices.IndexFunc(messages, isEntry); declared == 1 || declared > 1 && index == len(messages)-1 {
+			return messages[declared-1]
+		}
+	}
+	return messages[index]
 }

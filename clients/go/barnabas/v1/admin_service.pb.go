@@ -820,8 +820,10 @@ type CreateTopicsResponse struct {
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	// Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateTopicsResponse) Reset() {
@@ -873,6 +875,13 @@ func (x *CreateTopicsResponse) GetThrottleTimeMs() int32 {
 		return *x.ThrottleTimeMs
 	}
 	return 0
+}
+
+func (x *CreateTopicsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one topic.
@@ -1232,8 +1241,10 @@ type DeleteTopicsResponse struct {
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	// Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteTopicsResponse) Reset() {
@@ -1285,6 +1296,13 @@ func (x *DeleteTopicsResponse) GetThrottleTimeMs() int32 {
 		return *x.ThrottleTimeMs
 	}
 	return 0
+}
+
+func (x *DeleteTopicsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one topic.
@@ -1488,8 +1506,10 @@ type CreatePartitionsResponse struct {
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	// Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did.
 	ThrottleTimeMs *int32 `protobuf:"varint,3,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreatePartitionsResponse) Reset() {
@@ -1541,6 +1561,13 @@ func (x *CreatePartitionsResponse) GetThrottleTimeMs() int32 {
 		return *x.ThrottleTimeMs
 	}
 	return 0
+}
+
+func (x *CreatePartitionsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one topic.
@@ -2218,8 +2245,10 @@ type IncrementalAlterConfigsResponse struct {
 	Results []*IncrementalAlterConfigsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IncrementalAlterConfigsResponse) Reset() {
@@ -2264,6 +2293,13 @@ func (x *IncrementalAlterConfigsResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *IncrementalAlterConfigsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one resource.
@@ -2467,8 +2503,10 @@ type AlterPartitionReassignmentsResponse struct {
 	Results []*PartitionReassignmentResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlterPartitionReassignmentsResponse) Reset() {
@@ -2513,6 +2551,13 @@ func (x *AlterPartitionReassignmentsResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *AlterPartitionReassignmentsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one partition.
@@ -2879,8 +2924,10 @@ type ElectLeadersResponse struct {
 	Results []*ElectLeadersResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ElectLeadersResponse) Reset() {
@@ -2925,6 +2972,13 @@ func (x *ElectLeadersResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *ElectLeadersResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // The result for one partition.
@@ -3622,8 +3676,10 @@ type DecommissionBrokerResponse struct {
 	Stuck []*PartitionReassignmentResult `protobuf:"bytes,2,rep,name=stuck,proto3" json:"stuck,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,3,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DecommissionBrokerResponse) Reset() {
@@ -3675,6 +3731,13 @@ func (x *DecommissionBrokerResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *DecommissionBrokerResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests the removal of a broker's registration.
@@ -3738,8 +3801,10 @@ type UnregisterBrokerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The change is visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UnregisterBrokerResponse) Reset() {
@@ -3777,6 +3842,13 @@ func (x *UnregisterBrokerResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *UnregisterBrokerResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests a description of the controller quorum.
@@ -4297,7 +4369,9 @@ func (x *TransferQuorumLeadershipRequest) GetTimeoutMs() int32 {
 type TransferQuorumLeadershipResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node.id of the current leader.
-	LeaderId      int32 `protobuf:"varint,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	LeaderId int32 `protobuf:"varint,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4337,6 +4411,13 @@ func (x *TransferQuorumLeadershipResponse) GetLeaderId() int32 {
 		return x.LeaderId
 	}
 	return 0
+}
+
+func (x *TransferQuorumLeadershipResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests the versions of all nodes.
@@ -4436,7 +4517,9 @@ type NodeVersion struct {
 	// that it follows runs a release that does not report versions.
 	Version string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	// The node's disks that have not responded for barnabas.disk.timeout.ms; absent if there are none.
-	HungDisks     *HungDisks `protobuf:"bytes,5,opt,name=hung_disks,json=hungDisks,proto3,oneof" json:"hung_disks,omitempty"`
+	HungDisks *HungDisks `protobuf:"bytes,5,opt,name=hung_disks,json=hungDisks,proto3,oneof" json:"hung_disks,omitempty"`
+	// The failing audit logs that nodes have reported to this one, the active controller. Absent if there are none.
+	AuditFailures *AuditFailures `protobuf:"bytes,15,opt,name=audit_failures,json=auditFailures,proto3,oneof" json:"audit_failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4506,6 +4589,114 @@ func (x *NodeVersion) GetHungDisks() *HungDisks {
 	return nil
 }
 
+func (x *NodeVersion) GetAuditFailures() *AuditFailures {
+	if x != nil {
+		return x.AuditFailures
+	}
+	return nil
+}
+
+// The nodes whose audit log is failing.
+type AuditFailures struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each process.
+	Failures      []*AuditFailure `protobuf:"bytes,1,rep,name=failures,proto3" json:"failures,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditFailures) Reset() {
+	*x = AuditFailures{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditFailures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditFailures) ProtoMessage() {}
+
+func (x *AuditFailures) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditFailures.ProtoReflect.Descriptor instead.
+func (*AuditFailures) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *AuditFailures) GetFailures() []*AuditFailure {
+	if x != nil {
+		return x.Failures
+	}
+	return nil
+}
+
+// A node whose audit records do not reach the audit topic, or are not kept there.
+type AuditFailure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node's name in audit records.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The cause, for operators.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditFailure) Reset() {
+	*x = AuditFailure{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditFailure) ProtoMessage() {}
+
+func (x *AuditFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditFailure.ProtoReflect.Descriptor instead.
+func (*AuditFailure) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *AuditFailure) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *AuditFailure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Wraps a list so that it can be absent.
 type HungDisks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4517,7 +4708,7 @@ type HungDisks struct {
 
 func (x *HungDisks) Reset() {
 	*x = HungDisks{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4529,7 +4720,7 @@ func (x *HungDisks) String() string {
 func (*HungDisks) ProtoMessage() {}
 
 func (x *HungDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[62]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4542,7 +4733,7 @@ func (x *HungDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HungDisks.ProtoReflect.Descriptor instead.
 func (*HungDisks) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{62}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *HungDisks) GetDisks() []*HungDisk {
@@ -4565,7 +4756,7 @@ type HungDisk struct {
 
 func (x *HungDisk) Reset() {
 	*x = HungDisk{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4577,7 +4768,7 @@ func (x *HungDisk) String() string {
 func (*HungDisk) ProtoMessage() {}
 
 func (x *HungDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[63]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4590,7 +4781,7 @@ func (x *HungDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HungDisk.ProtoReflect.Descriptor instead.
 func (*HungDisk) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{63}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *HungDisk) GetDirectory() string {
@@ -4616,7 +4807,7 @@ type DescribeFeaturesRequest struct {
 
 func (x *DescribeFeaturesRequest) Reset() {
 	*x = DescribeFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4628,7 +4819,7 @@ func (x *DescribeFeaturesRequest) String() string {
 func (*DescribeFeaturesRequest) ProtoMessage() {}
 
 func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[64]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4641,7 +4832,7 @@ func (x *DescribeFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{64}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
 }
 
 // The cluster's features.
@@ -4655,7 +4846,7 @@ type DescribeFeaturesResponse struct {
 
 func (x *DescribeFeaturesResponse) Reset() {
 	*x = DescribeFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4667,7 +4858,7 @@ func (x *DescribeFeaturesResponse) String() string {
 func (*DescribeFeaturesResponse) ProtoMessage() {}
 
 func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[65]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4680,7 +4871,7 @@ func (x *DescribeFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*DescribeFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{65}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DescribeFeaturesResponse) GetFeatures() []*Feature {
@@ -4707,7 +4898,7 @@ type Feature struct {
 
 func (x *Feature) Reset() {
 	*x = Feature{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4719,7 +4910,7 @@ func (x *Feature) String() string {
 func (*Feature) ProtoMessage() {}
 
 func (x *Feature) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[66]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4732,7 +4923,7 @@ func (x *Feature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feature.ProtoReflect.Descriptor instead.
 func (*Feature) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{66}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Feature) GetName() string {
@@ -4778,7 +4969,7 @@ type UpdateFeaturesRequest struct {
 
 func (x *UpdateFeaturesRequest) Reset() {
 	*x = UpdateFeaturesRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4790,7 +4981,7 @@ func (x *UpdateFeaturesRequest) String() string {
 func (*UpdateFeaturesRequest) ProtoMessage() {}
 
 func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[67]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4803,7 +4994,7 @@ func (x *UpdateFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{67}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *UpdateFeaturesRequest) GetUpdates() []*FeatureUpdate {
@@ -4842,7 +5033,7 @@ type FeatureUpdate struct {
 
 func (x *FeatureUpdate) Reset() {
 	*x = FeatureUpdate{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4854,7 +5045,7 @@ func (x *FeatureUpdate) String() string {
 func (*FeatureUpdate) ProtoMessage() {}
 
 func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[68]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4867,7 +5058,7 @@ func (x *FeatureUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureUpdate.ProtoReflect.Descriptor instead.
 func (*FeatureUpdate) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{68}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FeatureUpdate) GetName() string {
@@ -4897,13 +5088,15 @@ type UpdateFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateFeaturesResponse) Reset() {
 	*x = UpdateFeaturesResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4915,7 +5108,7 @@ func (x *UpdateFeaturesResponse) String() string {
 func (*UpdateFeaturesResponse) ProtoMessage() {}
 
 func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[69]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4928,7 +5121,7 @@ func (x *UpdateFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*UpdateFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{69}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *UpdateFeaturesResponse) GetMetadataOffset() int64 {
@@ -4936,6 +5129,13 @@ func (x *UpdateFeaturesResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *UpdateFeaturesResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Changes mirror topics of one link.
@@ -4955,7 +5155,7 @@ type AlterMirrorsRequest struct {
 
 func (x *AlterMirrorsRequest) Reset() {
 	*x = AlterMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4967,7 +5167,7 @@ func (x *AlterMirrorsRequest) String() string {
 func (*AlterMirrorsRequest) ProtoMessage() {}
 
 func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[70]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4980,7 +5180,7 @@ func (x *AlterMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{70}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AlterMirrorsRequest) GetLink() string {
@@ -5018,13 +5218,15 @@ type AlterMirrorsResponse struct {
 	Results []*AlterMirrorsResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// The changes are visible on any node whose metadata has reached this offset.
 	MetadataOffset int64 `protobuf:"varint,2,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlterMirrorsResponse) Reset() {
 	*x = AlterMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5036,7 +5238,7 @@ func (x *AlterMirrorsResponse) String() string {
 func (*AlterMirrorsResponse) ProtoMessage() {}
 
 func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[71]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5049,7 +5251,7 @@ func (x *AlterMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{71}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AlterMirrorsResponse) GetResults() []*AlterMirrorsResult {
@@ -5066,6 +5268,13 @@ func (x *AlterMirrorsResponse) GetMetadataOffset() int64 {
 	return 0
 }
 
+func (x *AlterMirrorsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
+}
+
 // The result for one topic.
 type AlterMirrorsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5079,7 +5288,7 @@ type AlterMirrorsResult struct {
 
 func (x *AlterMirrorsResult) Reset() {
 	*x = AlterMirrorsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5091,7 +5300,7 @@ func (x *AlterMirrorsResult) String() string {
 func (*AlterMirrorsResult) ProtoMessage() {}
 
 func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[72]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5104,7 +5313,7 @@ func (x *AlterMirrorsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorsResult.ProtoReflect.Descriptor instead.
 func (*AlterMirrorsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{72}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AlterMirrorsResult) GetTopic() string {
@@ -5132,7 +5341,7 @@ type DescribeMirrorsRequest struct {
 
 func (x *DescribeMirrorsRequest) Reset() {
 	*x = DescribeMirrorsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5144,7 +5353,7 @@ func (x *DescribeMirrorsRequest) String() string {
 func (*DescribeMirrorsRequest) ProtoMessage() {}
 
 func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[73]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5157,7 +5366,7 @@ func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{73}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DescribeMirrorsRequest) GetLinks() []string {
@@ -5180,7 +5389,7 @@ type DescribeMirrorsResponse struct {
 
 func (x *DescribeMirrorsResponse) Reset() {
 	*x = DescribeMirrorsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5192,7 +5401,7 @@ func (x *DescribeMirrorsResponse) String() string {
 func (*DescribeMirrorsResponse) ProtoMessage() {}
 
 func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[74]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5205,7 +5414,7 @@ func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{74}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DescribeMirrorsResponse) GetLinks() []*MirrorLink {
@@ -5244,7 +5453,7 @@ type MirrorLink struct {
 
 func (x *MirrorLink) Reset() {
 	*x = MirrorLink{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5256,7 +5465,7 @@ func (x *MirrorLink) String() string {
 func (*MirrorLink) ProtoMessage() {}
 
 func (x *MirrorLink) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[75]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5269,7 +5478,7 @@ func (x *MirrorLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorLink.ProtoReflect.Descriptor instead.
 func (*MirrorLink) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{75}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MirrorLink) GetName() string {
@@ -5333,7 +5542,7 @@ type MirrorTopic struct {
 
 func (x *MirrorTopic) Reset() {
 	*x = MirrorTopic{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5345,7 +5554,7 @@ func (x *MirrorTopic) String() string {
 func (*MirrorTopic) ProtoMessage() {}
 
 func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[76]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5358,7 +5567,7 @@ func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
 func (*MirrorTopic) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{76}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *MirrorTopic) GetTopic() string {
@@ -5416,7 +5625,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5428,7 +5637,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[77]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5441,7 +5650,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{77}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *MirrorPartition) GetSourceEpochs() []*SourceEpoch {
@@ -5492,7 +5701,7 @@ type SourceEpoch struct {
 
 func (x *SourceEpoch) Reset() {
 	*x = SourceEpoch{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5504,7 +5713,7 @@ func (x *SourceEpoch) String() string {
 func (*SourceEpoch) ProtoMessage() {}
 
 func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[78]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5517,7 +5726,7 @@ func (x *SourceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceEpoch.ProtoReflect.Descriptor instead.
 func (*SourceEpoch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{78}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SourceEpoch) GetLeaderEpoch() int32 {
@@ -5547,7 +5756,7 @@ type DescribeClientQuotasRequest struct {
 
 func (x *DescribeClientQuotasRequest) Reset() {
 	*x = DescribeClientQuotasRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5559,7 +5768,7 @@ func (x *DescribeClientQuotasRequest) String() string {
 func (*DescribeClientQuotasRequest) ProtoMessage() {}
 
 func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[79]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5572,7 +5781,7 @@ func (x *DescribeClientQuotasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{79}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DescribeClientQuotasRequest) GetFilters() []*ClientQuotaFilter {
@@ -5607,7 +5816,7 @@ type ClientQuotaFilter struct {
 
 func (x *ClientQuotaFilter) Reset() {
 	*x = ClientQuotaFilter{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5619,7 +5828,7 @@ func (x *ClientQuotaFilter) String() string {
 func (*ClientQuotaFilter) ProtoMessage() {}
 
 func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[80]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5632,7 +5841,7 @@ func (x *ClientQuotaFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaFilter.ProtoReflect.Descriptor instead.
 func (*ClientQuotaFilter) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{80}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ClientQuotaFilter) GetEntityType() string {
@@ -5696,7 +5905,7 @@ type DescribeClientQuotasResponse struct {
 
 func (x *DescribeClientQuotasResponse) Reset() {
 	*x = DescribeClientQuotasResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5708,7 +5917,7 @@ func (x *DescribeClientQuotasResponse) String() string {
 func (*DescribeClientQuotasResponse) ProtoMessage() {}
 
 func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[81]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5721,7 +5930,7 @@ func (x *DescribeClientQuotasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClientQuotasResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClientQuotasResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{81}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DescribeClientQuotasResponse) GetQuotas() []*ClientQuota {
@@ -5744,7 +5953,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5756,7 +5965,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[82]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5769,7 +5978,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{82}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ClientQuota) GetEntity() []*ClientQuotaEntityPart {
@@ -5799,7 +6008,7 @@ type ClientQuotaEntityPart struct {
 
 func (x *ClientQuotaEntityPart) Reset() {
 	*x = ClientQuotaEntityPart{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5811,7 +6020,7 @@ func (x *ClientQuotaEntityPart) String() string {
 func (*ClientQuotaEntityPart) ProtoMessage() {}
 
 func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[83]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5824,7 +6033,7 @@ func (x *ClientQuotaEntityPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuotaEntityPart.ProtoReflect.Descriptor instead.
 func (*ClientQuotaEntityPart) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{83}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ClientQuotaEntityPart) GetEntityType() string {
@@ -5856,7 +6065,7 @@ type DescribeLogDirsRequest struct {
 
 func (x *DescribeLogDirsRequest) Reset() {
 	*x = DescribeLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5868,7 +6077,7 @@ func (x *DescribeLogDirsRequest) String() string {
 func (*DescribeLogDirsRequest) ProtoMessage() {}
 
 func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[84]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5881,7 +6090,7 @@ func (x *DescribeLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{84}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DescribeLogDirsRequest) GetBrokerIds() []int32 {
@@ -5916,7 +6125,7 @@ type DescribeLogDirsResponse struct {
 
 func (x *DescribeLogDirsResponse) Reset() {
 	*x = DescribeLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5928,7 +6137,7 @@ func (x *DescribeLogDirsResponse) String() string {
 func (*DescribeLogDirsResponse) ProtoMessage() {}
 
 func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[85]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5941,7 +6150,7 @@ func (x *DescribeLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{85}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DescribeLogDirsResponse) GetBrokers() []*BrokerLogDirs {
@@ -5968,7 +6177,7 @@ type BrokerLogDirs struct {
 
 func (x *BrokerLogDirs) Reset() {
 	*x = BrokerLogDirs{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5980,7 +6189,7 @@ func (x *BrokerLogDirs) String() string {
 func (*BrokerLogDirs) ProtoMessage() {}
 
 func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[86]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5993,7 +6202,7 @@ func (x *BrokerLogDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerLogDirs.ProtoReflect.Descriptor instead.
 func (*BrokerLogDirs) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{86}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *BrokerLogDirs) GetBrokerId() int32 {
@@ -6028,14 +6237,18 @@ func (x *BrokerLogDirs) GetCleanup() *CleanupStatus {
 type CleanupStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty if every task makes progress.
-	Stalled       []*StalledCleanup `protobuf:"bytes,1,rep,name=stalled,proto3" json:"stalled,omitempty"`
+	Stalled []*StalledCleanup `protobuf:"bytes,1,rep,name=stalled,proto3" json:"stalled,omitempty"`
+	// The number of unused logs that are kept until an operator removes them. Absent from earlier releases.
+	SetAsideLogs *int32 `protobuf:"varint,2,opt,name=set_aside_logs,json=setAsideLogs,proto3,oneof" json:"set_aside_logs,omitempty"`
+	// How many of those are strays, whose partition the metadata does not assign to the broker.
+	StrayLogs     *int32 `protobuf:"varint,3,opt,name=stray_logs,json=strayLogs,proto3,oneof" json:"stray_logs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CleanupStatus) Reset() {
 	*x = CleanupStatus{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6047,7 +6260,7 @@ func (x *CleanupStatus) String() string {
 func (*CleanupStatus) ProtoMessage() {}
 
 func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[87]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6060,7 +6273,7 @@ func (x *CleanupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CleanupStatus.ProtoReflect.Descriptor instead.
 func (*CleanupStatus) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{87}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CleanupStatus) GetStalled() []*StalledCleanup {
@@ -6068,6 +6281,20 @@ func (x *CleanupStatus) GetStalled() []*StalledCleanup {
 		return x.Stalled
 	}
 	return nil
+}
+
+func (x *CleanupStatus) GetSetAsideLogs() int32 {
+	if x != nil && x.SetAsideLogs != nil {
+		return *x.SetAsideLogs
+	}
+	return 0
+}
+
+func (x *CleanupStatus) GetStrayLogs() int32 {
+	if x != nil && x.StrayLogs != nil {
+		return *x.StrayLogs
+	}
+	return 0
 }
 
 // A replica for which a background task makes no progress.
@@ -6089,7 +6316,7 @@ type StalledCleanup struct {
 
 func (x *StalledCleanup) Reset() {
 	*x = StalledCleanup{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6101,7 +6328,7 @@ func (x *StalledCleanup) String() string {
 func (*StalledCleanup) ProtoMessage() {}
 
 func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[88]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6114,7 +6341,7 @@ func (x *StalledCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StalledCleanup.ProtoReflect.Descriptor instead.
 func (*StalledCleanup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{88}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *StalledCleanup) GetTask() string {
@@ -6171,7 +6398,7 @@ type LogDir struct {
 
 func (x *LogDir) Reset() {
 	*x = LogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6183,7 +6410,7 @@ func (x *LogDir) String() string {
 func (*LogDir) ProtoMessage() {}
 
 func (x *LogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[89]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6196,7 +6423,7 @@ func (x *LogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDir.ProtoReflect.Descriptor instead.
 func (*LogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{89}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LogDir) GetPath() string {
@@ -6251,7 +6478,7 @@ type LogDirReplica struct {
 
 func (x *LogDirReplica) Reset() {
 	*x = LogDirReplica{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6263,7 +6490,7 @@ func (x *LogDirReplica) String() string {
 func (*LogDirReplica) ProtoMessage() {}
 
 func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[90]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6276,7 +6503,7 @@ func (x *LogDirReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogDirReplica.ProtoReflect.Descriptor instead.
 func (*LogDirReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{90}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *LogDirReplica) GetTopic() string {
@@ -6318,7 +6545,7 @@ type AlterReplicaLogDirsRequest struct {
 
 func (x *AlterReplicaLogDirsRequest) Reset() {
 	*x = AlterReplicaLogDirsRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6330,7 +6557,7 @@ func (x *AlterReplicaLogDirsRequest) String() string {
 func (*AlterReplicaLogDirsRequest) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[91]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6343,7 +6570,7 @@ func (x *AlterReplicaLogDirsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{91}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AlterReplicaLogDirsRequest) GetReplicas() []*ReplicaLogDir {
@@ -6370,7 +6597,7 @@ type ReplicaLogDir struct {
 
 func (x *ReplicaLogDir) Reset() {
 	*x = ReplicaLogDir{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6382,7 +6609,7 @@ func (x *ReplicaLogDir) String() string {
 func (*ReplicaLogDir) ProtoMessage() {}
 
 func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[92]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6395,7 +6622,7 @@ func (x *ReplicaLogDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLogDir.ProtoReflect.Descriptor instead.
 func (*ReplicaLogDir) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{92}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReplicaLogDir) GetTopic() string {
@@ -6437,7 +6664,7 @@ type AlterReplicaLogDirsResponse struct {
 
 func (x *AlterReplicaLogDirsResponse) Reset() {
 	*x = AlterReplicaLogDirsResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6449,7 +6676,7 @@ func (x *AlterReplicaLogDirsResponse) String() string {
 func (*AlterReplicaLogDirsResponse) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[93]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6462,7 +6689,7 @@ func (x *AlterReplicaLogDirsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{93}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *AlterReplicaLogDirsResponse) GetResults() []*AlterReplicaLogDirsResult {
@@ -6478,14 +6705,16 @@ type AlterReplicaLogDirsResult struct {
 	// The replica and directory from the request.
 	Replica *ReplicaLogDir `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
 	// LOG_DIR_NOT_FOUND and others; absent on success.
-	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlterReplicaLogDirsResult) Reset() {
 	*x = AlterReplicaLogDirsResult{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6497,7 +6726,7 @@ func (x *AlterReplicaLogDirsResult) String() string {
 func (*AlterReplicaLogDirsResult) ProtoMessage() {}
 
 func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[94]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6510,7 +6739,7 @@ func (x *AlterReplicaLogDirsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicaLogDirsResult.ProtoReflect.Descriptor instead.
 func (*AlterReplicaLogDirsResult) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{94}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *AlterReplicaLogDirsResult) GetReplica() *ReplicaLogDir {
@@ -6527,6 +6756,13 @@ func (x *AlterReplicaLogDirsResult) GetError() *Error {
 	return nil
 }
 
+func (x *AlterReplicaLogDirsResult) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
+}
+
 // Requests the state of self-healing.
 type DescribeHealingRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6536,7 +6772,7 @@ type DescribeHealingRequest struct {
 
 func (x *DescribeHealingRequest) Reset() {
 	*x = DescribeHealingRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6548,7 +6784,7 @@ func (x *DescribeHealingRequest) String() string {
 func (*DescribeHealingRequest) ProtoMessage() {}
 
 func (x *DescribeHealingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[95]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6561,7 +6797,7 @@ func (x *DescribeHealingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeHealingRequest.ProtoReflect.Descriptor instead.
 func (*DescribeHealingRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{95}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{97}
 }
 
 // The state of self-healing.
@@ -6579,13 +6815,15 @@ type DescribeHealingResponse struct {
 	Problems []string `protobuf:"bytes,5,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The number of partitions that were placed by hand, and are never moved.
 	ManualPartitions int32 `protobuf:"varint,6,opt,name=manual_partitions,json=manualPartitions,proto3" json:"manual_partitions,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Internal topics with fewer replicas than configured, although more brokers are available; absent if there are none.
+	UnderReplicatedInternalTopics *InternalTopicNames `protobuf:"bytes,7,opt,name=under_replicated_internal_topics,json=underReplicatedInternalTopics,proto3,oneof" json:"under_replicated_internal_topics,omitempty"`
+	unknownFields                 protoimpl.UnknownFields
+	sizeCache                     protoimpl.SizeCache
 }
 
 func (x *DescribeHealingResponse) Reset() {
 	*x = DescribeHealingResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6597,7 +6835,7 @@ func (x *DescribeHealingResponse) String() string {
 func (*DescribeHealingResponse) ProtoMessage() {}
 
 func (x *DescribeHealingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[96]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6610,7 +6848,7 @@ func (x *DescribeHealingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeHealingResponse.ProtoReflect.Descriptor instead.
 func (*DescribeHealingResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{96}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DescribeHealingResponse) GetMode() HealingMode {
@@ -6655,6 +6893,59 @@ func (x *DescribeHealingResponse) GetManualPartitions() int32 {
 	return 0
 }
 
+func (x *DescribeHealingResponse) GetUnderReplicatedInternalTopics() *InternalTopicNames {
+	if x != nil {
+		return x.UnderReplicatedInternalTopics
+	}
+	return nil
+}
+
+// Wraps a list so that it can be absent.
+type InternalTopicNames struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Topic names.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InternalTopicNames) Reset() {
+	*x = InternalTopicNames{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InternalTopicNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InternalTopicNames) ProtoMessage() {}
+
+func (x *InternalTopicNames) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InternalTopicNames.ProtoReflect.Descriptor instead.
+func (*InternalTopicNames) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{99}
+}
+
+func (x *InternalTopicNames) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // A reassignment that self-healing has started.
 type HealingMove struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6676,7 +6967,7 @@ type HealingMove struct {
 
 func (x *HealingMove) Reset() {
 	*x = HealingMove{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6688,7 +6979,7 @@ func (x *HealingMove) String() string {
 func (*HealingMove) ProtoMessage() {}
 
 func (x *HealingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[97]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6701,7 +6992,7 @@ func (x *HealingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealingMove.ProtoReflect.Descriptor instead.
 func (*HealingMove) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{97}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *HealingMove) GetTopic() string {
@@ -6761,7 +7052,7 @@ type AlterHealingRequest struct {
 
 func (x *AlterHealingRequest) Reset() {
 	*x = AlterHealingRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6773,7 +7064,7 @@ func (x *AlterHealingRequest) String() string {
 func (*AlterHealingRequest) ProtoMessage() {}
 
 func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[98]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6786,7 +7077,7 @@ func (x *AlterHealingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingRequest.ProtoReflect.Descriptor instead.
 func (*AlterHealingRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{98}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *AlterHealingRequest) GetMode() HealingMode {
@@ -6815,13 +7106,15 @@ type AlterHealingResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A metadata offset from which the change is visible.
 	MetadataOffset int64 `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlterHealingResponse) Reset() {
 	*x = AlterHealingResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6833,7 +7126,7 @@ func (x *AlterHealingResponse) String() string {
 func (*AlterHealingResponse) ProtoMessage() {}
 
 func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[99]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6846,7 +7139,7 @@ func (x *AlterHealingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterHealingResponse.ProtoReflect.Descriptor instead.
 func (*AlterHealingResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{99}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *AlterHealingResponse) GetMetadataOffset() int64 {
@@ -6854,6 +7147,13 @@ func (x *AlterHealingResponse) GetMetadataOffset() int64 {
 		return x.MetadataOffset
 	}
 	return 0
+}
+
+func (x *AlterHealingResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests the use of memory budgets.
@@ -6867,7 +7167,7 @@ type DescribeMemoryRequest struct {
 
 func (x *DescribeMemoryRequest) Reset() {
 	*x = DescribeMemoryRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6879,7 +7179,7 @@ func (x *DescribeMemoryRequest) String() string {
 func (*DescribeMemoryRequest) ProtoMessage() {}
 
 func (x *DescribeMemoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[100]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6892,7 +7192,7 @@ func (x *DescribeMemoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMemoryRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMemoryRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{100}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DescribeMemoryRequest) GetMaxClients() int32 {
@@ -6913,7 +7213,7 @@ type DescribeMemoryResponse struct {
 
 func (x *DescribeMemoryResponse) Reset() {
 	*x = DescribeMemoryResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6925,7 +7225,7 @@ func (x *DescribeMemoryResponse) String() string {
 func (*DescribeMemoryResponse) ProtoMessage() {}
 
 func (x *DescribeMemoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[101]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6938,7 +7238,7 @@ func (x *DescribeMemoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMemoryResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMemoryResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{101}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DescribeMemoryResponse) GetProcesses() []*ProcessMemory {
@@ -6973,7 +7273,7 @@ type ProcessMemory struct {
 
 func (x *ProcessMemory) Reset() {
 	*x = ProcessMemory{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6985,7 +7285,7 @@ func (x *ProcessMemory) String() string {
 func (*ProcessMemory) ProtoMessage() {}
 
 func (x *ProcessMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[102]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6998,7 +7298,7 @@ func (x *ProcessMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessMemory.ProtoReflect.Descriptor instead.
 func (*ProcessMemory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{102}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ProcessMemory) GetBrokerId() int32 {
@@ -7070,7 +7370,7 @@ type MemoryUsage struct {
 
 func (x *MemoryUsage) Reset() {
 	*x = MemoryUsage{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7082,7 +7382,7 @@ func (x *MemoryUsage) String() string {
 func (*MemoryUsage) ProtoMessage() {}
 
 func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[103]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7095,7 +7395,7 @@ func (x *MemoryUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUsage.ProtoReflect.Descriptor instead.
 func (*MemoryUsage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{103}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *MemoryUsage) GetUse() string {
@@ -7139,7 +7439,7 @@ type ClientMemory struct {
 
 func (x *ClientMemory) Reset() {
 	*x = ClientMemory{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7151,7 +7451,7 @@ func (x *ClientMemory) String() string {
 func (*ClientMemory) ProtoMessage() {}
 
 func (x *ClientMemory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[104]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7164,7 +7464,7 @@ func (x *ClientMemory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientMemory.ProtoReflect.Descriptor instead.
 func (*ClientMemory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{104}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ClientMemory) GetProtocol() string {
@@ -7241,7 +7541,7 @@ type StartScrubRequest struct {
 
 func (x *StartScrubRequest) Reset() {
 	*x = StartScrubRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7253,7 +7553,7 @@ func (x *StartScrubRequest) String() string {
 func (*StartScrubRequest) ProtoMessage() {}
 
 func (x *StartScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[105]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7266,7 +7566,7 @@ func (x *StartScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrubRequest.ProtoReflect.Descriptor instead.
 func (*StartScrubRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{105}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *StartScrubRequest) GetNodeIds() []int32 {
@@ -7287,7 +7587,7 @@ type StartScrubResponse struct {
 
 func (x *StartScrubResponse) Reset() {
 	*x = StartScrubResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7299,7 +7599,7 @@ func (x *StartScrubResponse) String() string {
 func (*StartScrubResponse) ProtoMessage() {}
 
 func (x *StartScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[106]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7312,7 +7612,7 @@ func (x *StartScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrubResponse.ProtoReflect.Descriptor instead.
 func (*StartScrubResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{106}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *StartScrubResponse) GetNodes() []*NodeScrub {
@@ -7333,7 +7633,7 @@ type DescribeScrubRequest struct {
 
 func (x *DescribeScrubRequest) Reset() {
 	*x = DescribeScrubRequest{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7345,7 +7645,7 @@ func (x *DescribeScrubRequest) String() string {
 func (*DescribeScrubRequest) ProtoMessage() {}
 
 func (x *DescribeScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[107]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7358,7 +7658,7 @@ func (x *DescribeScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeScrubRequest.ProtoReflect.Descriptor instead.
 func (*DescribeScrubRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{107}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DescribeScrubRequest) GetNodeIds() []int32 {
@@ -7379,7 +7679,7 @@ type DescribeScrubResponse struct {
 
 func (x *DescribeScrubResponse) Reset() {
 	*x = DescribeScrubResponse{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7391,7 +7691,7 @@ func (x *DescribeScrubResponse) String() string {
 func (*DescribeScrubResponse) ProtoMessage() {}
 
 func (x *DescribeScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[108]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7404,7 +7704,7 @@ func (x *DescribeScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeScrubResponse.ProtoReflect.Descriptor instead.
 func (*DescribeScrubResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{108}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DescribeScrubResponse) GetNodes() []*NodeScrub {
@@ -7431,7 +7731,7 @@ type NodeScrub struct {
 
 func (x *NodeScrub) Reset() {
 	*x = NodeScrub{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7443,7 +7743,7 @@ func (x *NodeScrub) String() string {
 func (*NodeScrub) ProtoMessage() {}
 
 func (x *NodeScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[109]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7456,7 +7756,7 @@ func (x *NodeScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeScrub.ProtoReflect.Descriptor instead.
 func (*NodeScrub) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{109}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *NodeScrub) GetRole() NodeRole {
@@ -7510,7 +7810,7 @@ type DiskScrub struct {
 
 func (x *DiskScrub) Reset() {
 	*x = DiskScrub{}
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7522,7 +7822,7 @@ func (x *DiskScrub) String() string {
 func (*DiskScrub) ProtoMessage() {}
 
 func (x *DiskScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_admin_service_proto_msgTypes[110]
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7535,7 +7835,7 @@ func (x *DiskScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskScrub.ProtoReflect.Descriptor instead.
 func (*DiskScrub) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{110}
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DiskScrub) GetPath() string {
@@ -7618,12 +7918,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\btopic_id\x18\x03 \x01(\tR\atopicId\x12\x1a\n" +
 	"\bclusters\x18\x04 \x03(\tR\bclusters\"/\n" +
 	"\x11ReplicaAssignment\x12\x1a\n" +
-	"\breplicas\x18\x01 \x03(\x05R\breplicas\"\xbe\x01\n" +
+	"\breplicas\x18\x01 \x03(\x05R\breplicas\"\xef\x01\n" +
 	"\x14CreateTopicsResponse\x129\n" +
 	"\aresults\x18\x01 \x03(\v2\x1f.barnabas.v1.CreateTopicsResultR\aresults\x12'\n" +
 	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12-\n" +
-	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01B\x13\n" +
-	"\x11_throttle_time_ms\"\xbc\x01\n" +
+	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x01R\tunchanged\x88\x01\x01B\x13\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_unchanged\"\xbc\x01\n" +
 	"\x12CreateTopicsResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1e\n" +
@@ -7655,12 +7958,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x13DeleteTopicsRequest\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"\xbe\x01\n" +
+	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"\xef\x01\n" +
 	"\x14DeleteTopicsResponse\x129\n" +
 	"\aresults\x18\x01 \x03(\v2\x1f.barnabas.v1.DeleteTopicsResultR\aresults\x12'\n" +
 	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12-\n" +
-	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01B\x13\n" +
-	"\x11_throttle_time_ms\"m\n" +
+	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x01R\tunchanged\x88\x01\x01B\x13\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_unchanged\"m\n" +
 	"\x12DeleteTopicsResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12(\n" +
@@ -7674,12 +7980,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vtotal_count\x18\x02 \x01(\x05R\n" +
 	"totalCount\x12@\n" +
-	"\vassignments\x18\x03 \x03(\v2\x1e.barnabas.v1.ReplicaAssignmentR\vassignments\"\xc6\x01\n" +
+	"\vassignments\x18\x03 \x03(\v2\x1e.barnabas.v1.ReplicaAssignmentR\vassignments\"\xf7\x01\n" +
 	"\x18CreatePartitionsResponse\x12=\n" +
 	"\aresults\x18\x01 \x03(\v2#.barnabas.v1.CreatePartitionsResultR\aresults\x12'\n" +
 	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12-\n" +
-	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01B\x13\n" +
-	"\x11_throttle_time_ms\"V\n" +
+	"\x10throttle_time_ms\x18\x03 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x01R\tunchanged\x88\x01\x01B\x13\n" +
+	"\x11_throttle_time_msB\f\n" +
+	"\n" +
+	"_unchanged\"V\n" +
 	"\x16CreatePartitionsResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"Y\n" +
@@ -7721,10 +8030,13 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\rAlterConfigOp\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x1e.barnabas.v1.AlterConfigOpTypeR\x04type\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\tR\x05value\"\x90\x01\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\"\xc1\x01\n" +
 	"\x1fIncrementalAlterConfigsResponse\x12D\n" +
 	"\aresults\x18\x01 \x03(\v2*.barnabas.v1.IncrementalAlterConfigsResultR\aresults\x12'\n" +
-	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"\x82\x01\n" +
+	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x82\x01\n" +
 	"\x1dIncrementalAlterConfigsResult\x127\n" +
 	"\bresource\x18\x01 \x01(\v2\x1b.barnabas.v1.ConfigResourceR\bresource\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x8c\x02\n" +
@@ -7740,10 +8052,13 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x15PartitionReassignment\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
-	"\breplicas\x18\x03 \x03(\x05R\breplicas\"\x92\x01\n" +
+	"\breplicas\x18\x03 \x03(\x05R\breplicas\"\xc3\x01\n" +
 	"#AlterPartitionReassignmentsResponse\x12B\n" +
 	"\aresults\x18\x01 \x03(\v2(.barnabas.v1.PartitionReassignmentResultR\aresults\x12'\n" +
-	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"{\n" +
+	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"{\n" +
 	"\x1bPartitionReassignmentResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12(\n" +
@@ -7767,10 +8082,13 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x04type\x18\x01 \x01(\x0e2\x19.barnabas.v1.ElectionTypeR\x04type\x124\n" +
 	"\x06topics\x18\x02 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\x06topics\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"z\n" +
+	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"\xab\x01\n" +
 	"\x14ElectLeadersResponse\x129\n" +
 	"\aresults\x18\x01 \x03(\v2\x1f.barnabas.v1.ElectLeadersResultR\aresults\x12'\n" +
-	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"\xc7\x01\n" +
+	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\xc7\x01\n" +
 	"\x12ElectLeadersResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -7830,17 +8148,23 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x16\n" +
 	"\x06cancel\x18\x02 \x01(\bR\x06cancel\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"\xb8\x01\n" +
+	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"\xe9\x01\n" +
 	"\x1aDecommissionBrokerResponse\x121\n" +
 	"\x14remaining_partitions\x18\x01 \x01(\x05R\x13remainingPartitions\x12>\n" +
 	"\x05stuck\x18\x02 \x03(\v2(.barnabas.v1.PartitionReassignmentResultR\x05stuck\x12'\n" +
-	"\x0fmetadata_offset\x18\x03 \x01(\x03R\x0emetadataOffset\"U\n" +
+	"\x0fmetadata_offset\x18\x03 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"U\n" +
 	"\x17UnregisterBrokerRequest\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"C\n" +
+	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"t\n" +
 	"\x18UnregisterBrokerResponse\x12'\n" +
-	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\"\x17\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x17\n" +
 	"\x15DescribeQuorumRequest\"\xb5\x02\n" +
 	"\x16DescribeQuorumResponse\x12\x1d\n" +
 	"\n" +
@@ -7876,20 +8200,30 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x1fTransferQuorumLeadershipRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\x05R\x02to\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"?\n" +
+	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"p\n" +
 	" TransferQuorumLeadershipResponse\x12\x1b\n" +
-	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\"\x16\n" +
+	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x16\n" +
 	"\x14DescribeNodesRequest\"G\n" +
 	"\x15DescribeNodesResponse\x12.\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"\xc7\x01\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"\xa2\x02\n" +
 	"\vNodeVersion\x12)\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x15.barnabas.v1.NodeRoleR\x04role\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x05R\x02id\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\tR\aversion\x12:\n" +
 	"\n" +
-	"hung_disks\x18\x05 \x01(\v2\x16.barnabas.v1.HungDisksH\x00R\thungDisks\x88\x01\x01B\r\n" +
-	"\v_hung_disks\"8\n" +
+	"hung_disks\x18\x05 \x01(\v2\x16.barnabas.v1.HungDisksH\x00R\thungDisks\x88\x01\x01\x12F\n" +
+	"\x0eaudit_failures\x18\x0f \x01(\v2\x1a.barnabas.v1.AuditFailuresH\x01R\rauditFailures\x88\x01\x01B\r\n" +
+	"\v_hung_disksB\x11\n" +
+	"\x0f_audit_failures\"F\n" +
+	"\rAuditFailures\x125\n" +
+	"\bfailures\x18\x01 \x03(\v2\x19.barnabas.v1.AuditFailureR\bfailures\":\n" +
+	"\fAuditFailure\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"8\n" +
 	"\tHungDisks\x12+\n" +
 	"\x05disks\x18\x01 \x03(\v2\x15.barnabas.v1.HungDiskR\x05disks\"G\n" +
 	"\bHungDisk\x12\x1c\n" +
@@ -7912,18 +8246,24 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\rFeatureUpdate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12'\n" +
-	"\x0fallow_downgrade\x18\x03 \x01(\bR\x0eallowDowngrade\"A\n" +
+	"\x0fallow_downgrade\x18\x03 \x01(\bR\x0eallowDowngrade\"r\n" +
 	"\x16UpdateFeaturesResponse\x12'\n" +
-	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\"\x93\x01\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x93\x01\n" +
 	"\x13AlterMirrorsRequest\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\tR\x04link\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x121\n" +
 	"\x06action\x18\x03 \x01(\x0e2\x19.barnabas.v1.MirrorActionR\x06action\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"z\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xab\x01\n" +
 	"\x14AlterMirrorsResponse\x129\n" +
 	"\aresults\x18\x01 \x03(\v2\x1f.barnabas.v1.AlterMirrorsResultR\aresults\x12'\n" +
-	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\"T\n" +
+	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"T\n" +
 	"\x12AlterMirrorsResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12(\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\".\n" +
@@ -7999,9 +8339,14 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x129\n" +
 	"\acleanup\x18\x04 \x01(\v2\x1a.barnabas.v1.CleanupStatusH\x00R\acleanup\x88\x01\x01B\n" +
 	"\n" +
-	"\b_cleanup\"F\n" +
+	"\b_cleanup\"\xb7\x01\n" +
 	"\rCleanupStatus\x125\n" +
-	"\astalled\x18\x01 \x03(\v2\x1b.barnabas.v1.StalledCleanupR\astalled\"\x8f\x01\n" +
+	"\astalled\x18\x01 \x03(\v2\x1b.barnabas.v1.StalledCleanupR\astalled\x12)\n" +
+	"\x0eset_aside_logs\x18\x02 \x01(\x05H\x00R\fsetAsideLogs\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"stray_logs\x18\x03 \x01(\x05H\x01R\tstrayLogs\x88\x01\x01B\x11\n" +
+	"\x0f_set_aside_logsB\r\n" +
+	"\v_stray_logs\"\x8f\x01\n" +
 	"\x0eStalledCleanup\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -8033,18 +8378,25 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\tbroker_id\x18\x03 \x01(\x05R\bbrokerId\x12\x17\n" +
 	"\alog_dir\x18\x04 \x01(\tR\x06logDir\"_\n" +
 	"\x1bAlterReplicaLogDirsResponse\x12@\n" +
-	"\aresults\x18\x01 \x03(\v2&.barnabas.v1.AlterReplicaLogDirsResultR\aresults\"{\n" +
+	"\aresults\x18\x01 \x03(\v2&.barnabas.v1.AlterReplicaLogDirsResultR\aresults\"\xac\x01\n" +
 	"\x19AlterReplicaLogDirsResult\x124\n" +
 	"\areplica\x18\x01 \x01(\v2\x1a.barnabas.v1.ReplicaLogDirR\areplica\x12(\n" +
-	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x18\n" +
-	"\x16DescribeHealingRequest\"\x95\x02\n" +
+	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x18\n" +
+	"\x16DescribeHealingRequest\"\xa9\x03\n" +
 	"\x17DescribeHealingResponse\x12,\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x18.barnabas.v1.HealingModeR\x04mode\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\tR\x06status\x12.\n" +
 	"\x05moves\x18\x03 \x03(\v2\x18.barnabas.v1.HealingMoveR\x05moves\x12;\n" +
 	"\frecent_moves\x18\x04 \x03(\v2\x18.barnabas.v1.HealingMoveR\vrecentMoves\x12\x1a\n" +
 	"\bproblems\x18\x05 \x03(\tR\bproblems\x12+\n" +
-	"\x11manual_partitions\x18\x06 \x01(\x05R\x10manualPartitions\"\x94\x01\n" +
+	"\x11manual_partitions\x18\x06 \x01(\x05R\x10manualPartitions\x12m\n" +
+	" under_replicated_internal_topics\x18\a \x01(\v2\x1f.barnabas.v1.InternalTopicNamesH\x00R\x1dunderReplicatedInternalTopics\x88\x01\x01B#\n" +
+	"!_under_replicated_internal_topics\"*\n" +
+	"\x12InternalTopicNames\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\x94\x01\n" +
 	"\vHealingMove\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x12\n" +
@@ -8056,9 +8408,12 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x04mode\x18\x01 \x01(\x0e2\x18.barnabas.v1.HealingModeR\x04mode\x12%\n" +
 	"\x0erelease_topics\x18\x02 \x03(\tR\rreleaseTopics\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"?\n" +
+	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"p\n" +
 	"\x14AlterHealingResponse\x12'\n" +
-	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\"8\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"8\n" +
 	"\x15DescribeMemoryRequest\x12\x1f\n" +
 	"\vmax_clients\x18\x01 \x01(\x05R\n" +
 	"maxClients\"R\n" +
@@ -8208,7 +8563,7 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 115)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -8280,82 +8635,85 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(*DescribeNodesRequest)(nil),                // 67: barnabas.v1.DescribeNodesRequest
 	(*DescribeNodesResponse)(nil),               // 68: barnabas.v1.DescribeNodesResponse
 	(*NodeVersion)(nil),                         // 69: barnabas.v1.NodeVersion
-	(*HungDisks)(nil),                           // 70: barnabas.v1.HungDisks
-	(*HungDisk)(nil),                            // 71: barnabas.v1.HungDisk
-	(*DescribeFeaturesRequest)(nil),             // 72: barnabas.v1.DescribeFeaturesRequest
-	(*DescribeFeaturesResponse)(nil),            // 73: barnabas.v1.DescribeFeaturesResponse
-	(*Feature)(nil),                             // 74: barnabas.v1.Feature
-	(*UpdateFeaturesRequest)(nil),               // 75: barnabas.v1.UpdateFeaturesRequest
-	(*FeatureUpdate)(nil),                       // 76: barnabas.v1.FeatureUpdate
-	(*UpdateFeaturesResponse)(nil),              // 77: barnabas.v1.UpdateFeaturesResponse
-	(*AlterMirrorsRequest)(nil),                 // 78: barnabas.v1.AlterMirrorsRequest
-	(*AlterMirrorsResponse)(nil),                // 79: barnabas.v1.AlterMirrorsResponse
-	(*AlterMirrorsResult)(nil),                  // 80: barnabas.v1.AlterMirrorsResult
-	(*DescribeMirrorsRequest)(nil),              // 81: barnabas.v1.DescribeMirrorsRequest
-	(*DescribeMirrorsResponse)(nil),             // 82: barnabas.v1.DescribeMirrorsResponse
-	(*MirrorLink)(nil),                          // 83: barnabas.v1.MirrorLink
-	(*MirrorTopic)(nil),                         // 84: barnabas.v1.MirrorTopic
-	(*MirrorPartition)(nil),                     // 85: barnabas.v1.MirrorPartition
-	(*SourceEpoch)(nil),                         // 86: barnabas.v1.SourceEpoch
-	(*DescribeClientQuotasRequest)(nil),         // 87: barnabas.v1.DescribeClientQuotasRequest
-	(*ClientQuotaFilter)(nil),                   // 88: barnabas.v1.ClientQuotaFilter
-	(*DescribeClientQuotasResponse)(nil),        // 89: barnabas.v1.DescribeClientQuotasResponse
-	(*ClientQuota)(nil),                         // 90: barnabas.v1.ClientQuota
-	(*ClientQuotaEntityPart)(nil),               // 91: barnabas.v1.ClientQuotaEntityPart
-	(*DescribeLogDirsRequest)(nil),              // 92: barnabas.v1.DescribeLogDirsRequest
-	(*DescribeLogDirsResponse)(nil),             // 93: barnabas.v1.DescribeLogDirsResponse
-	(*BrokerLogDirs)(nil),                       // 94: barnabas.v1.BrokerLogDirs
-	(*CleanupStatus)(nil),                       // 95: barnabas.v1.CleanupStatus
-	(*StalledCleanup)(nil),                      // 96: barnabas.v1.StalledCleanup
-	(*LogDir)(nil),                              // 97: barnabas.v1.LogDir
-	(*LogDirReplica)(nil),                       // 98: barnabas.v1.LogDirReplica
-	(*AlterReplicaLogDirsRequest)(nil),          // 99: barnabas.v1.AlterReplicaLogDirsRequest
-	(*ReplicaLogDir)(nil),                       // 100: barnabas.v1.ReplicaLogDir
-	(*AlterReplicaLogDirsResponse)(nil),         // 101: barnabas.v1.AlterReplicaLogDirsResponse
-	(*AlterReplicaLogDirsResult)(nil),           // 102: barnabas.v1.AlterReplicaLogDirsResult
-	(*DescribeHealingRequest)(nil),              // 103: barnabas.v1.DescribeHealingRequest
-	(*DescribeHealingResponse)(nil),             // 104: barnabas.v1.DescribeHealingResponse
-	(*HealingMove)(nil),                         // 105: barnabas.v1.HealingMove
-	(*AlterHealingRequest)(nil),                 // 106: barnabas.v1.AlterHealingRequest
-	(*AlterHealingResponse)(nil),                // 107: barnabas.v1.AlterHealingResponse
-	(*DescribeMemoryRequest)(nil),               // 108: barnabas.v1.DescribeMemoryRequest
-	(*DescribeMemoryResponse)(nil),              // 109: barnabas.v1.DescribeMemoryResponse
-	(*ProcessMemory)(nil),                       // 110: barnabas.v1.ProcessMemory
-	(*MemoryUsage)(nil),                         // 111: barnabas.v1.MemoryUsage
-	(*ClientMemory)(nil),                        // 112: barnabas.v1.ClientMemory
-	(*StartScrubRequest)(nil),                   // 113: barnabas.v1.StartScrubRequest
-	(*StartScrubResponse)(nil),                  // 114: barnabas.v1.StartScrubResponse
-	(*DescribeScrubRequest)(nil),                // 115: barnabas.v1.DescribeScrubRequest
-	(*DescribeScrubResponse)(nil),               // 116: barnabas.v1.DescribeScrubResponse
-	(*NodeScrub)(nil),                           // 117: barnabas.v1.NodeScrub
-	(*DiskScrub)(nil),                           // 118: barnabas.v1.DiskScrub
-	nil,                                         // 119: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 120: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 121: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 122: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 123: barnabas.v1.Error
+	(*AuditFailures)(nil),                       // 70: barnabas.v1.AuditFailures
+	(*AuditFailure)(nil),                        // 71: barnabas.v1.AuditFailure
+	(*HungDisks)(nil),                           // 72: barnabas.v1.HungDisks
+	(*HungDisk)(nil),                            // 73: barnabas.v1.HungDisk
+	(*DescribeFeaturesRequest)(nil),             // 74: barnabas.v1.DescribeFeaturesRequest
+	(*DescribeFeaturesResponse)(nil),            // 75: barnabas.v1.DescribeFeaturesResponse
+	(*Feature)(nil),                             // 76: barnabas.v1.Feature
+	(*UpdateFeaturesRequest)(nil),               // 77: barnabas.v1.UpdateFeaturesRequest
+	(*FeatureUpdate)(nil),                       // 78: barnabas.v1.FeatureUpdate
+	(*UpdateFeaturesResponse)(nil),              // 79: barnabas.v1.UpdateFeaturesResponse
+	(*AlterMirrorsRequest)(nil),                 // 80: barnabas.v1.AlterMirrorsRequest
+	(*AlterMirrorsResponse)(nil),                // 81: barnabas.v1.AlterMirrorsResponse
+	(*AlterMirrorsResult)(nil),                  // 82: barnabas.v1.AlterMirrorsResult
+	(*DescribeMirrorsRequest)(nil),              // 83: barnabas.v1.DescribeMirrorsRequest
+	(*DescribeMirrorsResponse)(nil),             // 84: barnabas.v1.DescribeMirrorsResponse
+	(*MirrorLink)(nil),                          // 85: barnabas.v1.MirrorLink
+	(*MirrorTopic)(nil),                         // 86: barnabas.v1.MirrorTopic
+	(*MirrorPartition)(nil),                     // 87: barnabas.v1.MirrorPartition
+	(*SourceEpoch)(nil),                         // 88: barnabas.v1.SourceEpoch
+	(*DescribeClientQuotasRequest)(nil),         // 89: barnabas.v1.DescribeClientQuotasRequest
+	(*ClientQuotaFilter)(nil),                   // 90: barnabas.v1.ClientQuotaFilter
+	(*DescribeClientQuotasResponse)(nil),        // 91: barnabas.v1.DescribeClientQuotasResponse
+	(*ClientQuota)(nil),                         // 92: barnabas.v1.ClientQuota
+	(*ClientQuotaEntityPart)(nil),               // 93: barnabas.v1.ClientQuotaEntityPart
+	(*DescribeLogDirsRequest)(nil),              // 94: barnabas.v1.DescribeLogDirsRequest
+	(*DescribeLogDirsResponse)(nil),             // 95: barnabas.v1.DescribeLogDirsResponse
+	(*BrokerLogDirs)(nil),                       // 96: barnabas.v1.BrokerLogDirs
+	(*CleanupStatus)(nil),                       // 97: barnabas.v1.CleanupStatus
+	(*StalledCleanup)(nil),                      // 98: barnabas.v1.StalledCleanup
+	(*LogDir)(nil),                              // 99: barnabas.v1.LogDir
+	(*LogDirReplica)(nil),                       // 100: barnabas.v1.LogDirReplica
+	(*AlterReplicaLogDirsRequest)(nil),          // 101: barnabas.v1.AlterReplicaLogDirsRequest
+	(*ReplicaLogDir)(nil),                       // 102: barnabas.v1.ReplicaLogDir
+	(*AlterReplicaLogDirsResponse)(nil),         // 103: barnabas.v1.AlterReplicaLogDirsResponse
+	(*AlterReplicaLogDirsResult)(nil),           // 104: barnabas.v1.AlterReplicaLogDirsResult
+	(*DescribeHealingRequest)(nil),              // 105: barnabas.v1.DescribeHealingRequest
+	(*DescribeHealingResponse)(nil),             // 106: barnabas.v1.DescribeHealingResponse
+	(*InternalTopicNames)(nil),                  // 107: barnabas.v1.InternalTopicNames
+	(*HealingMove)(nil),                         // 108: barnabas.v1.HealingMove
+	(*AlterHealingRequest)(nil),                 // 109: barnabas.v1.AlterHealingRequest
+	(*AlterHealingResponse)(nil),                // 110: barnabas.v1.AlterHealingResponse
+	(*DescribeMemoryRequest)(nil),               // 111: barnabas.v1.DescribeMemoryRequest
+	(*DescribeMemoryResponse)(nil),              // 112: barnabas.v1.DescribeMemoryResponse
+	(*ProcessMemory)(nil),                       // 113: barnabas.v1.ProcessMemory
+	(*MemoryUsage)(nil),                         // 114: barnabas.v1.MemoryUsage
+	(*ClientMemory)(nil),                        // 115: barnabas.v1.ClientMemory
+	(*StartScrubRequest)(nil),                   // 116: barnabas.v1.StartScrubRequest
+	(*StartScrubResponse)(nil),                  // 117: barnabas.v1.StartScrubResponse
+	(*DescribeScrubRequest)(nil),                // 118: barnabas.v1.DescribeScrubRequest
+	(*DescribeScrubResponse)(nil),               // 119: barnabas.v1.DescribeScrubResponse
+	(*NodeScrub)(nil),                           // 120: barnabas.v1.NodeScrub
+	(*DiskScrub)(nil),                           // 121: barnabas.v1.DiskScrub
+	nil,                                         // 122: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 123: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 124: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 125: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 126: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	9,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	11,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	119, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	122, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	10,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
 	13,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	123, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	126, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
 	16,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	120, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	123, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
 	19,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	123, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	126, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
 	21,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
 	11,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	23,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	123, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	126, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
 	24,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
 	27,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
 	24,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
 	28,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	123, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	126, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
 	29,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
 	30,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
@@ -8366,134 +8724,137 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
 	35,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
 	24,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	123, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	126, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
 	37,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
 	39,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	123, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	126, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
 	40,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	43,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
 	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
 	40,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	46,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	123, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	126, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
 	47,  // 40: barnabas.v1.ElectLeadersResult.loss:type_name -> barnabas.v1.ElectionLoss
 	48,  // 41: barnabas.v1.ElectionLoss.lost_offsets:type_name -> barnabas.v1.LostOffsets
 	40,  // 42: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	51,  // 43: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
 	53,  // 44: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	123, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	126, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
 	52,  // 46: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	123, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	123, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	126, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	126, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
 	39,  // 49: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
 	60,  // 50: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
 	60,  // 51: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
 	69,  // 52: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
 	4,   // 53: barnabas.v1.NodeVersion.role:type_name -> barnabas.v1.NodeRole
-	70,  // 54: barnabas.v1.NodeVersion.hung_disks:type_name -> barnabas.v1.HungDisks
-	71,  // 55: barnabas.v1.HungDisks.disks:type_name -> barnabas.v1.HungDisk
-	74,  // 56: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
-	76,  // 57: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
-	5,   // 58: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
-	80,  // 59: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	123, // 60: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
-	83,  // 61: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
-	84,  // 62: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	121, // 63: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
-	10,  // 64: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
-	6,   // 65: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
-	85,  // 66: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
-	86,  // 67: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
-	88,  // 68: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
-	90,  // 69: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
-	91,  // 70: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	122, // 71: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
-	94,  // 72: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
-	97,  // 73: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	123, // 74: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
-	95,  // 75: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
-	96,  // 76: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
-	98,  // 77: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
-	100, // 78: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
-	102, // 79: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
-	100, // 80: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	123, // 81: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
-	7,   // 82: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
-	105, // 83: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
-	105, // 84: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
-	7,   // 85: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
-	110, // 86: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
-	111, // 87: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
-	112, // 88: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
-	123, // 89: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
-	117, // 90: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
-	117, // 91: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
-	4,   // 92: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
-	118, // 93: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
-	123, // 94: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
-	8,   // 95: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	17,  // 96: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	20,  // 97: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	25,  // 98: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	31,  // 99: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	87,  // 100: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	14,  // 101: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	36,  // 102: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	41,  // 103: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	44,  // 104: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	49,  // 105: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	54,  // 106: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	56,  // 107: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	103, // 108: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
-	106, // 109: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
-	58,  // 110: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	61,  // 111: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	63,  // 112: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	65,  // 113: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	67,  // 114: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
-	72,  // 115: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	75,  // 116: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	78,  // 117: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	81,  // 118: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	92,  // 119: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	99,  // 120: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	108, // 121: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
-	113, // 122: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
-	115, // 123: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
-	12,  // 124: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	18,  // 125: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	22,  // 126: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	26,  // 127: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	34,  // 128: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	89,  // 129: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	15,  // 130: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	38,  // 131: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	42,  // 132: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	45,  // 133: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	50,  // 134: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	55,  // 135: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	57,  // 136: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	104, // 137: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
-	107, // 138: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
-	59,  // 139: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	62,  // 140: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	64,  // 141: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	66,  // 142: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	68,  // 143: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
-	73,  // 144: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	77,  // 145: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	79,  // 146: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	82,  // 147: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	93,  // 148: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	101, // 149: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	109, // 150: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
-	114, // 151: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
-	116, // 152: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
-	124, // [124:153] is the sub-list for method output_type
-	95,  // [95:124] is the sub-list for method input_type
-	95,  // [95:95] is the sub-list for extension type_name
-	95,  // [95:95] is the sub-list for extension extendee
-	0,   // [0:95] is the sub-list for field type_name
+	72,  // 54: barnabas.v1.NodeVersion.hung_disks:type_name -> barnabas.v1.HungDisks
+	70,  // 55: barnabas.v1.NodeVersion.audit_failures:type_name -> barnabas.v1.AuditFailures
+	71,  // 56: barnabas.v1.AuditFailures.failures:type_name -> barnabas.v1.AuditFailure
+	73,  // 57: barnabas.v1.HungDisks.disks:type_name -> barnabas.v1.HungDisk
+	76,  // 58: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
+	78,  // 59: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
+	5,   // 60: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
+	82,  // 61: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
+	126, // 62: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	85,  // 63: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
+	86,  // 64: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
+	124, // 65: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	10,  // 66: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
+	6,   // 67: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
+	87,  // 68: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
+	88,  // 69: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
+	90,  // 70: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
+	92,  // 71: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
+	93,  // 72: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
+	125, // 73: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	96,  // 74: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
+	99,  // 75: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
+	126, // 76: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	97,  // 77: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
+	98,  // 78: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
+	100, // 79: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
+	102, // 80: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
+	104, // 81: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
+	102, // 82: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
+	126, // 83: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	7,   // 84: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
+	108, // 85: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
+	108, // 86: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
+	107, // 87: barnabas.v1.DescribeHealingResponse.under_replicated_internal_topics:type_name -> barnabas.v1.InternalTopicNames
+	7,   // 88: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
+	113, // 89: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
+	114, // 90: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
+	115, // 91: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
+	126, // 92: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
+	120, // 93: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	120, // 94: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	4,   // 95: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
+	121, // 96: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
+	126, // 97: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
+	8,   // 98: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	17,  // 99: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	20,  // 100: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	25,  // 101: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	31,  // 102: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	89,  // 103: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	14,  // 104: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	36,  // 105: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	41,  // 106: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	44,  // 107: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	49,  // 108: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	54,  // 109: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	56,  // 110: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	105, // 111: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
+	109, // 112: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
+	58,  // 113: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	61,  // 114: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	63,  // 115: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	65,  // 116: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	67,  // 117: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	74,  // 118: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	77,  // 119: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	80,  // 120: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	83,  // 121: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	94,  // 122: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	101, // 123: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	111, // 124: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
+	116, // 125: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
+	118, // 126: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
+	12,  // 127: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	18,  // 128: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	22,  // 129: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	26,  // 130: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	34,  // 131: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	91,  // 132: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	15,  // 133: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	38,  // 134: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	42,  // 135: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	45,  // 136: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	50,  // 137: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	55,  // 138: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	57,  // 139: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	106, // 140: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
+	110, // 141: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
+	59,  // 142: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	62,  // 143: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	64,  // 144: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	66,  // 145: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	68,  // 146: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	75,  // 147: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	79,  // 148: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	81,  // 149: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	84,  // 150: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	95,  // 151: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	103, // 152: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	112, // 153: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
+	117, // 154: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
+	119, // 155: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
+	127, // [127:156] is the sub-list for method output_type
+	98,  // [98:127] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -8507,28 +8868,40 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[10].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[14].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[20].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[26].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[28].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[30].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[37].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[38].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[43].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[44].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[47].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[49].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[58].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[61].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[75].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[71].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[73].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[77].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[80].OneofWrappers = []any{
+	file_barnabas_v1_admin_service_proto_msgTypes[79].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[82].OneofWrappers = []any{
 		(*ClientQuotaFilter_Name)(nil),
 		(*ClientQuotaFilter_Default)(nil),
 	}
-	file_barnabas_v1_admin_service_proto_msgTypes[83].OneofWrappers = []any{}
-	file_barnabas_v1_admin_service_proto_msgTypes[84].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[85].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[86].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[88].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[89].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[91].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[96].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[98].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[102].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   115,
+			NumMessages:   118,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -3435,7 +3435,9 @@ type DeleteOffsetsResponse struct {
 	// In request order. GROUP_SUBSCRIBED_TO_TOPIC for partitions that members may be reading.
 	Results []*CommittedOffsetResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// Set if the whole request failed, for example with GROUP_ID_NOT_FOUND.
-	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3482,6 +3484,13 @@ func (x *DeleteOffsetsResponse) GetError() *Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *DeleteOffsetsResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests a list of groups.
@@ -5401,10 +5410,13 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12;\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2\x1b.barnabas.v1.GroupPartitionR\n" +
-	"partitions\"\x7f\n" +
+	"partitions\"\xb0\x01\n" +
 	"\x15DeleteOffsetsResponse\x12<\n" +
 	"\aresults\x18\x01 \x03(\v2\".barnabas.v1.CommittedOffsetResultR\aresults\x12(\n" +
-	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"D\n" +
+	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"D\n" +
 	"\x11ListGroupsRequest\x12/\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x17.barnabas.v1.GroupStateR\x06states\"r\n" +
 	"\x12ListGroupsResponse\x120\n" +
@@ -5837,6 +5849,7 @@ func file_barnabas_v1_group_service_proto_init() {
 	file_barnabas_v1_group_service_proto_msgTypes[32].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[35].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[37].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[39].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[42].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[53].OneofWrappers = []any{}
 	type x struct{}

@@ -105,7 +105,11 @@ type ProduceRequest struct {
 	RegistersPartitions *bool `protobuf:"varint,6,opt,name=registers_partitions,json=registersPartitions,proto3,oneof" json:"registers_partitions,omitempty"`
 	// With `request_id`: lets partitions forget the earlier requests of the series, instead of keeping each id for 10
 	// minutes. Use it only after a response with `accepts_series`, and keep it unchanged in retries.
-	Series        *RequestSeries `protobuf:"bytes,7,opt,name=series,proto3,oneof" json:"series,omitempty"`
+	Series *RequestSeries `protobuf:"bytes,7,opt,name=series,proto3,oneof" json:"series,omitempty"`
+	// With `request_id`: the codec of the batches that the server builds from the records. One of none (the default),
+	// gzip, snappy, lz4 and zstd; any other is UNSUPPORTED_COMPRESSION_TYPE. An older server ignores this field, so check
+	// `compressed` in the response. To compress the request itself, use gRPC's gzip encoding.
+	Compression   *string `protobuf:"bytes,8,opt,name=compression,proto3,oneof" json:"compression,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -187,6 +191,13 @@ func (x *ProduceRequest) GetSeries() *RequestSeries {
 		return x.Series
 	}
 	return nil
+}
+
+func (x *ProduceRequest) GetCompression() string {
+	if x != nil && x.Compression != nil {
+		return *x.Compression
+	}
+	return ""
 }
 
 // Requests of one client, each of which is sent only when the previous one will no longer be retried.
@@ -613,6 +624,8 @@ type ProduceResponse struct {
 	ThrottleTimeMs *int32 `protobuf:"varint,2,opt,name=throttle_time_ms,json=throttleTimeMs,proto3,oneof" json:"throttle_time_ms,omitempty"`
 	// For a request with `request_id`: all nodes understand `series`, which requires metadata.version 11.
 	AcceptsSeries *bool `protobuf:"varint,3,opt,name=accepts_series,json=acceptsSeries,proto3,oneof" json:"accepts_series,omitempty"`
+	// The server has applied the codec that the request names in `compression`.
+	Compressed    *bool `protobuf:"varint,4,opt,name=compressed,proto3,oneof" json:"compressed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -664,6 +677,13 @@ func (x *ProduceResponse) GetThrottleTimeMs() int32 {
 func (x *ProduceResponse) GetAcceptsSeries() bool {
 	if x != nil && x.AcceptsSeries != nil {
 		return *x.AcceptsSeries
+	}
+	return false
+}
+
+func (x *ProduceResponse) GetCompressed() bool {
+	if x != nil && x.Compressed != nil {
+		return *x.Compressed
 	}
 	return false
 }
@@ -2979,8 +2999,10 @@ type DeleteRecordsResult struct {
 	// The number of deleted records that were delayed queue messages not yet due. They will never be delivered. Absent if
 	// there were none.
 	WaitingRecords *int64 `protobuf:"varint,5,opt,name=waiting_records,json=waitingRecords,proto3,oneof" json:"waiting_records,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteRecordsResult) Reset() {
@@ -3046,6 +3068,13 @@ func (x *DeleteRecordsResult) GetWaitingRecords() int64 {
 		return *x.WaitingRecords
 	}
 	return 0
+}
+
+func (x *DeleteRecordsResult) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Requests the records of one key.
@@ -3227,7 +3256,7 @@ var File_barnabas_v1_log_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dbarnabas/v1/log_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\x1a\x18barnabas/v1/record.proto\"\x98\x03\n" +
+	"\x1dbarnabas/v1/log_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\x1a\x18barnabas/v1/record.proto\"\xcf\x03\n" +
 	"\x0eProduceRequest\x12%\n" +
 	"\x04acks\x18\x01 \x01(\x0e2\x11.barnabas.v1.AcksR\x04acks\x12\x1d\n" +
 	"\n" +
@@ -3237,11 +3266,13 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tH\x01R\trequestId\x88\x01\x01\x126\n" +
 	"\x14registers_partitions\x18\x06 \x01(\bH\x02R\x13registersPartitions\x88\x01\x01\x127\n" +
-	"\x06series\x18\a \x01(\v2\x1a.barnabas.v1.RequestSeriesH\x03R\x06series\x88\x01\x01B\x13\n" +
+	"\x06series\x18\a \x01(\v2\x1a.barnabas.v1.RequestSeriesH\x03R\x06series\x88\x01\x01\x12%\n" +
+	"\vcompression\x18\b \x01(\tH\x04R\vcompression\x88\x01\x01B\x13\n" +
 	"\x11_transactional_idB\r\n" +
 	"\v_request_idB\x17\n" +
 	"\x15_registers_partitionsB\t\n" +
-	"\a_series\"7\n" +
+	"\a_seriesB\x0e\n" +
+	"\f_compression\"7\n" +
 	"\rRequestSeries\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x05R\x06number\"\xf8\x02\n" +
@@ -3271,13 +3302,17 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"lastOffset\";\n" +
 	"\n" +
 	"RecordList\x12-\n" +
-	"\arecords\x18\x01 \x03(\v2\x13.barnabas.v1.RecordR\arecords\"\xca\x01\n" +
+	"\arecords\x18\x01 \x03(\v2\x13.barnabas.v1.RecordR\arecords\"\xfe\x01\n" +
 	"\x0fProduceResponse\x124\n" +
 	"\aresults\x18\x01 \x03(\v2\x1a.barnabas.v1.ProduceResultR\aresults\x12-\n" +
 	"\x10throttle_time_ms\x18\x02 \x01(\x05H\x00R\x0ethrottleTimeMs\x88\x01\x01\x12*\n" +
-	"\x0eaccepts_series\x18\x03 \x01(\bH\x01R\racceptsSeries\x88\x01\x01B\x13\n" +
+	"\x0eaccepts_series\x18\x03 \x01(\bH\x01R\racceptsSeries\x88\x01\x01\x12#\n" +
+	"\n" +
+	"compressed\x18\x04 \x01(\bH\x02R\n" +
+	"compressed\x88\x01\x01B\x13\n" +
 	"\x11_throttle_time_msB\x11\n" +
-	"\x0f_accepts_series\"\xa2\x02\n" +
+	"\x0f_accepts_seriesB\r\n" +
+	"\v_compressed\"\xa2\x02\n" +
 	"\rProduceResult\x12\x14\n" +
 	"\x05entry\x18\x01 \x01(\x05R\x05entry\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -3487,14 +3522,17 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12#\n" +
 	"\rbefore_offset\x18\x03 \x01(\x03R\fbeforeOffset\"S\n" +
 	"\x15DeleteRecordsResponse\x12:\n" +
-	"\aresults\x18\x01 \x03(\v2 .barnabas.v1.DeleteRecordsResultR\aresults\"\xdf\x01\n" +
+	"\aresults\x18\x01 \x03(\v2 .barnabas.v1.DeleteRecordsResultR\aresults\"\x90\x02\n" +
 	"\x13DeleteRecordsResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12(\n" +
 	"\x10log_start_offset\x18\x03 \x01(\x03R\x0elogStartOffset\x12(\n" +
 	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12,\n" +
-	"\x0fwaiting_records\x18\x05 \x01(\x03H\x00R\x0ewaitingRecords\x88\x01\x01B\x12\n" +
-	"\x10_waiting_records\"\xe8\x01\n" +
+	"\x0fwaiting_records\x18\x05 \x01(\x03H\x00R\x0ewaitingRecords\x88\x01\x01\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x01R\tunchanged\x88\x01\x01B\x12\n" +
+	"\x10_waiting_recordsB\f\n" +
+	"\n" +
+	"_unchanged\"\xe8\x01\n" +
 	"\x0eReadKeyRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\x05H\x00R\tpartition\x88\x01\x01\x12\x10\n" +

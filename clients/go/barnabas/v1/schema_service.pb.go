@@ -380,7 +380,9 @@ type RegisterSchemaResponse struct {
 	// The schema's id and version.
 	Version *SchemaVersion `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The schema as stored.
-	Schema        *Schema `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`
+	Schema *Schema `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +429,13 @@ func (x *RegisterSchemaResponse) GetSchema() *Schema {
 		return x.Schema
 	}
 	return nil
+}
+
+func (x *RegisterSchemaResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
 }
 
 // Looks up a schema under a subject.
@@ -1376,7 +1385,9 @@ func (x *AlterSchemaConfigRequest) GetOptions() string {
 
 // The settings have been changed.
 type AlterSchemaConfigResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True if nothing was changed. Absent otherwise, and from earlier releases.
+	Unchanged     *bool `protobuf:"varint,15,opt,name=unchanged,proto3,oneof" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1411,6 +1422,13 @@ func (*AlterSchemaConfigResponse) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_schema_service_proto_rawDescGZIP(), []int{20}
 }
 
+func (x *AlterSchemaConfigResponse) GetUnchanged() bool {
+	if x != nil && x.Unchanged != nil {
+		return *x.Unchanged
+	}
+	return false
+}
+
 var File_barnabas_v1_schema_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_schema_service_proto_rawDesc = "" +
@@ -1442,10 +1460,13 @@ const file_barnabas_v1_schema_service_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\x05H\x01R\aversion\x88\x01\x01B\x05\n" +
 	"\x03_idB\n" +
 	"\n" +
-	"\b_version\"{\n" +
+	"\b_version\"\xac\x01\n" +
 	"\x16RegisterSchemaResponse\x124\n" +
 	"\aversion\x18\x01 \x01(\v2\x1a.barnabas.v1.SchemaVersionR\aversion\x12+\n" +
-	"\x06schema\x18\x02 \x01(\v2\x13.barnabas.v1.SchemaR\x06schema\"\x85\x01\n" +
+	"\x06schema\x18\x02 \x01(\v2\x13.barnabas.v1.SchemaR\x06schema\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged\"\x85\x01\n" +
 	"\x13LookupSchemaRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12+\n" +
 	"\x06schema\x18\x02 \x01(\v2\x13.barnabas.v1.SchemaR\x06schema\x12'\n" +
@@ -1526,8 +1547,11 @@ const file_barnabas_v1_schema_service_proto_rawDesc = "" +
 	"\x0e_compatibilityB\a\n" +
 	"\x05_modeB\n" +
 	"\n" +
-	"\b_options\"\x1b\n" +
-	"\x19AlterSchemaConfigResponse*o\n" +
+	"\b_options\"L\n" +
+	"\x19AlterSchemaConfigResponse\x12!\n" +
+	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
+	"\n" +
+	"_unchanged*o\n" +
 	"\n" +
 	"SchemaType\x12\x1b\n" +
 	"\x17SCHEMA_TYPE_UNSPECIFIED\x10\x00\x12\x14\n" +
@@ -1632,6 +1656,7 @@ func file_barnabas_v1_schema_service_proto_init() {
 	}
 	file_barnabas_v1_schema_service_proto_msgTypes[1].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[3].OneofWrappers = []any{}
+	file_barnabas_v1_schema_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[7].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[8].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[9].OneofWrappers = []any{}
@@ -1639,6 +1664,7 @@ func file_barnabas_v1_schema_service_proto_init() {
 	file_barnabas_v1_schema_service_proto_msgTypes[15].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[18].OneofWrappers = []any{}
 	file_barnabas_v1_schema_service_proto_msgTypes[19].OneofWrappers = []any{}
+	file_barnabas_v1_schema_service_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

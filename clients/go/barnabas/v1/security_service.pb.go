@@ -65,8 +65,10 @@ type DescribeSecurityResponse struct {
 	RequiresCredentials bool `protobuf:"varint,1,opt,name=requires_credentials,json=requiresCredentials,proto3" json:"requires_credentials,omitempty"`
 	// Whether GET /metrics, which names all topics and groups, requires credentials (http.metrics.require.credentials).
 	MetricsRequireCredentials bool `protobuf:"varint,2,opt,name=metrics_require_credentials,json=metricsRequireCredentials,proto3" json:"metrics_require_credentials,omitempty"`
-	unknownFields             protoimpl.UnknownFields
-	sizeCache                 protoimpl.SizeCache
+	// Whether a listener of the node accepts OAuth tokens without sasl.oauthbearer.expected.audience.
+	AcceptsAnyAudience *bool `protobuf:"varint,3,opt,name=accepts_any_audience,json=acceptsAnyAudience,proto3,oneof" json:"accepts_any_audience,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *DescribeSecurityResponse) Reset() {
@@ -109,6 +111,13 @@ func (x *DescribeSecurityResponse) GetRequiresCredentials() bool {
 func (x *DescribeSecurityResponse) GetMetricsRequireCredentials() bool {
 	if x != nil {
 		return x.MetricsRequireCredentials
+	}
+	return false
+}
+
+func (x *DescribeSecurityResponse) GetAcceptsAnyAudience() bool {
+	if x != nil && x.AcceptsAnyAudience != nil {
+		return *x.AcceptsAnyAudience
 	}
 	return false
 }
@@ -248,10 +257,12 @@ var File_barnabas_v1_security_service_proto protoreflect.FileDescriptor
 const file_barnabas_v1_security_service_proto_rawDesc = "" +
 	"\n" +
 	"\"barnabas/v1/security_service.proto\x12\vbarnabas.v1\"\x19\n" +
-	"\x17DescribeSecurityRequest\"\x8d\x01\n" +
+	"\x17DescribeSecurityRequest\"\xdd\x01\n" +
 	"\x18DescribeSecurityResponse\x121\n" +
 	"\x14requires_credentials\x18\x01 \x01(\bR\x13requiresCredentials\x12>\n" +
-	"\x1bmetrics_require_credentials\x18\x02 \x01(\bR\x19metricsRequireCredentials\"\x9a\x02\n" +
+	"\x1bmetrics_require_credentials\x18\x02 \x01(\bR\x19metricsRequireCredentials\x125\n" +
+	"\x14accepts_any_audience\x18\x03 \x01(\bH\x00R\x12acceptsAnyAudience\x88\x01\x01B\x17\n" +
+	"\x15_accepts_any_audience\"\x9a\x02\n" +
 	"\x19ReportConnectEventRequest\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
@@ -307,6 +318,7 @@ func file_barnabas_v1_security_service_proto_init() {
 	if File_barnabas_v1_security_service_proto != nil {
 		return
 	}
+	file_barnabas_v1_security_service_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -10,14 +10,16 @@ from contextlib import ExitStack, contextmanager
 
 from . import _process
 from ._connection import MAX_RECORD_BYTES, Connection, log, require_positive
+from ._cursors import Recipient
 from ._member import Member, Partition, Rebalance
 from ._producer import ProducerCore, Producers
 from ._reader import Reader, start_position
+from ._requests import Replies
 from ._session import Oversized, Session, topic_list
 from ._signals import on_sigterm
 from ._transform import Encoded, TransformSession
 from .errors import ClosedError
-from .records import Filter, Record, RecordMetadata, Start, TopicPartition
+from .records import Compression, Filter, Record, RecordMetadata, Start, TopicPartition
 from .security import TLS, Credentials
 from .v1 import log_service_pb2, record_pb2
 
@@ -57,6 +59,7 @@ class ClientBase:
         self._has_exit_handler = False
         self._lock = threading.Lock()
         self._producers = Producers()
+        self._replies: dict[str, Replies] = {}
 
     @property
     def stopping(self) -> bool:
@@ -74,12 +77,20 @@ class ClientBase:
             raise ClosedError()
         self._connection.check_process()
 
-    def _producer_core(self, batch_bytes: int, buffer_bytes: int, delivery_timeout: float) -> ProducerCore:
+    def _producer_core(
+        self, batch_bytes: int, buffer_bytes: int, delivery_timeout: float, compression: Compression
+    ) -> ProducerCore:
         self._check_open()
-        core = ProducerCore(self._connection, self._producers, batch_bytes, buffer_bytes, delivery_timeout)
+        core = ProducerCore(self._connection, self._producers, batch_bytes, buffer_bytes, delivery_timeout, compression)
         self._producers.add(core)
         _process.flush_before_child_exits(self._flush_at_exit)
         return core
+
+    def _replies_of(self, queue: str) -> Replies:
+        self._check_open()
+        if not isinstance(queue, str) or not queue:
+            raise ValueError(f"Expected a topic name, not {queue!r}.")
+        return self._replies.get(queue) or self._replies.setdefault(queue, Replies(self._connection, queue))
 
     def _flush_at_exit(self) -> None:
         if not self._connection.is_inherited():
@@ -112,10 +123,13 @@ class ClientBase:
         has_callbacks: bool,
         auto_commit: bool,
         filter: Filter | None,
+        pattern: str | None,
     ) -> Member | Reader:
         if not isinstance(filter, Filter | None):
             raise TypeError(f"filter must be a barnabas.Filter, not {filter!r}.")
-        names = topic_list(topics)
+        if pattern is not None and not (isinstance(pattern, str) and pattern):
+            raise ValueError(f"pattern must be a regular expression in a non-empty string, not {pattern!r}.")
+        names = [] if pattern and not topics else topic_list(topics)
         source: Member | Reader
         if group is not None:
             if partitions is not None or stop_at_end:
@@ -131,9 +145,10 @@ class ClientBase:
                 max_processing_time=max_processing_time,
                 auto_commit=auto_commit,
                 filter=filter,
+                pattern=pattern,
             )
-        elif len(names) > 1 or instance_id or has_callbacks:
-            raise ValueError("Several topics, instance_id and rebalance callbacks require group=...")
+        elif len(names) > 1 or pattern or instance_id or has_callbacks:
+            raise ValueError("Several topics, pattern, instance_id and rebalance callbacks require group=...")
         elif partitions is not None and not partitions:
             raise ValueError("partitions is empty. Omit it to read all partitions.")
         else:
@@ -191,6 +206,9 @@ class ConsumerBase:
         self._source = source
         self._on_sigterm = on_sigterm
         self._callbacks = callbacks
+        self._recipient = Recipient()
+        self._closed_by: object = None
+        """The thread or task that is running the callbacks of `close`."""
         self._entered = False
         self._closed = False
         self._iterated_by: object = None
@@ -225,15 +243,26 @@ class ConsumerBase:
 
     def _begin_commit(
         self, timeout: object, records: Record | Iterable[Record] | None
-    ) -> tuple[Member, list[Partition]]:
+    ) -> tuple[Member, dict[Partition, int]]:
         if not isinstance(timeout, int | float | None):
             raise TypeError("The first argument of commit() is a timeout. To commit a record, pass records=...")
         member = self._member("commit()")
-        return member, member.begin_commit([records] if isinstance(records, Record) else records)
+        if records is not None:
+            return member, member.begin_commit([records] if isinstance(records, Record) else records)
+        with member.monitor.lock:
+            if self._recipient.has_left_loop() and member.has_unconfirmed():
+                self._recipient.reference = None
+                log.warning(
+                    'A commit of group "%s" omits the record or batch at which the loop ended, which may have failed. '
+                    "To include it, commit before the break or pass records=...",
+                    member.group,
+                )
+            return member, member.begin_commit(include_held=self._recipient.is_processing())
 
     def _settle(self) -> None:
         """Confirms the record of the last `poll`, or repeats those that a loop did not finish."""
         self._source.check_process()
+        self._recipient.reference = None
         if self._is_unfinished:
             self._source.put_back()
         else:
@@ -277,6 +306,23 @@ class ConsumerBase:
         callback = self._callbacks[event.kind]
         return None if callback is None else callback(sorted(one.name for one in event.partitions))
 
+    def _may_close(self, caller: object) -> bool:
+        """Whether no other thread or task is in a loop or is closing. If so, the others now wait for the caller."""
+        if self._iterated_by not in (None, caller) or self._closed_by not in (None, caller):
+            return False
+        self._closed_by = caller
+        return True
+
+    def _warn_still_busy(self, timeout: float) -> None:
+        message = "Closing a consumer that is still busy after %g s (%s). Unfinished records are not committed"
+        log.warning(message, timeout, self._source.what)
+
+    def _log_unreported_error(self) -> None:
+        source = self._source
+        if source.error is not None and not source.is_error_reported:
+            source.is_error_reported = True
+            log.error("The consumer has stopped: %s", source.error)
+
     def _final_events(self) -> list[Rebalance]:
         """Marks the consumer as closed. Only the first call returns events."""
         with self._source.monitor.lock:
@@ -290,6 +336,8 @@ class ConsumerBase:
     def _leave(self) -> None:
         if isinstance(self._source, Member):
             self._source.leave()
+        self._closed_by = None
+        self._source.monitor.notify()
 
 
 class Collector:

@@ -21,6 +21,7 @@ from ._status import from_status, in_context
 from .errors import AuthenticationError, BarnabasError, ClosedError
 from .security import TLS, Credentials, OAuth, Plain, _is_loopback
 from .v1.authentication_service_pb2 import AuthenticateResponse
+from .v1.log_service_pb2 import ProduceRequest
 
 log = logging.getLogger("barnabas")
 
@@ -225,6 +226,7 @@ class Connection:
         finished: queue.SimpleQueue[Any] = queue.SimpleQueue()
         copies: dict[Any, float] = {}
         next_copy_at = began
+        compression = grpc.Compression.Gzip if isinstance(request, ProduceRequest) and request.compression else None
         try:
             stub = gateway.channel.unary_unary(method.path, type(request).SerializeToString, method.response.FromString)
             while True:
@@ -232,10 +234,10 @@ class Connection:
                 if not copies or (next_copy_at <= now < began + timeout and self.hedging.hedges(method.name)):
                     next_copy_at = now + self.hedging.delay() * 2 ** len(copies)
                     try:
-                        future = stub.future(request, began + timeout - now, metadata)
+                        future = stub.future(request, began + timeout - now, metadata, compression=compression)
                     except RuntimeError:  # A future needs a thread, which Python 3.12 does not start during exit.
                         self._abandon_channels()
-                        return stub(request, began + timeout - now, metadata)
+                        return stub(request, began + timeout - now, metadata, compression=compression)
                     copies[future] = now
                     future.add_done_callback(finished.put)
                 try:

@@ -30,10 +30,10 @@ def _reject_generator(result: object) -> None:
         raise HandlerNotRunError(f"The function returned {result!r}, which has not run. Remove its yield statements.")
 
 
-def finish(result: object) -> None:
-    """Waits for a delivery or a future that a blocking function has returned."""
+def finish(result: object) -> object:
+    """Waits for a delivery or a future that a blocking function has returned, and returns its result."""
     if result is None:
-        return
+        return None
     while isinstance(result, Delivery | Future):
         result = result.result()
     if inspect.isawaitable(result):
@@ -41,10 +41,12 @@ def finish(result: object) -> None:
             result.close()
         raise HandlerNotRunError(f"The function returned {result!r}, which nothing awaits. Use barnabas.aio.Client.")
     _reject_generator(result)
+    return result
 
 
-async def finish_async(result: object) -> None:
+async def finish_async(result: object) -> object:
     """Also awaits a coroutine that a coroutine has returned."""
     while inspect.isawaitable(result) or isinstance(result, Future):
         result = await (asyncio.wrap_future(result) if isinstance(result, Future) else result)
     _reject_generator(result)
+    return result

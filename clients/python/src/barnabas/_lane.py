@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
     from ._producer import ProducerCore
 
-_PRODUCE = Method("LogService/Produce", ProduceResponse)
+PRODUCE = Method("LogService/Produce", ProduceResponse)
 # The servers' cost is mostly per request, so a batch keeps growing while a request is in flight, unless it is full,
 # large, or has waited for _MIN_PIPELINE_DELAY and for twice the time that the server needs for a write.
 LARGE_BATCH_BYTES = 512 * 1024
@@ -192,7 +192,9 @@ class Lane:
             # A stream would only add to the cost of an occasional record, or of a program that is ending.
             expects_more = self._has_written and (self.batches or not self._producer.closed)
             if self._stream is None and expects_more:
-                self._stream = self._streams.open(self._connection, self._producer.monitor)
+                self._stream = self._streams.open(
+                    self._connection, self._producer.monitor, bool(self._producer.compression)
+                )
             self._has_written = True
         self._complete_oldest()
 
@@ -302,7 +304,7 @@ class Lane:
         message = ProduceRequest()
         self._encode(request, message)
         try:
-            response = self._connection.attempt(_PRODUCE, message, self._what, self._timeout(request))
+            response = self._connection.attempt(PRODUCE, message, self._what, self._timeout(request))
         except BarnabasError as error:
             return [(request.indexes, error)]
         return self._apply(request, response)
@@ -312,6 +314,8 @@ class Lane:
 
     def _encode(self, request: _Request, message: ProduceRequest) -> None:
         message.request_id, message.timeout_ms = request.id, int(self._timeout(request) * 800)
+        if self._producer.compression:
+            message.compression = self._producer.compression
         if request.series is not None:
             message.series.CopyFrom(request.series)
         entry, records = message.entries.add(topic=self.topic, partition=self.partition), request.batch.records
@@ -321,6 +325,7 @@ class Lane:
         """Stores the successes of a response, and returns the failures."""
         failures, indexes, outcomes = [], request.indexes, request.batch.outcomes
         self._accepts_series = response.accepts_series
+        self._producer.check_compression(response)
         for result in response.results:
             covered = [indexes[at] for at in result.record_indexes] or indexes
             if result.HasField("error"):

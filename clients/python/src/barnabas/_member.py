@@ -13,7 +13,7 @@ import itertools
 import time
 import uuid
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
@@ -27,7 +27,7 @@ from .v1 import group_service_pb2 as groups
 from .v1 import log_service_pb2, record_pb2, transaction_service_pb2
 
 _SUBSCRIBE = Method("GroupService/Subscribe", groups.SubscribeResponse)
-_LIST_OFFSETS = Method("LogService/ListOffsets", log_service_pb2.ListOffsetsResponse)
+LIST_OFFSETS = Method("LogService/ListOffsets", log_service_pb2.ListOffsetsResponse)
 _LOOKUP_TIMEOUT = 30
 _HEARTBEAT = groups.SubscribeRequest(heartbeat=True)
 _ALIVE = groups.SubscribeRequest(alive=groups.SubscribeAlive())
@@ -62,6 +62,10 @@ class Partition:
         self.sought = -1
         """Where the program has moved to since its last commit."""
         self.paused = self.paused_on_server = False
+        self.is_full = False
+        """Too many of its records are waiting for handlers."""
+        self.moves = 0
+        """Counts the changes of position. Records from before the last one no longer move the offsets."""
         self.seek_id: int | None = None
         """Set while the stream's records are obsolete: 0 until the seek is sent, and then its correlation id."""
         self.committed = -1
@@ -70,6 +74,13 @@ class Partition:
         """Whether the current stream has confirmed the ownership."""
         self.revocation: Rebalance | None = None
         self.releasing = False
+
+    def has_committed(self, offset: int) -> bool:
+        """The target may have advanced since `offset` was requested. A commit beyond the target must be rewound."""
+        return offset <= self.committed <= self.target
+
+    def is_suspended(self) -> bool:
+        return self.paused or self.is_full
 
     def position(self, offset: int) -> groups.SubscribePosition:
         return groups.SubscribePosition(
@@ -112,6 +123,7 @@ class Member(Session):
         max_processing_time: float,
         auto_commit: bool = True,
         filter: Filter | None = None,
+        pattern: str | None = None,
         transactional: bool = False,
     ) -> None:
         """With `transactional`, transactions commit the offsets, and every new stream starts at the committed ones."""
@@ -122,6 +134,7 @@ class Member(Session):
         self._start = groups.SubscribeStart(
             group_id=group,
             topics=topics,
+            pattern=pattern,
             instance_id=instance_id,
             client_id=connection.client_id,
             auto_offset_reset=_RESETS[start],
@@ -158,6 +171,7 @@ class Member(Session):
         self._commit_wanted = False
         self._alive_at = 0.0
         self._leaving = False
+        self._is_closing = False
         self._rewinding = False
         self._stalled = False
         self._failure: BarnabasError | None = None
@@ -173,6 +187,7 @@ class Member(Session):
 
     def raise_error(self) -> None:
         if self.error is not None:
+            self.is_error_reported = True
             raise self.error
 
     def poll(self) -> Record | Oversized | Rebalance | None:
@@ -249,7 +264,7 @@ class Member(Session):
         def attempt(**spec: Any) -> int:
             entry = log_service_pb2.ListOffsetsEntry(topic=name.topic, partition=name.partition, **spec)
             request = log_service_pb2.ListOffsetsRequest(entries=[entry], isolation_level=self._start.isolation_level)
-            result = self._connection.attempt(_LIST_OFFSETS, request, what).results[0]
+            result = self._connection.attempt(LIST_OFFSETS, request, what).results[0]
             check(result)
             return result.offset if result.offset >= 0 or "latest" in spec else attempt(latest=True)
 
@@ -278,13 +293,20 @@ class Member(Session):
         with self.monitor.lock:
             return sorted(self._owned)
 
-    def begin_commit(self, records: Iterable[Record] | None = None) -> list[Partition]:
-        """Commits these records, or all that were delivered. Returns the partitions to wait for."""
+    def has_unconfirmed(self) -> bool:
+        return any(one.offset < one.next_offset for one in self._held)
+
+    def begin_commit(
+        self, records: Iterable[Record] | None = None, *, include_held: bool = True
+    ) -> dict[Partition, int]:
+        """Commits these records, or all that were processed. Returns the offsets to wait for."""
         with self.monitor.lock:
+            self._skip_filtered()
             if records is None:
                 partitions = {*self._owned.values(), *self._held, *self._uncommitted_losses}
                 self._uncommitted_losses.clear()
-                self.confirm()
+                if include_held:
+                    self.confirm()
                 for partition in partitions:
                     partition.target = partition.offset
             else:
@@ -302,15 +324,15 @@ class Member(Session):
             for partition in partitions:
                 partition.sought = -1
             self._commit_soon()
-            return [one for one in partitions if self._is_dirty(one)]
+            return {one: one.target for one in partitions if self._is_dirty(one)}
 
-    def is_settled(self, partitions: list[Partition]) -> bool:
-        return self.finished or not any(self._needs_commit(one) for one in partitions)
+    def is_settled(self, offsets: dict[Partition, int]) -> bool:
+        return self.finished or all(one.has_committed(at) or not self._needs_commit(one) for one, at in offsets.items())
 
-    def check_commit(self, partitions: list[Partition]) -> None:
+    def check_commit(self, offsets: dict[Partition, int]) -> None:
         with self.monitor.lock:
-            for one in partitions:
-                if not self._is_dirty(one):
+            for one, offset in offsets.items():
+                if one.has_committed(offset) or not self._is_dirty(one):
                     continue
                 error = one.commit_error or make_error(
                     "REQUEST_TIMED_OUT", "the commit was not confirmed in time", True
@@ -323,6 +345,8 @@ class Member(Session):
         """Stops, and returns the events that tell the program that it owns nothing any more."""
         with self.monitor.lock:
             self.stop()
+            self._skip_filtered()
+            self._is_closing = True
             for partition in self._held:  # A commit in a callback must not cover unfinished records.
                 partition.next_offset, partition.leader_epoch = partition.offset, -1
             self._held.clear()
@@ -368,6 +392,56 @@ class Member(Session):
             self._lose_all()
             self._rewinding = True
             self._commit_soon()
+
+    # Called by the scheduler of concurrent handlers, with the lock held.
+
+    def take_event(self, is_idle: Callable[[Partition], bool]) -> Rebalance | None:
+        return self._events.popleft() if self._events and all(map(is_idle, self._events[0].partitions)) else None
+
+    def take_record(self) -> Record | Oversized | None:
+        """The caller tracks the record, and reports progress with `mark_processed`."""
+        item = None if any(event.kind == "assigned" for event in self._events) else self._next()
+        self._held.clear()
+        return item
+
+    def mark_processed(self, partition: Partition, first_unfinished: int | None) -> None:
+        end = partition.next_offset
+        partition.offset = end if first_unfinished is None else min(end, max(partition.offset, first_unfinished))
+        if self._auto_commit:
+            partition.target = partition.offset
+
+    def drop_unprocessed(self, partition: Partition) -> None:
+        self.set_full(partition, False)
+        if partition.offset < partition.next_offset:
+            self._move(partition, partition.offset)
+
+    def set_full(self, partition: Partition, is_full: bool) -> None:
+        if partition.is_full != is_full:
+            partition.is_full = is_full
+            self._refetch(partition)
+
+    def keeps(self, partition: Partition) -> bool:
+        return self._owns(partition) and partition.revocation is None
+
+    def note_busy_since(self, since: float | None) -> None:
+        """A member that has exceeded the processing time rejoins only after the slow handler has ended."""
+        if since is None or time.monotonic() - since < self._max_processing_time:
+            self._note_poll()
+        self._busy_since = since
+
+    # Called with the lock held.
+
+    def _skip_filtered(self) -> None:
+        """Advances past the skipped offsets that directly follow the records taken, without waiting for a poll."""
+        if self._transactional or self._is_closing:
+            return
+        batches, self._batches, blocked = self._batches, deque(), set()
+        for batch in batches:
+            if batch.records or batch.is_jump or batch.partition in blocked:
+                blocked.add(batch.partition)
+                self._batches.append(batch)
+            else:
+                self._finish_batch(batch)
 
     def _note_poll(self) -> None:
         if self._stalled:
@@ -418,6 +492,7 @@ class Member(Session):
         return partition
 
     def _move(self, partition: Partition, offset: int) -> None:
+        partition.moves += 1
         partition.offset = partition.next_offset = offset
         partition.leader_epoch = partition.delivered_until = -1
         self._refetch(partition)
@@ -546,7 +621,7 @@ class Member(Session):
         self._has_changes = False
         confirmed = [one for one in self._owned.values() if one.confirmed and one.revocation is None]
         for paused, field in ((True, "paused"), (False, "resumed")):
-            if changed := [one for one in confirmed if one.paused == paused != one.paused_on_server]:
+            if changed := [one for one in confirmed if one.is_suspended() == paused != one.paused_on_server]:
                 pause = groups.SubscribePause(**{field: [one.message() for one in changed]})
                 stream.send(groups.SubscribeRequest(pause=pause))
                 for one in changed:
@@ -581,7 +656,7 @@ class Member(Session):
                 batch = response.records
                 partition = self._owned.get(TopicPartition(batch.topic, batch.partition))
                 if partition is not None and not (
-                    partition.revocation or partition.paused or partition.seek_id is not None
+                    partition.revocation or partition.is_suspended() or partition.seek_id is not None
                 ):
                     self._batches.append(_Batch(partition, deque(batch.records), batch.position))
             case "joined":

@@ -52,11 +52,11 @@ class ProduceStreams:
         self.paused_until = 0.0
         self.limited_until = 0.0
 
-    def open(self, connection: Connection, monitor: Monitor) -> ProduceStream | None:
+    def open(self, connection: Connection, monitor: Monitor, compress: bool) -> ProduceStream | None:
         """Starts a call in the background. Returns None if the client may not open another one now."""
         if time.monotonic() < self.paused_until or not self.slots.acquire(blocking=False):
             return None
-        stream = ProduceStream(self, connection, monitor)
+        stream = ProduceStream(self, connection, monitor, compress)
         _running.add(stream)
         try:
             start_thread("produce-stream", stream.run)
@@ -70,7 +70,7 @@ class ProduceStreams:
 class ProduceStream:
     """Notifies the monitor of each response, and of its end."""
 
-    def __init__(self, owner: ProduceStreams, connection: Connection, monitor: Monitor) -> None:
+    def __init__(self, owner: ProduceStreams, connection: Connection, monitor: Monitor, compress: bool) -> None:
         self.responses: deque[ProduceStreamResponse] = deque()
         self.end_reason: str | None = None
         self.finished = threading.Event()
@@ -80,6 +80,7 @@ class ProduceStream:
         self._owner = owner
         self._connection = connection
         self._monitor = monitor
+        self._compression = grpc.Compression.Gzip if compress else None
         self._outbox: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
         self._call: Any = None
         self._is_ready = False
@@ -140,7 +141,12 @@ class ProduceStream:
         channel: Any = self.gateway.channel
         stub = channel.stream_stream(_METHOD.path, None, _METHOD.response.FromString)
         # The deadline frees the slot if a frozen server never ends the stream.
-        self._call = stub(iter(self._outbox.get, None), 2 * _MAX_AGE + connection.request_timeout, metadata)
+        self._call = stub(
+            iter(self._outbox.get, None),
+            2 * _MAX_AGE + connection.request_timeout,
+            metadata,
+            compression=self._compression,
+        )
         for response in self._call:
             if self._is_ready:
                 self.responses.append(response)

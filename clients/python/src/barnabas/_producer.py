@@ -11,7 +11,7 @@ import weakref
 from collections import deque
 from collections.abc import Callable, Generator
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, get_args
 
 from . import _tracing
 from ._connection import Connection, log, require_positive
@@ -20,8 +20,8 @@ from ._monitor import Monitor, start_thread
 from ._produce_stream import ProduceStreams
 from ._status import in_context, make_error
 from .errors import BarnabasError, ClosedError
-from .records import Data, Headers, RecordMetadata, encode
-from .v1 import record_pb2
+from .records import Compression, Data, Headers, RecordMetadata, encode
+from .v1 import log_service_pb2, record_pb2
 
 if TYPE_CHECKING:
     from opentelemetry.trace import Span
@@ -121,12 +121,21 @@ class Producers:
 
 class ProducerCore:
     def __init__(
-        self, connection: Connection, owner: Producers, batch_bytes: int, buffer_bytes: int, delivery_timeout: float
+        self,
+        connection: Connection,
+        owner: Producers,
+        batch_bytes: int,
+        buffer_bytes: int,
+        delivery_timeout: float,
+        compression: Compression = "none",
     ) -> None:
+        if compression not in get_args(Compression):
+            raise ValueError(f"compression must be one of {', '.join(get_args(Compression))}, not {compression!r}.")
         require_positive(batch_bytes=batch_bytes, buffer_bytes=buffer_bytes, delivery_timeout=delivery_timeout)
         if delivery_timeout > _MAX_DELIVERY_TIMEOUT:
             raise ValueError(f"delivery_timeout must be at most {_MAX_DELIVERY_TIMEOUT:g} s, not {delivery_timeout}.")
         self.monitor = Monitor()
+        self.compression = None if compression == "none" else compression
         self.closed = False
         self.connection = connection
         self._owner = owner
@@ -154,6 +163,11 @@ class ProducerCore:
     def close_timeout(self, default: float) -> float:
         """How long to wait if the program gives no timeout. A delivery timeout that it has chosen is not cut short."""
         return default if self.delivery_timeout == DELIVERY_TIMEOUT else max(default, self.delivery_timeout + 1)
+
+    def check_compression(self, response: log_service_pb2.ProduceResponse) -> None:
+        if self.compression and not response.compressed:
+            reason = "the gateway does not support a producer's codec. Upgrade it, or set the topic's compression.type"
+            self.connection.warn("Records are compressed only in transit", reason)
 
     def has_space(self, size: int) -> bool:
         return self.closed or self._buffered + size <= self._buffer_bytes

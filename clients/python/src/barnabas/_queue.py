@@ -258,6 +258,7 @@ class QueueSession(Session):
         outcome, reason = shares.ACKNOWLEDGE_TYPE_ACCEPT, ""
         if isinstance(error, Reject):
             outcome, reason = shares.ACKNOWLEDGE_TYPE_REJECT, str(error)
+            log.warning('The handler rejected topic "%s", partition %d, offset %d: %s', *job.key, reason)
         elif error is not None:
             outcome, reason = shares.ACKNOWLEDGE_TYPE_RELEASE, f"{type(error).__name__}: {error}"
             message = 'The handler failed on topic "%s", partition %d, offset %d (delivery %d)'

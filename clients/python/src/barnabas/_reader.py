@@ -58,6 +58,7 @@ class Reader(Session):
     def raise_error(self) -> None:
         """Raises unless the read has ended as it should."""
         if self.error is not None:
+            self.is_error_reported = True
             raise self.error
         is_complete = self._has_read_all and not (self._buffer or self._again)
         if self._request.stop_at_end and self._is_interrupted and not is_complete:

@@ -50,6 +50,7 @@ class Session(ABC):
         self.stopping = False
         self.finished = False
         self.error: BaseException | None = None
+        self.is_error_reported = False
         self._connection = connection
         self.is_inherited = connection.is_inherited
         self.check_process = connection.check_process

@@ -10,21 +10,25 @@ import asyncio
 import atexit
 import inspect
 import weakref
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import AsyncExitStack
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import AsyncExitStack, closing
 from functools import cached_property, partial
-from typing import Any, Generic, Literal, TypeAlias, TypeVar
+from typing import Generic, Literal, TypeAlias, TypeVar
 
-from . import _process, _tracing, admin, serde
+from . import _conditional, _process, _tracing, admin, serde
 from ._base import BATCH_BYTES, BUFFER_BYTES, CLOSE_TIMEOUT, ClientBase, Collector, ConsumerBase, TaskBase
+from ._cursors import AsyncCursor
 from ._handlers import finish_async, require_function
 from ._member import Rebalance
 from ._producer import Delivery, ProducerCore, prepare
 from ._queue import Done, QueueSession, share_start
+from ._requests import PendingRequest, reply_for
+from ._scheduler import Scheduler
 from ._session import Oversized, topic_list
 from ._signals import on_sigterm
 from ._transform import Encoded, Outputs, encode_outputs
-from .records import Data, Filter, Headers, Record, RecordMetadata, Start, TopicPartition
+from .records import Compression, Data, Filter, Headers, Output, Record, RecordMetadata, Start, TopicPartition
+from .serde import AvroSchema
 
 __all__ = ["Admin", "Client", "Consumer", "Producer", "Serde", "Task"]
 
@@ -89,6 +93,19 @@ class Producer:
             )
         )
 
+    async def append(
+        self,
+        records: Output | Iterable[Output],
+        *,
+        expected_last_offset: int | None = None,
+        expected_end_offset: int | None = None,
+        expected_keys: Mapping[str, int] | Mapping[bytes, int] | None = None,
+    ) -> list[RecordMetadata]:
+        """Writes records atomically if all conditions hold. See barnabas.Producer.append."""
+        return await asyncio.to_thread(
+            _conditional.append, self._core, records, expected_last_offset, expected_end_offset, expected_keys
+        )
+
     async def flush(self, timeout: float | None = None) -> None:
         """Waits for all records sent so far. Raises if any failed and their deliveries were not awaited."""
         if not await self._core.monitor.wait_async(self._core.flushed(), timeout):
@@ -114,7 +131,10 @@ class Consumer(ConsumerBase):
 
     _polled = 0
 
-    async def __aiter__(self) -> AsyncIterator[Record]:
+    def __aiter__(self) -> AsyncIterator[Record]:
+        return AsyncCursor(self._records(), self._recipient)
+
+    async def _records(self) -> AsyncGenerator[Record, None]:
         source = self._source
         async with _Loop(self):
             while (record := await self._take(None)) is not None:
@@ -124,8 +144,11 @@ class Consumer(ConsumerBase):
                 self._is_unfinished = False
                 source.confirm()
 
-    async def batches(self, max_records: int = 500, max_wait: float = 1) -> AsyncIterator[list[Record]]:
+    def batches(self, max_records: int = 500, max_wait: float = 1) -> AsyncIterator[list[Record]]:
         """Iterates over lists of records. See barnabas.Consumer.batches."""
+        return AsyncCursor(self._batches(max_records, max_wait), self._recipient)
+
+    async def _batches(self, max_records: int, max_wait: float) -> AsyncGenerator[list[Record], None]:
         Collector.check(max_records, max_wait)
         source = self._source
         async with _Loop(self):
@@ -135,16 +158,37 @@ class Consumer(ConsumerBase):
                 self._is_unfinished = False
                 source.confirm(commit=True)
 
+    async def run(self, handler: Callable[[Record], Awaitable[object]], *, concurrency: int = 10) -> None:
+        """Runs handlers as tasks, in key order. Cancelling it cancels them. See barnabas.Consumer.run."""
+        require_function(handler, blocking=False)
+        member = self._member("run()")
+        tasks = _HandlerTasks(handler, member.group)
+        scheduler = Scheduler(member, concurrency, tasks.begin)
+        async with _Loop(self):
+            with closing(scheduler):
+                try:
+                    while await member.monitor.wait_async(scheduler.advance) and scheduler.report is not None:
+                        await self._report(scheduler.report)
+                except asyncio.CancelledError:
+                    tasks.cancel()
+                    raise
+                finally:
+                    self._is_unfinished = True
+                    await member.monitor.wait_async(scheduler.is_idle)
+                scheduler.raise_error()
+
     async def poll(self, timeout: float | None = None) -> Record | None:
         """Returns the next record, or None after the timeout or when the consumer has ended."""
         self._settle()
-        return await self._take(timeout)
+        if (record := await self._take(timeout)) is not None:
+            self._recipient.note_polled()
+        return record
 
     async def commit(self, timeout: float = 30, *, records: Record | Iterable[Record] | None = None) -> None:
-        """Commits all records returned so far, or the given ones. See barnabas.Consumer.commit."""
-        member, partitions = self._begin_commit(timeout, records)
-        await member.monitor.wait_async(partial(member.is_settled, partitions), timeout)
-        member.check_commit(partitions)
+        """Commits the processed records, or the given ones. See barnabas.Consumer.commit."""
+        member, offsets = self._begin_commit(timeout, records)
+        await member.monitor.wait_async(partial(member.is_settled, offsets), timeout)
+        member.check_commit(offsets)
 
     async def seek(self, partition: TopicPartition, to: Start) -> None:
         """Continues an assigned partition at an offset, a datetime, "earliest" or "latest"."""
@@ -157,7 +201,8 @@ class Consumer(ConsumerBase):
             return
         source.stop()
         try:
-            await source.monitor.wait_async(lambda: self._iterated_by in (None, asyncio.current_task()), timeout)
+            if not await source.monitor.wait_async(partial(self._may_close, asyncio.current_task()), timeout):
+                self._warn_still_busy(timeout)
             async with AsyncExitStack() as stack:  # Calls every callback, even if one raises.
                 for event in reversed(self._final_events()):
                     stack.push_async_callback(self._await_callback, event)
@@ -165,6 +210,7 @@ class Consumer(ConsumerBase):
             self._leave()
             if not await source.monitor.wait_async(source.is_finished, timeout):
                 source.abort()
+            self._log_unreported_error()
 
     async def _take(self, timeout: float | None) -> Record | None:
         source, now = self._source, asyncio.get_running_loop().time
@@ -240,6 +286,37 @@ class _Loop:
             await self._consumer.close()
 
 
+class _HandlerTasks:
+    """Runs handlers as tasks of the current event loop."""
+
+    def __init__(self, handler: Callable[[Record], Awaitable[object]], group: str) -> None:
+        self._handler = handler
+        self._group = group
+        self._loop = asyncio.get_running_loop()
+        self._running: set[asyncio.Task[None]] = set()
+
+    def dispatch(self, record: Record, done: Done) -> None:
+        """Like `begin`, from any thread."""
+        self._loop.call_soon_threadsafe(self.begin, record, done)
+
+    def begin(self, record: Record, done: Done) -> None:
+        task = self._loop.create_task(self._handle(record))
+        self._running.add(task)
+        task.add_done_callback(partial(self._finish, done))
+
+    def cancel(self) -> None:
+        for task in self._running:
+            task.cancel()
+
+    async def _handle(self, record: Record) -> None:
+        with _tracing.in_handler(record, self._group):
+            await finish_async(self._handler(record))
+
+    def _finish(self, done: Done, task: asyncio.Task[None]) -> None:
+        self._running.discard(task)
+        done(asyncio.CancelledError() if task.cancelled() else task.exception())
+
+
 class Task(TaskBase):
     """A queue worker or a transform that runs in the background."""
 
@@ -276,7 +353,7 @@ class Serde(Generic[T]):
 
     async def encode(self, value: T) -> bytes:
         inner = self._inner
-        return inner.encode(value) if inner._header is not None else await asyncio.to_thread(inner.encode, value)
+        return await asyncio.to_thread(inner.encode, value) if inner._must_register(value) else inner.encode(value)
 
     async def decode(self, record: Record) -> T:
         inner = self._inner
@@ -332,10 +409,15 @@ class Client(ClientBase):
         return Admin(admin.Admin(self._connection))
 
     def producer(
-        self, *, batch_bytes: int = BATCH_BYTES, buffer_bytes: int = BUFFER_BYTES, delivery_timeout: float = 120
+        self,
+        *,
+        batch_bytes: int = BATCH_BYTES,
+        buffer_bytes: int = BUFFER_BYTES,
+        delivery_timeout: float = 120,
+        compression: Compression = "none",
     ) -> Producer:
         """Creates a producer. See barnabas.Client.producer."""
-        producer = Producer(self._producer_core(batch_bytes, buffer_bytes, delivery_timeout))
+        producer = Producer(self._producer_core(batch_bytes, buffer_bytes, delivery_timeout, compression))
         if not self._has_exit_handler:
             self._has_exit_handler = True
             atexit.register(self._flush_at_exit)
@@ -344,9 +426,9 @@ class Client(ClientBase):
     def serde(
         self,
         topic: str,
-        type: type[T],
+        type: type[T] | Sequence[type[T]],
         *,
-        avro: str | Mapping[str, Any] | None = None,
+        avro: AvroSchema | Sequence[AvroSchema] | None = None,
         key: bool = False,
         register: bool = True,
     ) -> Serde[T]:
@@ -355,8 +437,9 @@ class Client(ClientBase):
 
     def consume(
         self,
-        topics: str | Sequence[str],
+        topics: str | Sequence[str] = (),
         *,
+        pattern: str | None = None,
         group: str | None = None,
         start: Start | None = None,
         partitions: Sequence[int] | None = None,
@@ -387,6 +470,7 @@ class Client(ClientBase):
             any(callbacks.values()),
             auto_commit,
             filter,
+            pattern,
         )
         consumer = Consumer(source, self._on_sigterm, callbacks, on_oversized)
         self._adopt(consumer)
@@ -408,24 +492,10 @@ class Client(ClientBase):
     ) -> Task:
         """Starts a queue worker whose handlers are tasks of the running loop. See barnabas.Client.work."""
         require_function(handler, blocking=False)
-        loop = asyncio.get_running_loop()
-        running: set[asyncio.Task[None]] = set()
 
         async def handle(record: Record) -> None:
-            with _tracing.in_handler(record, start.group_id):
-                await finish_async(handler(record))
-
-        def finish(done: Done, task: asyncio.Task[None]) -> None:
-            running.discard(task)
-            done(asyncio.CancelledError() if task.cancelled() else task.exception())
-
-        def begin(record: Record, done: Done) -> None:
-            task = loop.create_task(handle(record))
-            running.add(task)
-            task.add_done_callback(partial(finish, done))
-
-        def dispatch(record: Record, done: Done) -> None:
-            loop.call_soon_threadsafe(begin, record, done)
+            if reply := reply_for(self._connection, record, await finish_async(handler(record))):
+                await self._sender.send_and_wait(reply.topic, reply.value, headers=reply.headers)
 
         start = share_start(
             topic_list(topics),
@@ -438,11 +508,33 @@ class Client(ClientBase):
             dead_letter_topic,
             ordered,
         )
-        session = QueueSession(self._connection, start, dispatch)
+        session = QueueSession(self._connection, start, _HandlerTasks(handle, start.group_id).dispatch)
         self._start(session)
         task = Task(session, self._on_sigterm)
         self._adopt(task)
         return task
+
+    async def request(
+        self, topic: str, value: Data, *, key: Data = None, headers: Headers | None = None, timeout: float = 30
+    ) -> Record:
+        """Sends a record to a queue, and returns its handler's reply. See barnabas.Client.request."""
+        replies, pending = self._replies_of(topic), PendingRequest(topic, timeout)
+        if not replies.is_ready():
+            await asyncio.to_thread(lambda: replies.prepare(pending.time_left()))
+        with replies.expecting(pending, headers) as all_headers:
+            delivery = await self._sender.send(topic, value, key=key, headers=all_headers)
+            delivery.add_done_callback(pending.on_sent)
+            await pending.monitor.wait_async(pending.is_settled, pending.time_left())
+        return pending.result()
+
+    async def history(
+        self, topic: str, key: bytes | str, *, start: int = 0, partition: int | None = None, timeout: float = 30
+    ) -> AsyncIterator[Record]:
+        """Iterates over the committed records of one key. See barnabas.Client.history."""
+        pages = _conditional.history_pages(self._connection, topic, key, start, partition, timeout)
+        while (page := await asyncio.to_thread(lambda: next(pages, None))) is not None:
+            for record in page:
+                yield record
 
     def transform(
         self,
@@ -489,7 +581,7 @@ class Client(ClientBase):
         await self._close(None)
 
     async def _close(self, timeout: float | None) -> None:
-        if self._closing or self._connection.is_inherited():
+        if self._connection.closed.is_set() or self._connection.is_inherited():
             return
         self.stop()
         async with AsyncExitStack() as stack:  # Runs every step, last first, even if one raises.
@@ -500,6 +592,11 @@ class Client(ClientBase):
             for child in self._children:
                 stack.push_async_callback(child.close, CLOSE_TIMEOUT if timeout is None else timeout)
             atexit.unregister(self._flush_at_exit)
+
+    @cached_property
+    def _sender(self) -> Producer:
+        """Sends requests and replies."""
+        return self.producer()
 
     def _adopt(self, child: Consumer | Task) -> None:
         self._children = [*(one for one in self._children if not one._is_settled()), child]

@@ -7,24 +7,27 @@ import queue
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, contextmanager
 from functools import cached_property, partial
-from typing import Any, Literal, TypeAlias, TypeVar
+from typing import Literal, TypeAlias, TypeVar
 
-from . import _process, _tracing
+from . import _conditional, _process, _tracing
 from ._base import BATCH_BYTES, BUFFER_BYTES, CLOSE_TIMEOUT, ClientBase, Collector, ConsumerBase, TaskBase
+from ._cursors import Cursor
 from ._handlers import finish, require_blocking, require_function
 from ._member import Rebalance
 from ._monitor import start_thread
 from ._producer import Delivery, ProducerCore, prepare
 from ._queue import Done, QueueSession, share_start
+from ._requests import PendingRequest, reply_for
+from ._scheduler import Scheduler
 from ._session import Oversized, topic_list
 from ._signals import on_sigterm
 from ._transform import Outputs, apply
 from .admin import Admin
-from .records import Data, Filter, Headers, Record, RecordMetadata, Start, TopicPartition
-from .serde import Serde
+from .records import Compression, Data, Filter, Headers, Output, Record, RecordMetadata, Start, TopicPartition
+from .serde import AvroSchema, Serde
 
 T = TypeVar("T")
 RebalanceCallback: TypeAlias = Callable[[list[TopicPartition]], object]
@@ -59,6 +62,26 @@ class Producer:
             raise
         return delivery
 
+    def append(
+        self,
+        records: Output | Iterable[Output],
+        *,
+        expected_last_offset: int | None = None,
+        expected_end_offset: int | None = None,
+        expected_keys: Mapping[str, int] | Mapping[bytes, int] | None = None,
+    ) -> list[RecordMetadata]:
+        """Writes records to one partition atomically if all conditions hold, and otherwise raises ConflictError.
+
+        Waits for the acknowledgement, but not for earlier calls of `send`.
+
+        Args:
+            expected_last_offset: The last offset of the first record's key, or -1 if it must have no records.
+                Conditions on keys require key.index.enable on the topic.
+            expected_end_offset: The offset of the partition's next record.
+            expected_keys: The last offsets of other keys of the partition.
+        """
+        return _conditional.append(self._core, records, expected_last_offset, expected_end_offset, expected_keys)
+
     def flush(self, timeout: float | None = None) -> None:
         """Waits for all records sent so far. Raises if any failed and `result()` has not reported that yet."""
         if not self._core.monitor.wait(self._core.flushed(), timeout):
@@ -83,6 +106,9 @@ class Consumer(ConsumerBase):
     """
 
     def __iter__(self) -> Iterator[Record]:
+        return Cursor(self._records(), self._recipient)
+
+    def _records(self) -> Generator[Record, None, None]:
         source = self._source
         with self._loop_then_close():
             while (record := self._take(None)) is not None:
@@ -97,6 +123,9 @@ class Consumer(ConsumerBase):
 
         A batch is committed when the loop asks for the next one. After a break or an exception it is delivered again.
         """
+        return Cursor(self._batches(max_records, max_wait), self._recipient)
+
+    def _batches(self, max_records: int, max_wait: float) -> Generator[list[Record], None, None]:
         Collector.check(max_records, max_wait)
         source = self._source
         with self._loop_then_close():
@@ -106,21 +135,44 @@ class Consumer(ConsumerBase):
                 self._is_unfinished = False
                 source.confirm(commit=True)
 
+    def run(self, handler: Callable[[Record], object], *, concurrency: int = 10) -> None:
+        """Runs up to `concurrency` handlers on threads until `stop`. Records with the same key are handled in order.
+
+        Commits stop at each partition's first unfinished record. If a handler raises, `run` waits for the running
+        ones and raises that exception. Requires a group.
+        """
+        require_function(handler, blocking=True)
+        member = self._member("run()")
+        scheduler = Scheduler(member, concurrency, _HandlerThreads(handler, member.group).dispatch)
+        with self._loop_then_close(), closing(scheduler):
+            try:
+                while member.monitor.wait(scheduler.advance) and scheduler.report is not None:
+                    self._report(scheduler.report)
+            finally:
+                self._is_unfinished = True
+                member.monitor.wait(scheduler.is_idle)
+            scheduler.raise_error()
+
     def poll(self, timeout: float | None = None) -> Record | None:
         """Returns the next record, or None after the timeout or when the consumer has ended."""
         if self._iterated_by is threading.current_thread():  # Inside a loop, this continues after its record.
             self._is_unfinished = False
         self._settle()
-        return self._take(timeout)
+        if (record := self._take(timeout)) is not None:
+            self._recipient.note_polled()
+        return record
 
     def commit(self, timeout: float = 30, *, records: Record | Iterable[Record] | None = None) -> None:
-        """Commits all records returned so far, including the current one, and waits for the confirmation.
+        """Commits the processed records, and waits for the confirmation.
+
+        This includes the records of a running loop body and those that `poll` has returned, but not the last record or
+        batch before a break or an exception.
 
         With `records`, commits only those and the earlier records of their partitions.
         """
-        member, partitions = self._begin_commit(timeout, records)
-        member.monitor.wait(partial(member.is_settled, partitions), timeout)
-        member.check_commit(partitions)
+        member, offsets = self._begin_commit(timeout, records)
+        member.monitor.wait(partial(member.is_settled, offsets), timeout)
+        member.check_commit(offsets)
 
     def seek(self, partition: TopicPartition, to: Start) -> None:
         """Continues an assigned partition at an offset, a datetime, "earliest" or "latest"."""
@@ -133,7 +185,8 @@ class Consumer(ConsumerBase):
             return
         source.stop()
         try:
-            source.monitor.wait(lambda: self._iterated_by in (None, threading.current_thread()), timeout)
+            if not source.monitor.wait(partial(self._may_close, threading.current_thread()), timeout):
+                self._warn_still_busy(timeout)
             with ExitStack() as stack:  # Calls every callback, even if one raises.
                 for event in reversed(self._final_events()):
                     stack.callback(self._run_callback, event)
@@ -141,6 +194,7 @@ class Consumer(ConsumerBase):
             self._leave()
             if not source.monitor.wait(source.is_finished, timeout):
                 source.abort()
+            self._log_unreported_error()
 
     @contextmanager
     def _loop_then_close(self) -> Iterator[None]:
@@ -234,7 +288,7 @@ class Task(TaskBase):
 
 
 class _HandlerThreads:
-    """Runs a queue's handlers. Threads start on demand and end when they are idle."""
+    """Runs handlers. Threads start on demand and end when they are idle."""
 
     def __init__(self, handler: Callable[[Record], object], group: str) -> None:
         self._handler = handler
@@ -275,7 +329,12 @@ class Client(ClientBase):
         return Admin(self._connection)
 
     def producer(
-        self, *, batch_bytes: int = BATCH_BYTES, buffer_bytes: int = BUFFER_BYTES, delivery_timeout: float = 120
+        self,
+        *,
+        batch_bytes: int = BATCH_BYTES,
+        buffer_bytes: int = BUFFER_BYTES,
+        delivery_timeout: float = 120,
+        compression: Compression = "none",
     ) -> Producer:
         """Creates a producer.
 
@@ -283,17 +342,18 @@ class Client(ClientBase):
             batch_bytes: The size limit of a request. A larger record is sent alone.
             buffer_bytes: The size limit of all unacknowledged records. `send` waits while it is reached.
             delivery_timeout: Seconds after which a record fails, including all retries. At most 540.
+            compression: The codec of the stored batches. With any codec, requests travel compressed with gzip.
         """
-        producer = Producer(self._producer_core(batch_bytes, buffer_bytes, delivery_timeout))
+        producer = Producer(self._producer_core(batch_bytes, buffer_bytes, delivery_timeout, compression))
         self._close_on_exit()
         return producer
 
     def serde(
         self,
         topic: str,
-        type: type[T],
+        type: type[T] | Sequence[type[T]],
         *,
-        avro: str | Mapping[str, Any] | None = None,
+        avro: AvroSchema | Sequence[AvroSchema] | None = None,
         key: bool = False,
         register: bool = True,
     ) -> Serde[T]:
@@ -301,7 +361,8 @@ class Client(ClientBase):
 
         Args:
             type: A Protobuf message class; or a dataclass, pydantic model or TypedDict, for JSON with a schema.
-            avro: Use Avro with this schema. `type` may then also be dict.
+                A list of classes declares several event types, each with the subject TOPIC-NAME.
+            avro: Use Avro with this schema, or with one for each event type. A single `type` may then also be dict.
             key: Convert keys instead of values.
             register: With False, encoding fails unless the schema is registered already.
         """
@@ -309,8 +370,9 @@ class Client(ClientBase):
 
     def consume(
         self,
-        topics: str | Sequence[str],
+        topics: str | Sequence[str] = (),
         *,
+        pattern: str | None = None,
         group: str | None = None,
         start: Start | None = None,
         partitions: Sequence[int] | None = None,
@@ -329,6 +391,7 @@ class Client(ClientBase):
         """Reads a topic, or shares the partitions of topics with the other members of a group.
 
         Args:
+            pattern: In a group, also read all present and future topics whose whole name matches this RE2 expression.
             group: The consumer group. Without one, nothing is committed.
             start: Default "latest", or "earliest" with `stop_at_end`. A group uses it only where it has not
                 committed yet, and accepts only these two.
@@ -362,6 +425,7 @@ class Client(ClientBase):
             any(callbacks.values()),
             auto_commit,
             filter,
+            pattern,
         )
         consumer = Consumer(source, self._on_sigterm, callbacks, on_oversized)
         self._adopt(consumer)
@@ -382,6 +446,8 @@ class Client(ClientBase):
         ordered: bool = True,
     ) -> Task:
         """Starts a queue worker. A record is accepted when the handler returns, and retried when it raises.
+
+        If the record is a `request` and the handler returns bytes or str, that value is the reply.
 
         The settings from `max_deliveries` on apply to the whole group. The worker that starts last sets them.
 
@@ -407,11 +473,37 @@ class Client(ClientBase):
             dead_letter_topic,
             ordered,
         )
-        session = QueueSession(self._connection, start, _HandlerThreads(handler, start.group_id).dispatch)
+
+        def handle(record: Record) -> None:
+            if reply := reply_for(self._connection, record, finish(handler(record))):
+                self._sender.send(reply.topic, reply.value, headers=reply.headers).result()
+
+        session = QueueSession(self._connection, start, _HandlerThreads(handle, start.group_id).dispatch)
         self._start(session)
         task = Task(session, self._on_sigterm)
         self._adopt(task)
         return task
+
+    def request(
+        self, topic: str, value: Data, *, key: Data = None, headers: Headers | None = None, timeout: float = 30
+    ) -> Record:
+        """Sends a record to a queue, and returns its handler's reply.
+
+        After the timeout, it raises UnavailableError, and the request is no longer delivered to a worker.
+        """
+        replies, pending = self._replies_of(topic), PendingRequest(topic, timeout)
+        replies.prepare(timeout)
+        with replies.expecting(pending, headers) as all_headers:
+            self._sender.send(topic, value, key=key, headers=all_headers).add_done_callback(pending.on_sent)
+            pending.monitor.wait(pending.is_settled, pending.time_left())
+        return pending.result()
+
+    def history(
+        self, topic: str, key: bytes | str, *, start: int = 0, partition: int | None = None, timeout: float = 30
+    ) -> Iterator[Record]:
+        """Iterates over the committed records of one key from offset `start`. The topic needs key.index.enable."""
+        for page in _conditional.history_pages(self._connection, topic, key, start, partition, timeout):
+            yield from page
 
     def transform(
         self,
@@ -459,7 +551,7 @@ class Client(ClientBase):
         self._close(None)
 
     def _close(self, timeout: float | None = None) -> None:
-        if self._closing or self._connection.is_inherited():
+        if self._connection.closed.is_set() or self._connection.is_inherited():
             return
         self.stop()
         with ExitStack() as stack:  # Runs every step, last first, even if one raises.
@@ -470,6 +562,11 @@ class Client(ClientBase):
             for child in self._children:
                 stack.callback(child.close, CLOSE_TIMEOUT if timeout is None else timeout)
             atexit.unregister(self._close)
+
+    @cached_property
+    def _sender(self) -> Producer:
+        """Sends requests and replies."""
+        return self.producer()
 
     def _adopt(self, child: Consumer | Task) -> None:
         self._close_on_exit()

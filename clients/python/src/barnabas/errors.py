@@ -38,6 +38,15 @@ class AlreadyExistsError(BarnabasError):
     """The topic exists already."""
 
 
+class ConflictError(BarnabasError):
+    """The condition of an append does not hold, and nothing was written. Read the new records and decide again."""
+
+    actual_offset: int
+    """The key's last offset (-1 if it has no records), or the partition's end offset."""
+    key: bytes | None
+    """The key whose condition failed, or None for `expected_end_offset`."""
+
+
 class InvalidRequestError(BarnabasError):
     """The cluster rejected a name, a setting or a record."""
 

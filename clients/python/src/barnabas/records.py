@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 Data: TypeAlias = bytes | str | None
 """A key, value or header value. Text is encoded as UTF-8."""
 Headers: TypeAlias = Mapping[str, Data] | Iterable[tuple[str, Data]]
+Compression: TypeAlias = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 Start: TypeAlias = Literal["earliest", "latest"] | int | datetime
 """Where to start reading: an end of the log, an offset or a time."""
 
@@ -85,7 +86,7 @@ class Record:
 
 @dataclass(slots=True)
 class Output:
-    """A record that a transform function returns."""
+    """A record that a transform function returns, or that `Producer.append` writes."""
 
     topic: str
     value: Data

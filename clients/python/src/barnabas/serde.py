@@ -2,24 +2,38 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, Generic, TypeVar
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
 
-from ._codecs import Codec, Source, codec_for
+from ._avro_codec import AvroCodec
+from ._codecs import Codec, Source
 from ._connection import Connection, Method, Response
+from ._json_codec import JsonCodec
+from ._protobuf_codec import ProtobufCodec
 from .errors import BarnabasError, SerializationError
 from .records import Record
 from .v1 import schema_service_pb2 as schemas
 
 T = TypeVar("T")
+AvroSchema: TypeAlias = str | Mapping[str, Any]
+"""An Avro schema, as JSON text or parsed."""
 
 _REGISTER = Method("SchemaService/RegisterSchema", schemas.RegisterSchemaResponse)
 _LOOK_UP = Method("SchemaService/LookupSchema", schemas.LookupSchemaResponse)
 _GET = Method("SchemaService/GetSchema", schemas.GetSchemaResponse)
 _TIMEOUT = 30
 _HEADER_BYTES = 5
+
+
+@dataclass
+class _EventType:
+    kind: Any
+    codec: Codec
+    subject: str
+    header: bytes | None = None
 
 
 class Serde(Generic[T]):
@@ -29,28 +43,34 @@ class Serde(Generic[T]):
         self,
         connection: Connection,
         topic: str,
-        kind: type[T],
-        avro: str | Mapping[str, Any] | None,
+        kind: type[T] | Sequence[type[T]],
+        avro: AvroSchema | Sequence[AvroSchema] | None,
         key: bool,
         register: bool,
     ) -> None:
         self._connection = connection
         self._part = "key" if key else "value"
-        self._subject = f"{topic}-{self._part}"
+        self._topic = topic
         self._register = register
-        self._codec: Codec = codec_for(kind, avro)
-        self._header: bytes | None = None
         self._writers: dict[int, schemas.Schema] = {}
+        self._has_events = isinstance(kind, list | tuple)
+        if isinstance(kind, list | tuple):
+            self._types = _event_types(topic, kind, avro)
+        else:
+            self._types = [_EventType(kind, _codec_for(kind, avro), f"{topic}-{self._part}")]
 
     def encode(self, value: T) -> bytes:
         """Raises SerializationError if the value does not match. The first call registers the schema."""
+        own = self._type_of(value)
         try:
-            payload = self._codec.encode(value)
+            payload = own.codec.encode(value)
         except Exception as error:
-            raise SerializationError(f'Cannot encode a {self._part} for subject "{self._subject}": {error}') from error
-        if self._header is None:
-            self._header = b"\0" + self._publish(self._subject, self._codec.source()).id.to_bytes(4, "big")
-        return self._header + payload
+            raise SerializationError(f'Cannot encode a {self._part} for subject "{own.subject}": {error}') from error
+        if own.header is None:
+            schema_id = self._publish(own.subject, own.codec.type, own.codec.source()).id
+            indexes = own.codec.indexes(self._writer(schema_id).text) if isinstance(own.codec, ProtobufCodec) else b""
+            own.header = b"\0" + schema_id.to_bytes(4, "big") + indexes
+        return own.header + payload
 
     def decode(self, record: Record) -> T:
         """Raises SerializationError if the record does not match, or is a tombstone."""
@@ -61,15 +81,40 @@ class Serde(Generic[T]):
             if (schema_id := _schema_id(data)) is None:
                 raise ValueError("it does not start with a schema id")
             writer = self._writer(schema_id)
-            if (writer.type or schemas.SCHEMA_TYPE_AVRO) != self._codec.type:
-                raise ValueError(f"its schema {schema_id} is a {schemas.SchemaType.Name(writer.type)}")
-            value: T = self._codec.decode(data[_HEADER_BYTES:], writer.text)
+            payload = data[_HEADER_BYTES:]
+            value: T = self._codec_of(payload, schema_id).decode(payload, writer.text)
         except Exception as error:
             if isinstance(error, BarnabasError) and error.code != "RESOURCE_NOT_FOUND":
                 raise
             place = f'topic "{record.topic}", partition {record.partition}, offset {record.offset}'
             raise SerializationError(f"Cannot decode the {self._part} at {place}: {error}") from error
         return value
+
+    def _type_of(self, value: T) -> _EventType:
+        for one in self._types:
+            if not self._has_events or type(value) is one.kind:
+                return one
+        reason = self._unlisted(type(value).__name__)
+        raise SerializationError(f'Cannot encode a {self._part} for topic "{self._topic}": {reason}')
+
+    def _codec_of(self, payload: bytes, schema_id: int) -> Codec:
+        writer = self._writer(schema_id)
+        codecs = [one.codec for one in self._types if one.codec.type == (writer.type or schemas.SCHEMA_TYPE_AVRO)]
+        if not codecs:
+            raise ValueError(f"its schema {schema_id} is a {schemas.SchemaType.Name(writer.type)}")
+        if not self._has_events:
+            return codecs[0]
+        name = codecs[0].written_name(payload, writer.text)
+        for codec in codecs:
+            if codec.name == name:
+                return codec
+        raise ValueError(self._unlisted(name or "(unnamed)"))
+
+    def _unlisted(self, name: str) -> str:
+        return f"{name} is not among the given event types: {', '.join(str(one.codec.name) for one in self._types)}"
+
+    def _must_register(self, value: T) -> bool:
+        return self._type_of(value).header is None
 
     def _must_fetch(self, record: Record) -> bool:
         return _schema_id((record.key if self._part == "key" else record.value) or b"") not in self._writers
@@ -80,19 +125,50 @@ class Serde(Generic[T]):
             self._writers[schema_id] = self._call(_GET, request, f"fetch schema {schema_id}").schema
         return self._writers[schema_id]
 
-    def _publish(self, subject: str, source: Source) -> schemas.SchemaVersion:
+    def _publish(self, subject: str, kind: schemas.SchemaType, source: Source) -> schemas.SchemaVersion:
         """An imported file is registered under its path, as Confluent's serializers do."""
-        schema = schemas.Schema(type=self._codec.type, text=source.text)
+        schema = schemas.Schema(type=kind, text=source.text)
         for name, imported in source.imports.items():
-            schema.references.add(name=name, subject=name, version=self._publish(name, imported).version)
-        if self._register:
-            request = schemas.RegisterSchemaRequest(subject=subject, schema=schema)
-            return self._call(_REGISTER, request, f'register a schema for subject "{subject}"').version
-        lookup = schemas.LookupSchemaRequest(subject=subject, schema=schema)
-        return self._call(_LOOK_UP, lookup, f'find the schema in subject "{subject}"').version
+            schema.references.add(name=name, subject=name, version=self._publish(name, kind, imported).version)
+        # Registering a known Protobuf file could add a version that differs only in its message indexes.
+        if not self._register or kind == schemas.SCHEMA_TYPE_PROTOBUF:
+            try:
+                lookup = schemas.LookupSchemaRequest(subject=subject, schema=schema)
+                return self._call(_LOOK_UP, lookup, f'find the schema in subject "{subject}"').version
+            except BarnabasError as error:
+                if not self._register or error.code != "RESOURCE_NOT_FOUND":
+                    raise
+        request = schemas.RegisterSchemaRequest(subject=subject, schema=schema)
+        return self._call(_REGISTER, request, f'register a schema for subject "{subject}"').version
 
     def _call(self, method: Method[Response], request: Message, what: str) -> Response:
         return self._connection.retrying(what, _TIMEOUT, lambda: self._connection.attempt(method, request, what))
+
+
+def _codec_for(kind: Any, avro: Any) -> Codec:
+    if avro is not None:
+        return AvroCodec(kind, avro)
+    return ProtobufCodec(kind) if Message in getattr(kind, "__mro__", ()) else JsonCodec(kind)
+
+
+def _event_types(topic: str, kinds: Sequence[Any], avro: Any) -> list[_EventType]:
+    """Subjects follow Confluent's TopicRecordNameStrategy."""
+    if avro is not None and (not isinstance(avro, list | tuple) or len(avro) != len(kinds)):
+        raise ValueError("With a list of event types, avro must be a list with one schema for each type.")
+    if (
+        not kinds
+        or len(set(kinds)) < len(kinds)
+        or any(not isinstance(one, type) or issubclass(one, dict) for one in kinds)
+    ):
+        raise ValueError("Event types must be distinct dataclasses, pydantic models or Protobuf message classes.")
+    codecs = [_codec_for(kind, schema) for kind, schema in zip(kinds, avro or [None] * len(kinds), strict=True)]
+    names = [codec.name for codec in codecs]
+    if None in names or len(set(names)) < len(names):
+        raise ValueError(f"The schemas of event types must have distinct names, but have {names}.")
+    return [
+        _EventType(kind, codec.for_events() if isinstance(codec, JsonCodec) else codec, f"{topic}-{codec.name}")
+        for kind, codec in zip(kinds, codecs, strict=True)
+    ]
 
 
 def _schema_id(data: bytes) -> int | None:

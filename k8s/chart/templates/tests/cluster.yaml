@@ -8,7 +8,7 @@ metadata:
     {{- toYaml $pod.metadata.labels | nindent 4 }}
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-delete-policy: before-hook-creation
     {{- with $pod.metadata.annotations }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

@@ -9,14 +9,19 @@
 /** Name of the header that carries a trace context, in gRPC metadata and in records. */
 export const TRACEPARENT = 'traceparent';
 
+/** The properties of a new span. */
 export interface SpanOptions {
+  /** The name of the operation. */
   readonly name: string;
+  /** The OpenTelemetry span kind. */
   readonly kind: 'server' | 'producer' | 'consumer';
   /** The caller's `traceparent`; an invalid one counts as absent. */
   readonly parent?: string | undefined;
+  /** The span's initial attributes. */
   readonly attributes?: Readonly<Record<string, string | number>>;
 }
 
+/** A traced operation in progress. */
 export interface Span {
   /** The context to propagate to child spans. */
   readonly traceparent: string;
@@ -26,6 +31,7 @@ export interface Span {
   end(error?: string): void;
 }
 
+/** Creates spans for distributed tracing. */
 export interface Tracer {
   /** Starts a span, or returns undefined if the trace is not sampled. */
   begin(options: SpanOptions): Span | undefined;

@@ -20,6 +20,7 @@ const TOTAL = /^(?:grand |sub)?(?:totals?|sum)\s*:?$/i;
 /** Columns that get a note about mixed types. */
 const MAX_MIXED_NOTES = 10;
 
+/** Reads CSV or TSV incrementally, as JSON objects whose fields are named by the header. */
 export class CsvReader implements DataReader {
   readonly #input: EncodedInput;
   readonly #lines: TextLines;
@@ -29,6 +30,7 @@ export class CsvReader implements DataReader {
   #table: Table | undefined;
   #isHolding = false;
 
+  /** Creates a reader. With `resume`, the input must start at its byte position. */
   constructor(
     private readonly options: DataOptions,
     resume?: Resume,
@@ -39,10 +41,12 @@ export class CsvReader implements DataReader {
       this.#table = new Table(resume.layout, resume.layout.columns, options, this.#addNote);
   }
 
+  /** Whether `flush` may return more items. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
 
+  /** Reads the next chunk of input, and returns the items that are ready. */
   push(chunk: Buffer): DataItem[] {
     this.#input.append(chunk);
     if (this.#input.begin(false)) {
@@ -53,6 +57,7 @@ export class CsvReader implements DataReader {
     return this.#items.splice(0);
   }
 
+  /** Returns held items when the input pauses. `mayBeEnd` also accepts a complete last line without a newline. */
   flush(mayBeEnd: boolean): DataItem[] {
     this.#isHolding = false;
     if (!this.#input.begin(mayBeEnd)) return [];
@@ -66,6 +71,7 @@ export class CsvReader implements DataReader {
     return this.#items.splice(0);
   }
 
+  /** Ends the input, and returns the remaining items. */
   end(): DataItem[] {
     this.#isHolding = false;
     if (!this.#input.begin(true)) return [];

@@ -40,6 +40,7 @@ function memberOf(object: unknown, name: string): unknown {
   return hasField ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
+/** Reads JSON Lines, or the elements of a top-level JSON array, incrementally. */
 export class JsonReader implements DataReader {
   readonly #input: EncodedInput;
   readonly #lines: TextLines;
@@ -53,6 +54,7 @@ export class JsonReader implements DataReader {
   #line: number;
   #elementLine: number | undefined;
 
+  /** Creates a reader. With `resume`, the input must start at its byte position. */
   constructor(
     private readonly options: DataOptions,
     resume?: Resume,
@@ -63,10 +65,12 @@ export class JsonReader implements DataReader {
     this.#mode = resume === undefined ? 'start' : resume.isInArray === true ? 'array' : 'lines';
   }
 
+  /** Whether `flush` may return more items. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
 
+  /** Reads the next chunk of input, and returns the items that are ready. */
   push(chunk: Buffer): DataItem[] {
     this.#input.append(chunk);
     this.#read(false);
@@ -74,6 +78,7 @@ export class JsonReader implements DataReader {
     return this.#items.splice(0);
   }
 
+  /** Returns held items when the input pauses. `mayBeEnd` also accepts a complete last line without a newline. */
   flush(mayBeEnd: boolean): DataItem[] {
     this.#isHolding = false;
     this.#read(true);
@@ -82,6 +87,7 @@ export class JsonReader implements DataReader {
     return this.#items.splice(0);
   }
 
+  /** Ends the input, and returns the remaining items. */
   end(): DataItem[] {
     this.#isHolding = false;
     this.#read(true);

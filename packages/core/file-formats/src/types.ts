@@ -2,6 +2,7 @@
 
 /** The whole file is unreadable. The message gives the cause and the remedy. */
 export class DataFileError extends Error {
+  /** The name of the error class. */
   override readonly name = 'DataFileError';
 }
 
@@ -18,9 +19,11 @@ export type DataOption =
 /** `double`: a field may be enclosed in double quotes. `none`: a quote is an ordinary character. */
 export type Quoting = 'double' | 'none';
 
+/** Options of the CSV and JSON readers. */
 export interface DataOptions {
   /** `auto`, or a label of the Encoding Standard. A byte order mark takes precedence. */
   readonly encoding: string;
+  /** The maximum size of one record, in bytes. */
   readonly maxRecordBytes: number;
   /** The column or field that becomes the record key. */
   readonly keyField?: string | undefined;
@@ -63,15 +66,19 @@ export interface CsvLayout {
 
 /** The state that a reader needs to resume in the middle of a file. It is JSON, so that callers can store it. */
 export interface Checkpoint {
+  /** The file's text encoding. */
   readonly encoding: string;
   /** The number of the next line. */
   readonly line: number;
+  /** The detected layout of a CSV file. */
   readonly layout?: CsvLayout;
   /** The position is inside a top-level JSON array. */
   readonly isInArray?: boolean;
 }
 
+/** A checkpoint and the position at which it applies. */
 export interface Resume extends Checkpoint {
+  /** The byte position in the file: the `end` of the last item that was read. */
   readonly position: number;
 }
 
@@ -83,6 +90,7 @@ interface Located {
   readonly checkpoint: Checkpoint;
 }
 
+/** A reader's output: a record, an unreadable row, or a note for the user. */
 export type DataItem =
   | (Located & { readonly kind: 'record'; readonly json: string; readonly key: string | null })
   /** A row that cannot be read. The message names its line. Reading continues after it. */
@@ -94,12 +102,14 @@ export type DataItem =
 export interface DataReader {
   /** Whether `flush` may return more items. */
   readonly isHolding: boolean;
+  /** Reads the next chunk of input, and returns the items that are ready. */
   push(chunk: Buffer): DataItem[];
   /**
    * The input has paused: returns the complete rows that were held back to detect the layout. With `mayBeEnd`, a last row
    * that lacks only its line ending is returned too.
    */
   flush(mayBeEnd: boolean): DataItem[];
+  /** Ends the input, and returns the remaining items. */
   end(): DataItem[];
 }
 

@@ -8,7 +8,9 @@ import type { KafkaReader, KafkaWriter } from './kafka-wire.js';
 
 /** A topic with one entry per partition, as in most requests. */
 export interface OfTopic<T> {
+  /** The topic name. */
   readonly topic: string;
+  /** One entry for each partition. */
   readonly partitions: readonly T[];
 }
 
@@ -21,12 +23,14 @@ export function readTopics<T>(reader: KafkaReader, partition: () => T): OfTopic<
   });
 }
 
+/** Writes an array of topics, calling `partition` for each of their entries. */
 export function writeTopics<T>(writer: KafkaWriter, topics: readonly OfTopic<T>[], partition: (one: T) => void): void {
   writer.array(topics, ({ topic, partitions }) => void writer.string(topic).array(partitions, partition).end());
 }
 
 /** The subscription that a consumer sends when it joins a group. */
 export interface Subscription {
+  /** The names of the subscribed topics. */
   readonly topics: readonly string[];
   /** The partitions that the consumer keeps reading during the rebalance. */
   readonly owned: readonly OfTopic<number>[];
@@ -48,16 +52,19 @@ export function readSubscription(reader: KafkaReader): Subscription {
   }
 }
 
+/** Writes a subscription in Kafka's consumer protocol. */
 export function writeSubscription(writer: KafkaWriter, topics: readonly string[]): void {
   writer.int16(0).array(topics, (topic) => void writer.string(topic));
   writer.int32(-1);
 }
 
+/** Reads the assigned partitions in Kafka's consumer protocol. */
 export function readAssignment(reader: KafkaReader): OfTopic<number>[] {
   reader.int16(); // version
   return readTopics(reader, () => reader.int32());
 }
 
+/** Writes an assignment in Kafka's consumer protocol. */
 export function writeAssignment(writer: KafkaWriter, topics: readonly OfTopic<number>[]): void {
   writer.int16(0);
   writeTopics(writer, topics, (partition) => void writer.int32(partition));

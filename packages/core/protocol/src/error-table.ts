@@ -42,13 +42,17 @@ export type GrpcStatusName =
   | 'DATA_LOSS'
   | 'INTERNAL';
 
+/** One entry of the error table. */
 export interface ErrorEntry {
   /** Kafka's numeric error code. */
   readonly code: number;
   /** Whether retrying the same request may succeed. */
   readonly retriable: boolean;
+  /** How a client should react. */
   readonly action: ClientAction;
+  /** The gRPC status of a call that fails with this error. */
   readonly status: GrpcStatusName;
+  /** A description of the error. */
   readonly meaning: string;
 }
 
@@ -67,6 +71,7 @@ function group<R extends Rows>(
   return Object.fromEntries(entries) as { readonly [Name in keyof R]: ErrorEntry };
 }
 
+/** The error table, by error name. */
 export const ERRORS = Object.freeze({
   ...group('fix-request', 'final', 'INVALID_ARGUMENT', {
     INVALID_FETCH_SIZE: [4, 'the fetch size is invalid'],

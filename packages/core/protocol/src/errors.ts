@@ -26,17 +26,22 @@ function mayCaptureStack(): boolean {
 
 /** An error with a name from the error table. `message` describes the problem and the remedy. */
 export class BarnabasError extends Error {
+  /** The name of the error class. */
   override readonly name = 'BarnabasError';
+  /** The name in the error table. Check this rather than the message. */
   readonly errorName: ErrorName;
   /** Kafka's numeric error code. */
   readonly code: number;
+  /** Whether retrying the same request may succeed. */
   readonly retriable: boolean;
+  /** How a client should react, according to the error table. */
   readonly action: ClientAction;
   /** The gRPC status to use when this error fails an entire call. */
   readonly status: GrpcStatusName;
   /** Structured details of the error, for logs and tests. */
   readonly facts: Facts | undefined;
 
+  /** Creates an error. `facts` holds details for programs and structured logs. */
   constructor(errorName: ErrorName, message: string, facts?: Facts, options?: { readonly cause?: unknown }) {
     const { stackTraceLimit } = Error;
     const skipsStack = stackTraceLimit > 0 && !mayCaptureStack();
@@ -86,14 +91,19 @@ export function isErrorName(name: string): name is ErrorName {
 
 /** The wire form of an error, barnabas.v1.Error. */
 export interface ErrorMessage {
+  /** The numeric code in the error table. */
   code: number;
+  /** The problem and its remedy. */
   message: string;
+  /** The partition's current leader, if the node reports it. */
   currentLeader: CurrentLeader | undefined;
+  /** The details of an APPEND_CONFLICT. */
   conflict?: AppendConflict | undefined;
   /** The `registryCode` fact of a SchemaService error. */
   registryCode?: number | undefined;
   /** From the error table, for clients that have no copy of it. */
   retriable?: boolean | undefined;
+  /** With NOT_CONTROLLER: whether the server cannot reach a majority of the controllers. */
   noQuorum?: boolean | undefined;
 }
 
@@ -102,7 +112,9 @@ type ReceivedError = Readonly<Pick<ErrorMessage, 'code' | 'message'> & Partial<E
 
 /** A partition's current leader, as reported in the error for a rejected request (KIP-951). */
 export interface CurrentLeader {
+  /** Broker id of the leader. */
   leaderId: number;
+  /** The partition's leader epoch, which increases with each leader change. */
   leaderEpoch: number;
 }
 

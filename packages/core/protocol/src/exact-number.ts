@@ -16,10 +16,12 @@ export class ExactNumber extends Number {
     hasCreatedAny = true;
   }
 
+  /** Returns the number with all its digits. */
   override toString(): string {
     return this.text;
   }
 
+  /** Returns the exact digits, which `JSON.stringify` writes as a string. */
   toJSON(): string {
     return this.text;
   }

@@ -48,3 +48,5 @@ export {
   validateProducerBatch,
 } from './record-batch/header.js';
 export { markWaiting } from './record-batch/mark-delayed-records.js';
+export type { AuditOutcome, AuditRecord } from './audit-record.js';
+export { DENY_ONLY_PREFIX, UNKNOWN_GROUPS } from './group-markers.js';

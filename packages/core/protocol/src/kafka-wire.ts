@@ -20,6 +20,7 @@ const COPIED_BYTES = 4096;
 const [FIRST_CHUNK_BYTES, MAX_CHUNK_BYTES] = [256, 65_536];
 const TWO_TO_32 = 2 ** 32;
 
+/** Writes the primitive types of the Kafka protocol. Fixed-width numbers are big-endian. */
 export class KafkaWriter {
   readonly #pieces: Buffer[] = [];
   #isFlexible = false;
@@ -28,26 +29,31 @@ export class KafkaWriter {
   #start = 0;
   #position = 0;
 
+  /** Switches to the compact lengths of flexible protocol versions. */
   flexible(): this {
     this.#isFlexible = true;
     return this;
   }
 
+  /** Writes a signed 8-bit integer. */
   int8(value: number): this {
     this.#position = this.#reserve(1).writeInt8(value, this.#position);
     return this;
   }
 
+  /** Writes a signed 16-bit integer. */
   int16(value: number): this {
     this.#position = this.#reserve(2).writeInt16BE(value, this.#position);
     return this;
   }
 
+  /** Writes a signed 32-bit integer. */
   int32(value: number): this {
     this.#position = this.#reserve(4).writeInt32BE(value, this.#position);
     return this;
   }
 
+  /** Writes a signed 64-bit integer. */
   int64(value: number): this {
     const chunk = this.#reserve(8);
     if (Number.isSafeInteger(value)) {
@@ -59,20 +65,24 @@ export class KafkaWriter {
     return this;
   }
 
+  /** Writes an unsigned 16-bit integer. */
   uint16(value: number): this {
     this.#position = this.#reserve(2).writeUInt16BE(value, this.#position);
     return this;
   }
 
+  /** Writes a double. */
   float64(value: number): this {
     this.#position = this.#reserve(8).writeDoubleBE(value, this.#position);
     return this;
   }
 
+  /** Writes a boolean as one byte. */
   bool(value: boolean): this {
     return this.int8(value ? 1 : 0);
   }
 
+  /** Writes an unsigned varint. */
   unsigned(value: number): this {
     const chunk = this.#reserve(MAX_VARINT_BYTES);
     let left = value;
@@ -81,11 +91,13 @@ export class KafkaWriter {
     return this;
   }
 
+  /** Writes a length-prefixed string, or null. */
   string(value: string | null): this {
     if (value === null) return this.#isFlexible ? this.unsigned(0) : this.int16(-1);
     return this.#isFlexible ? this.compactString(value) : this.plainString(value);
   }
 
+  /** Writes length-prefixed bytes. */
   bytes(value: Buffer): this {
     return this.#length(value.length).raw(value);
   }
@@ -102,6 +114,7 @@ export class KafkaWriter {
     return this.int16(length).#writeText(value, length);
   }
 
+  /** Writes the number of items, then calls `write` for each. */
   array<T>(items: readonly T[], write: (item: T, writer: this) => void): this {
     this.#length(items.length);
     for (const item of items) write(item, this);
@@ -143,6 +156,7 @@ export class KafkaWriter {
     return this.int8(0);
   }
 
+  /** Writes bytes without a length. Large buffers are not copied, so do not modify them afterwards. */
   raw(bytes: Uint8Array): this {
     if (bytes.length <= COPIED_BYTES) {
       this.#reserve(bytes.length).set(bytes, this.#position);
@@ -154,6 +168,7 @@ export class KafkaWriter {
     return this;
   }
 
+  /** Returns everything written, as one buffer. */
   build(): Buffer {
     const pieces = this.pieces();
     return pieces.length === 1 ? (pieces[0] ?? EMPTY) : Buffer.concat(pieces);
@@ -203,23 +218,28 @@ export class KafkaReader {
     private readonly budget?: RequestBudget,
   ) {}
 
+  /** Switches to the compact lengths of flexible protocol versions. */
   flexible(): this {
     this.#isFlexible = true;
     return this;
   }
 
+  /** Reads a signed 8-bit integer. */
   int8(): number {
     return this.buffer.readInt8(this.#take(1));
   }
 
+  /** Reads a signed 16-bit integer. */
   int16(): number {
     return this.buffer.readInt16BE(this.#take(2));
   }
 
+  /** Reads a signed 32-bit integer. */
   int32(): number {
     return this.buffer.readInt32BE(this.#take(4));
   }
 
+  /** Reads a signed 64-bit integer, rounded if it is not a safe integer. */
   int64(): number {
     const position = this.#take(8);
     return this.buffer.readInt32BE(position) * TWO_TO_32 + this.buffer.readUInt32BE(position + 4);
@@ -229,14 +249,17 @@ export class KafkaReader {
     return this.buffer.readUInt16BE(this.#take(2));
   }
 
+  /** Reads a double. */
   float64(): number {
     return this.buffer.readDoubleBE(this.#take(8));
   }
 
+  /** Reads one byte as a boolean. */
   bool(): boolean {
     return this.int8() !== 0;
   }
 
+  /** Reads an unsigned varint. */
   unsigned(): number {
     let value = 0;
     for (let unit = 1; unit <= 2 ** 28; unit *= 128) {
@@ -247,15 +270,18 @@ export class KafkaReader {
     throw corrupt('a varint is too long');
   }
 
+  /** Reads a string. Null becomes the empty string. */
   string(): string {
     return this.nullableString() ?? '';
   }
 
+  /** Reads a string that may be null. */
   nullableString(): string | null {
     const length = this.#isFlexible ? this.unsigned() - 1 : this.int16();
     return length < 0 ? null : this.text(length);
   }
 
+  /** Reads a string with a varint length, in any protocol version. */
   compactString(): string {
     return this.text(Math.max(0, this.unsigned() - 1));
   }
@@ -272,20 +298,24 @@ export class KafkaReader {
     return length < 0 ? Buffer.alloc(0) : this.raw(length);
   }
 
+  /** Returns a view of the next `length` bytes. */
   raw(length: number): Buffer {
     const position = this.#take(length);
     return this.buffer.subarray(position, position + length);
   }
 
+  /** Reads an array, calling `read` for each item. */
   array<T>(read: () => T): T[] {
     return this.#items(this.#length(), read);
   }
 
+  /** Like `array`, but returns undefined for a null array. */
   nullableArray<T>(read: () => T): T[] | undefined {
     const length = this.#length();
     return length < 0 ? undefined : this.#items(length, read);
   }
 
+  /** Reads an array with a varint length, in any protocol version. */
   compactArray<T>(read: () => T): T[] {
     return this.#items(this.unsigned() - 1, read);
   }
@@ -345,6 +375,7 @@ export const writePlainString = (writer: KafkaWriter, value: string): KafkaWrite
 /** Reads a string of `length` bytes. */
 export const readText = (reader: KafkaReader, length: number): string => reader['text'](length);
 
+/** Reads an unsigned 16-bit integer. */
 export const readUint16 = (reader: KafkaReader): number => reader['uint16']();
 
 /** Returns the budget that the reader was created with. */

@@ -1,6 +1,7 @@
 /** String forms of offset reset policies: Kafka's `by_duration:PT1H` (KIP-1106), and the policy of a share group. */
 import * as v1 from './messages/v1.js';
 
+/** Where a share group starts in a partition for which it has no state. */
 export type ShareReset = 'earliest' | 'latest' | `by_duration:${string}`;
 
 const BY_DURATION = /^by_duration:P(?=\d|T\d)(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/;
@@ -29,11 +30,13 @@ export function byDuration(ms: number): `by_duration:${string}` {
 
 type Fields = Pick<v1.ShareGroupSettings, 'autoOffsetReset' | 'autoOffsetResetDurationMs'>;
 
+/** Whether the value is a valid `ShareReset`. */
 export function isShareReset(value: unknown): value is ShareReset {
   if (value === 'earliest' || value === 'latest') return true;
   return typeof value === 'string' && resetDurationOf(value) !== undefined;
 }
 
+/** Converts a `ShareReset` to the fields of the gRPC settings. */
 export function shareResetToProto(reset: ShareReset): Fields {
   if (reset === 'earliest') return { autoOffsetReset: v1.ShareOffsetReset.EARLIEST };
   if (reset === 'latest') return { autoOffsetReset: v1.ShareOffsetReset.LATEST };

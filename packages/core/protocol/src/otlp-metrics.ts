@@ -5,7 +5,9 @@
 import protobuf from 'protobufjs/minimal.js';
 import { BarnabasError } from './errors.js';
 
+/** A client metric in an OTLP payload. */
 export interface OtlpMetric {
+  /** The metric's name. */
   readonly name: string;
   /**
    * The metric's value. Data points with attributes, such as a topic, are summed, except in gauges, where they are

@@ -10,10 +10,13 @@
 export interface QuotaEntity {
   /** The principal's name, without `User:`. */
   readonly user?: string | null | undefined;
+  /** The client's `client.id`. */
   readonly clientId?: string | null | undefined;
+  /** The client's IP address. It cannot be combined with `user` or `clientId`. */
   readonly ip?: string | null | undefined;
 }
 
+/** The name of the default entity in a quota path. */
 export const QUOTA_DEFAULT = '<default>';
 
 const encodeName = (name: string | null): string => (name === null ? QUOTA_DEFAULT : encodeURIComponent(name));

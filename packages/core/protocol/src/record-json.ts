@@ -5,15 +5,23 @@
 import { isUtf8 } from 'node:buffer';
 import { TIME_FORMS, parseTime } from '@barnabas/common/text';
 
+/** A header of an `InputRecord`. */
 export interface InputHeader {
+  /** The header's name, which need not be unique. */
   readonly key: string;
+  /** The header's bytes, or null if it has no value. */
   readonly value: Buffer | null;
 }
 
+/** A record to produce, parsed from text input. */
 export interface InputRecord {
+  /** The record's key, or null if it has none. */
   readonly key: Buffer | null;
+  /** The record's value, or null for a tombstone. */
   readonly value: Buffer | null;
+  /** The record's headers. */
   readonly headers?: readonly InputHeader[];
+  /** The target partition, if the input specifies one. */
   readonly partition?: number;
   /** Milliseconds since the Unix epoch. */
   readonly timestamp?: number;
@@ -24,6 +32,7 @@ export interface InputRecord {
  * number.
  */
 export class RecordInputError extends Error {
+  /** The name of the error class. */
   override readonly name = 'RecordInputError';
 }
 
@@ -47,6 +56,7 @@ const SHOWN_CHARACTERS = 60;
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true });
 
+/** Parses one line of JSON as a record. Throws `RecordInputError` if it is not valid. */
 export function readJsonRecord(line: Buffer): InputRecord {
   const json = parseLine(line);
   const unknown = Object.keys(json).find((name) => !KNOWN.has(name));
@@ -144,15 +154,23 @@ export function jsonBytes(name: string, value: Uint8Array | null): Record<string
 
 /** A record with its position in a log. */
 export interface PlacedRecord {
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
+  /** The record's offset in its partition. */
   readonly offset: number;
+  /** The record's timestamp, in milliseconds since the Unix epoch. */
   readonly timestamp: number;
+  /** The record's key, or null if it has none. */
   readonly key: Uint8Array | null;
+  /** The record's value, or null for a tombstone. */
   readonly value: Uint8Array | null;
+  /** The record's headers. */
   readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[];
 }
 
+/** Converts a record and its position to an object for `JSON.stringify`. */
 export function toJsonRecord({ topic, partition, offset, timestamp, key, value, headers }: PlacedRecord): object {
   const namedHeaders = headers.map((header) => ({ key: header.key, ...jsonBytes('value', header.value) }));
   return {
@@ -166,6 +184,7 @@ export function toJsonRecord({ topic, partition, offset, timestamp, key, value, 
   };
 }
 
+/** Returns a value as JSON, truncated for use in an error message. */
 export function shortenedJson(value: unknown): string {
   const text = JSON.stringify(value) ?? 'nothing';
   return text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}…` : text;

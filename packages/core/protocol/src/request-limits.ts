@@ -46,6 +46,7 @@ const [QUOTE, COMMA, OPEN_ARRAY, BACKSLASH, OPEN_OBJECT] = [0x22, 0x2c, 0x5b, 0x
 export class RequestBudget {
   readonly #used = { entries: 0, elements: 0, values: 0, expandedBytes: 0, describedValues: 0 };
 
+  /** Creates the budget of one request, optionally with other limits. */
   constructor(
     private readonly maxElements: number = REQUEST_LIMITS.elements,
     private readonly maxEntries: number = REQUEST_LIMITS.entries,

@@ -12,6 +12,7 @@ export const FIRST_REQUEST_PRODUCER_ID = 2 ** 52;
  */
 export const REQUEST_MEMORY_MS = 600_000;
 
+/** Whether the producer id is reserved for deduplicating single requests. */
 export function isRequestProducer(producerId: number): boolean {
   return producerId >= FIRST_REQUEST_PRODUCER_ID;
 }

@@ -19,6 +19,7 @@ const WORK_PER_STEP = 20_000;
 /** Topic names are ASCII. */
 const ASCII = Array.from({ length: 128 }, (_, code) => code);
 
+/** A pattern in RE2 syntax that matches entire names. */
 export class TopicPattern {
   readonly #compiled: Re2;
 

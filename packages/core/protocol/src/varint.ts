@@ -66,6 +66,7 @@ export function writeVarlong(bytes: Uint8Array, position: number, value: number)
  * advance `position` over keys and values.
  */
 export class VarintReader {
+  /** Creates a reader for the bytes from `position` up to, but not including, `end`. */
   constructor(
     readonly bytes: Uint8Array,
     public position: number,

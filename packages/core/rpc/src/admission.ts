@@ -11,6 +11,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL, ConnectionCallers } from './caller.js';
 import type { Forwarding } from './caller.js';
 import type { StreamEnd } from './stream-base.js';
+import type { AlternativeName } from './tls/alternative-names.js';
 
 /** An authenticated identity. */
 export interface Identity {
@@ -35,17 +36,22 @@ export interface Authenticator {
   authenticate(authorization: string | undefined, address?: string): Identity | Promise<Identity>;
 }
 
+/** Derives an identity from a client certificate's subject (RFC 2253) and alternative names. */
+export interface CertificateMapping {
+  /**
+   * If absent, certificates are ignored. If there is also an authenticator, this applies only to calls with a trusted
+   * certificate and no credentials.
+   */
+  readonly principalOf?: ((subject: string, names?: readonly AlternativeName[]) => string) | undefined;
+  readonly groupsOf?: ((subject: string, names?: readonly AlternativeName[]) => readonly string[]) | undefined;
+}
+
 /** How a listener identifies its callers. */
-export interface ListenerIdentity {
+export interface ListenerIdentity extends CertificateMapping {
   /** The listener name, as in Kafka: `CLIENT`, for example. */
   readonly name: string;
   /** For SASL_PLAINTEXT and SASL_SSL. */
   readonly authenticator?: Authenticator | undefined;
-  /**
-   * Maps a client certificate's subject (RFC 2253) to a principal. If absent, certificates are ignored. If there is
-   * also an authenticator, this applies only to calls with a trusted certificate and no credentials.
-   */
-  readonly principalOf?: ((subject: string) => string) | undefined;
   /** Whether an authenticated principal may call on behalf of others. By default none may. */
   readonly mayForward?: ((principal: string) => boolean) | undefined;
   /** Whether a principal may use the listener at all. By default every identified caller may. */
@@ -59,7 +65,9 @@ export interface PeerFacts {
   /** Without a port. */
   readonly address: string;
   /** The client's certificate, if it presented one. */
-  readonly certificate?: { readonly subject: string; readonly isTrusted: boolean } | undefined;
+  readonly certificate?:
+    | { readonly subject: string; readonly names?: readonly AlternativeName[]; readonly isTrusted: boolean }
+    | undefined;
 }
 
 /** Interval at which streams are checked for invalid credentials. */
@@ -94,7 +102,7 @@ export class ListenerAdmission {
           if (peer.rejection !== undefined) throw peer.rejection;
           return undefined;
         },
-        callers: () => peer.callersOf(peer.principal),
+        callers: () => peer.callersOf(peer.principal, false, peer.groups),
         opened() {},
       };
     }
@@ -154,7 +162,15 @@ export function principalOfPeer({ principalOf }: Pick<ListenerIdentity, 'princip
   const { certificate } = peer;
   if (principalOf === undefined || certificate === undefined) return ANONYMOUS_PRINCIPAL;
   if (!certificate.isTrusted) throw untrustedError(certificate.subject);
-  return principalOf(certificate.subject);
+  return principalOf(certificate.subject, certificate.names);
+}
+
+/** The groups of a client that its certificate identifies. Undefined if certificates carry no groups. */
+export function groupsOfPeer(
+  { groupsOf }: CertificateMapping,
+  { certificate }: PeerFacts,
+): readonly string[] | undefined {
+  return certificate?.isTrusted === true ? groupsOf?.(certificate.subject, certificate.names) : undefined;
 }
 
 /**
@@ -169,6 +185,7 @@ export function isCertified(
 
 class Connection {
   readonly principal: string;
+  readonly groups: readonly string[] | undefined;
   /** The certificate's identity, for calls without credentials; undefined if credentials are required. */
   readonly certified: (() => Identity) | undefined;
   readonly rejection: BarnabasError | undefined;
@@ -184,6 +201,7 @@ class Connection {
     if (authenticator === undefined) {
       try {
         principal = principalOfPeer(listener, peer);
+        this.groups = groupsOfPeer(listener, peer);
       } catch (error) {
         if (!(error instanceof BarnabasError)) throw error;
         rejection = error;
@@ -194,9 +212,8 @@ class Connection {
     }
     this.principal = principal;
     this.rejection = rejection;
-    this.certified = isCertified(listener, peer)
-      ? () => ({ principal: principalOfPeer(listener, peer), isValid: () => true })
-      : undefined;
+    let identity: Identity | undefined;
+    this.certified = isCertified(listener, peer) ? () => (identity ??= certifiedIdentity(listener, peer)) : undefined;
   }
 
   get address(): string {
@@ -225,6 +242,12 @@ class Connection {
     if (authenticator === undefined && principalOf === undefined) return isForClients ? 'own-calls' : 'client-id';
     return mayForward?.(principal) === true ? 'everything' : 'nothing';
   }
+}
+
+/** It stays valid, because the server closes the connection when the certificate expires. */
+function certifiedIdentity(mapping: CertificateMapping, peer: PeerFacts): Identity {
+  const groups = groupsOfPeer(mapping, peer);
+  return { principal: principalOfPeer(mapping, peer), ...(groups && { groups }), isValid: () => true };
 }
 
 function principalNotAllowed({ name }: ListenerIdentity, principal: string): BarnabasError {

@@ -24,7 +24,9 @@ export interface Caller {
   readonly isNode?: boolean;
   /** The caller authenticated with one of its principal's delegation tokens. */
   readonly isByToken?: boolean;
-  /** The groups that the caller's OAuth token claims. Groups assigned in the cluster are looked up by principal. */
+  /** The console is building a page, which omits whatever the caller may not describe. Never forwarded. */
+  readonly isBrowsing?: boolean;
+  /** The groups that the caller's credentials carry. Groups assigned in the cluster are looked up by principal. */
   readonly groups?: readonly string[];
 }
 
@@ -34,6 +36,8 @@ export const MAX_GROUPS_BYTES = 12 * 1024;
 /** The form of groups in a header. */
 export const encodeGroups = (groups: readonly string[]): string =>
   groups.map((group) => encodeURIComponent(group)).join(',');
+
+export const fitsInHeader = (groups: readonly string[]): boolean => encodeGroups(groups).length <= MAX_GROUPS_BYTES;
 
 /** The principal of a caller that has not been authenticated. */
 export const ANONYMOUS_PRINCIPAL = 'User:ANONYMOUS';
@@ -46,18 +50,28 @@ const PRINCIPAL_HEADER = 'barnabas-client-principal';
 const ADDRESS_HEADER = 'barnabas-client-address';
 const BY_TOKEN_HEADER = 'barnabas-client-by-token';
 const GROUPS_HEADER = 'barnabas-client-groups';
+/** Sets `isBrowsing`. It is trusted only from this node's own front ends. */
+export const BROWSING_HEADER = 'barnabas-browsing';
 /** Nodes add this header to all their calls. */
 export const NODE_HEADER = 'barnabas-node';
 export const NODE_HEADERS: Readonly<Record<string, string>> = { [NODE_HEADER]: '1' };
 
-/** Returns the headers for a call that a node makes on behalf of its caller. */
-export function forwardingHeaders({ principal, clientId, address, isByToken, groups }: Caller): Record<string, string> {
+/**
+ * Returns the headers for a call that a node makes on behalf of its caller. Only a console user can have groups beyond
+ * `maxGroupsBytes`; the local server has moved those that ACLs name to the front.
+ */
+export function forwardingHeaders(
+  { principal, clientId, address, isByToken, groups = [] }: Caller,
+  maxGroupsBytes = MAX_GROUPS_BYTES,
+): Record<string, string> {
+  const all = encodeGroups(groups);
+  const fitting = all.length <= maxGroupsBytes ? all : all.slice(0, Math.max(0, all.lastIndexOf(',', maxGroupsBytes)));
   return {
     [CLIENT_ID_HEADER]: clientId,
     [PRINCIPAL_HEADER]: encodeURIComponent(principal),
     [ADDRESS_HEADER]: encodeURIComponent(address),
     ...(isByToken === true && { [BY_TOKEN_HEADER]: '1' }),
-    ...(groups !== undefined && groups.length > 0 && { [GROUPS_HEADER]: encodeGroups(groups) }),
+    ...(fitting !== '' && { [GROUPS_HEADER]: fitting }),
   };
 }
 
@@ -96,16 +110,17 @@ export class ConnectionCallers {
     const isNode = headers.has(NODE_HEADER) && !isOwn && this.forwarding !== 'nothing';
     const isByToken = headers.has(BY_TOKEN_HEADER);
     const groups = headers.get(GROUPS_HEADER) ?? '';
+    const isBrowsing = this.forwarding === 'clients' && headers.has(BROWSING_HEADER);
     const key =
       client === undefined
         ? `${clientId}${isNode ? '\n' : ''}`
-        : `${clientId}\n${client}\n${address}\n${groups}${isByToken ? '\n' : ''}`;
+        : `${clientId}\n${client}\n${address}\n${groups}\n${isBrowsing}${isByToken ? '\n' : ''}`;
     const existing = this.#callers.get(key);
     if (existing !== undefined) return existing;
     const caller =
       client === undefined
         ? this.#ownCaller(clientId, isNode)
-        : this.#forwardedCaller(clientId, client, address, isByToken, groups);
+        : { ...this.#forwardedCaller(clientId, client, address, isByToken, groups), ...(isBrowsing && { isBrowsing }) };
     if (this.#callers.size >= MAX_CACHED) this.#callers.clear();
     this.#callers.set(key, caller);
     return caller;

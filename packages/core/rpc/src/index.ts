@@ -1,6 +1,13 @@
-export { isCertified, principalOfPeer } from './admission.js';
-export type { Authenticator, Identity, ListenerIdentity, PeerFacts } from './admission.js';
-export { ANONYMOUS_PRINCIPAL, forwardingHeaders, NODE_HEADERS, REQUEST_ID_HEADER } from './caller.js';
+export { groupsOfPeer, isCertified, principalOfPeer } from './admission.js';
+export type { Authenticator, CertificateMapping, Identity, ListenerIdentity, PeerFacts } from './admission.js';
+export {
+  ANONYMOUS_PRINCIPAL,
+  BROWSING_HEADER,
+  fitsInHeader,
+  forwardingHeaders,
+  NODE_HEADERS,
+  REQUEST_ID_HEADER,
+} from './caller.js';
 export type { Caller } from './caller.js';
 export * from './types.js';
 export * from './role.js';
@@ -23,7 +30,7 @@ export { CIPHER_SUITES, TLS_VERSIONS } from './tls/cipher-suites.js';
 export type { CipherSuite, TlsVersion } from './tls/cipher-suites.js';
 export { contextOptions } from './tls/credentials.js';
 export type { ChannelTls, ClientAuth, ListenerTls } from './tls/credentials.js';
-export { PrincipalMapper } from './tls/principal-mapper.js';
+export { GroupMapper, PrincipalMapper } from './tls/principal-mapper.js';
 export { CredentialsAuthenticator } from './sasl/credentials-authenticator.js';
 export type { Mechanism } from './sasl/credentials-authenticator.js';
 export { bearerLogin, plainLogin } from './sasl/connection-login.js';
@@ -45,7 +52,8 @@ export {
 export type { ScramCredential, ScramMechanism } from './sasl/scram-credential.js';
 export { ScramClient } from './sasl/scram-exchange.js';
 export { isScramMechanism, ScramService } from './sasl/scram-service.js';
-export type { ScramDirectory } from './sasl/scram-service.js';
+export { ScramReplayCache } from './sasl/scram-replay-cache.js';
+export type { ScramArbiters, ScramDirectory } from './sasl/scram-service.js';
 export { RETRY_AFTER_SECONDS } from './wire-status.js';
 export { notAuthenticated } from './sasl/errors.js';
 export { hostBased, loadKerberos } from './sasl/kerberos-library.js';

@@ -72,6 +72,11 @@ export interface ClientLimits extends Limits {
    */
   readonly connectTimeoutMs: number;
   /**
+   * How long calls wait for a TCP handshake before the connector has measured one. Set it if they can go to another node.
+   * Default: `connectTimeoutMs`.
+   */
+  readonly firstHandshakeMs?: number;
+  /**
    * The heartbeat interval to request on streams of the public API. A stream fails with NETWORK_EXCEPTION after three
    * intervals of silence. Default 10,000.
    */

@@ -18,10 +18,15 @@ import type { FaultListener, Handlers, MessageStream, MethodDefinition, ServiceD
 
 /** The dependencies that a role or a client gets from outside: time, randomness, logging, metrics and tracing. */
 export interface Environment {
+  /** The source of wall-clock and monotonic time. */
   readonly clock: Clock;
+  /** Schedules timeouts and delays. */
   readonly timers: Timers;
+  /** The source of random numbers. */
   readonly random: Random;
+  /** Receives log messages. */
   readonly logger: Logger;
+  /** The registry in which metrics are created. */
   readonly metrics: Metrics;
   /** Absent if tracing is disabled. */
   readonly tracer?: Tracer | undefined;
@@ -83,6 +88,13 @@ export interface BoundAddress {
   readonly listeners?: readonly { readonly name: string; readonly host: string; readonly port: number }[];
 }
 
+/** Why a running role is not ready. */
+export interface NotReady {
+  readonly reason: string;
+  /** The cluster has lost redundancy, but the node's other roles can still serve clients. */
+  readonly servesClients?: boolean;
+}
+
 export interface Role {
   readonly name: 'controller' | 'broker' | 'gateway';
   readonly services: readonly ServiceRegistration[];
@@ -92,6 +104,8 @@ export interface Role {
    * After `start`, resolves when it is safe to stop another node of the same kind. Absent if that is safe immediately.
    */
   ready?(): Promise<void>;
+  /** Polled after `ready`, one call at a time. Resolves with undefined while the role is ready. */
+  checkReadiness?(): Promise<NotReady | undefined>;
   /** Shuts down gracefully within `graceMs`, leaving nothing running. May be called during startup. */
   stop(graceMs: number): Promise<void>;
   /**

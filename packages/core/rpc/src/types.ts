@@ -189,7 +189,9 @@ export interface Channel {
 
 /** Opens channels, sharing one per address. */
 export interface Connector {
+  /** Returns the shared channel to a `host:port` address. */
   channel(address: string): Channel;
+  /** Closes all channels. */
   close(): void;
 }
 

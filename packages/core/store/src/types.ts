@@ -252,5 +252,7 @@ export interface ValueFile {
 
 export interface DiskSpace {
   readonly totalBytes: number;
+  /** Free space that this process cannot use. As in `df`, it counts as neither used nor available. */
+  readonly reservedBytes?: number;
   readonly usableBytes: number;
 }

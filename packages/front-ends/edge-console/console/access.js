@@ -1,17 +1,19 @@
-/** The pages for users, ACLs and quotas. */
+/** The pages for users, groups, ACLs and quotas. */
 import { choice, confirmByName, dialog, field, labelled } from './dialog.js';
 import { badge, button, bytes, count, element, heading, renderPart, table } from './elements.js';
-import { fetchJson, change } from './gateway.js';
+import { fetchJson, change, may } from './gateway.js';
+import { groupDialog, groupTable } from './user-groups.js';
 
-export async function accessPage(_, { signal, reload }) {
+export async function accessPage(_, { me, signal, reload }) {
   const { users, rules, quotas } = await fetchJson('access', {}, signal);
   const after = (task) => async () => (await task()) !== undefined && void reload();
-  const section = (title, text, action, ...content) => [
+  const [mayAlter, maySetQuotas] = [may(me, 'alter-cluster'), may(me, 'alter-configs')];
+  const section = (title, isAllowed, text, action, ...content) => [
     element(
       'div',
       { class: 'heading' },
       element('h2', {}, title),
-      element('div', { class: 'actions' }, button(text, after(action))),
+      isAllowed && element('div', { class: 'actions' }, button(text, after(action))),
     ),
     ...content,
   ];
@@ -19,26 +21,36 @@ export async function accessPage(_, { signal, reload }) {
     heading('Access'),
     section(
       'Users',
+      mayAlter,
       'Set password',
       () => passwordDialog(),
-      renderPart(users, (all) => userTable(all, after)),
+      renderPart(users, (all) => userTable(all, mayAlter, after)),
+    ),
+    section(
+      'Groups',
+      mayAlter,
+      'Add group',
+      () => groupDialog(),
+      renderPart(users, (all) => groupTable(all, rules.value ?? [], mayAlter, after)),
     ),
     section(
       'ACLs',
+      mayAlter,
       'Add ACL',
       ruleDialog,
-      renderPart(rules, (all) => ruleTable(all, after)),
+      renderPart(rules, (all) => ruleTable(all, mayAlter, after)),
     ),
     section(
       'Quotas',
+      maySetQuotas,
       'Set quota',
       () => quotaDialog(),
-      renderPart(quotas, (all) => quotaTable(all, after)),
+      renderPart(quotas, (all) => quotaTable(all, maySetQuotas, after)),
     ),
   ];
 }
 
-function userTable(users, after) {
+function userTable(users, mayEdit, after) {
   const remove = (name) =>
     confirmByName({
       ...{ title: 'Delete user', name, action: 'Delete user' },
@@ -53,6 +65,7 @@ function userTable(users, after) {
       [
         '',
         ({ name }) =>
+          mayEdit &&
           element(
             'div',
             { class: 'actions' },
@@ -90,7 +103,7 @@ const passwordDialog = (name) =>
     send: (input) => change('set-password', input),
   });
 
-function ruleTable(rules, after) {
+function ruleTable(rules, mayEdit, after) {
   const remove = ({ allow, ...rule }) =>
     dialog({
       title: 'Delete ACL',
@@ -109,6 +122,7 @@ function ruleTable(rules, after) {
       [
         '',
         (rule) =>
+          mayEdit &&
           button(
             'Delete',
             after(() => remove(rule)),
@@ -130,7 +144,11 @@ const ruleDialog = () =>
   dialog({
     title: 'Add ACL',
     fields: [
-      field('Principal', 'principal', { required: true, value: 'User:', hint: 'User:NAME, or User:* for everyone' }),
+      field('Principal', 'principal', {
+        required: true,
+        value: 'User:',
+        hint: 'User:NAME, Group:NAME, or User:* for everyone',
+      }),
       choice('Effect', 'effect', [
         ['allow', 'allow'],
         ['deny', 'deny'],
@@ -184,7 +202,7 @@ const entityText = (entity) =>
     .map(([kind, value]) => `${kind === 'clientId' ? 'client' : kind} ${value ?? '(default)'}`)
     .join(', ');
 
-function quotaTable(all, after) {
+function quotaTable(all, mayEdit, after) {
   const remove = ({ entity, quotas }) =>
     dialog({
       title: 'Delete quotas',
@@ -211,6 +229,7 @@ function quotaTable(all, after) {
       [
         '',
         (item) =>
+          mayEdit &&
           element(
             'div',
             { class: 'actions' },

@@ -1,24 +1,35 @@
 /** The cluster overview (health, activity, brokers and controllers) and the broker configuration page. */
 import { activity } from './activity.js';
 import { configTable } from './configs.js';
-import { badge, button, count, element, heading, link, pluralize, notice, renderPart, table } from './elements.js';
-import { fetchJson, change } from './gateway.js';
+import {
+  badge,
+  button,
+  count,
+  element,
+  heading,
+  link,
+  linkIf,
+  pluralize,
+  notice,
+  renderPart,
+  table,
+} from './elements.js';
+import { fetchJson, change, may } from './gateway.js';
 
-export async function overviewPage(_, { signal, reload }) {
+export async function overviewPage(_, { me, signal, reload }) {
   const [all, { range, parts }] = await Promise.all([fetchJson('overview', {}, signal), activity(signal)]);
-  const { offline, underReplicated, brokers, quorum, notPreferred } = all;
-  const fencedIds = brokers.filter((broker) => broker.fenced).map(({ id }) => id);
+  const { verdict, findings, brokers, quorum, notPreferred } = all;
   const canDescribeCluster = 'value' in quorum || quorum.error !== 'CLUSTER_AUTHORIZATION_FAILED';
-  const leaderless = 'value' in quorum && quorum.value.leaderId < 0;
   return [
     heading('Cluster', { within: element('span', { class: 'data' }, all.clusterId), actions: [range] }),
-    healthBanner({ offline, underReplicated, fencedIds, leaderless, canDescribeCluster, brokers: brokers.length }, all),
-    all.topics === 0 && brokers.length > 0 && canDescribeCluster && gettingStarted(),
+    healthBanner({ verdict, findings, canDescribeCluster, brokers: brokers.length }, all),
+    ...all.warnings.map((text) => notice('warn', text)),
+    all.topics === 0 && brokers.length > 0 && canDescribeCluster && may(me, 'create-topic') && gettingStarted(),
     parts,
     element('h2', {}, 'Brokers'),
     table(
       [
-        ['ID', ({ id }) => link(String(id), 'broker', id), 'number', ({ id }) => id],
+        ['ID', ({ id }) => linkIf(may(me, 'view-configs'), String(id), 'broker', id), 'number', ({ id }) => id],
         ['Address', ({ address }) => address, 'data line'],
         ['Rack', ({ rack }) => rack, 'wide'],
         ['State', brokerState],
@@ -32,31 +43,37 @@ export async function overviewPage(_, { signal, reload }) {
     element(
       'p',
       { class: 'soft' },
-      link('Cluster-wide broker configuration', 'broker', 'all'),
+      may(me, 'view-configs') && [
+        link('Cluster-wide broker configuration', 'broker', 'all'),
+        notPreferred > 0 && ' · ',
+      ],
       notPreferred > 0 && [
-        ` · ${count(notPreferred)} ${notPreferred === 1 ? 'partition is not led by its' : 'partitions are not led by their'} preferred leader. `,
-        button('Elect preferred leaders', async (event) => {
-          event.target.disabled = true;
-          await change('elect-leaders', {}).then(reload, (error) =>
-            event.target.replaceWith(notice('bad', error.message)),
-          );
-        }),
+        `${count(notPreferred)} ${notPreferred === 1 ? 'partition is not led by its' : 'partitions are not led by their'} preferred leader. `,
+        may(me, 'alter-cluster') &&
+          button('Elect preferred leaders', async (event) => {
+            event.target.disabled = true;
+            await change('elect-leaders', {}).then(reload, (error) =>
+              event.target.replaceWith(notice('bad', error.message)),
+            );
+          }),
       ],
     ),
-    element('h2', {}, 'Self-healing'),
-    renderPart(all.healing, renderHealing),
-    element('h2', {}, 'Controllers'),
-    renderPart(quorum, ({ leaderId, voters, observers }) =>
-      table(
-        [
-          ['ID', ({ id }) => String(id), 'number'],
-          ['Address', ({ address }) => address, 'data line'],
-          ['Role', ({ id, votes }) => (id === leaderId ? badge('good', 'leader') : votes ? 'voter' : 'observer')],
-          ['Lag (entries)', ({ lag }) => count(lag), 'number'],
-        ],
-        [...voters.map((voter) => ({ ...voter, votes: true })), ...observers],
+    canDescribeCluster && [
+      element('h2', {}, 'Self-healing'),
+      renderPart(all.healing, renderHealing),
+      element('h2', {}, 'Controllers'),
+      renderPart(quorum, ({ leaderId, voters, observers }) =>
+        table(
+          [
+            ['ID', ({ id }) => String(id), 'number'],
+            ['Address', ({ address }) => address, 'data line'],
+            ['Role', ({ id, votes }) => (id === leaderId ? badge('good', 'leader') : votes ? 'voter' : 'observer')],
+            ['Lag (entries)', ({ lag }) => count(lag), 'number'],
+          ],
+          [...voters.map((voter) => ({ ...voter, votes: true })), ...observers],
+        ),
       ),
-    ),
+    ],
     'value' in all.nodes && [
       element('h2', {}, 'Versions'),
       table(
@@ -134,25 +151,15 @@ function healthBanner(state, { topics, ownPartitions }) {
   return health;
 }
 
-function assessHealth({ offline, underReplicated, fencedIds, leaderless, canDescribeCluster, brokers }) {
-  if (brokers === 0) return notice('bad', 'No broker has registered. Records cannot be produced or consumed.');
-  if (leaderless)
-    return notice('bad', 'The controller quorum has no leader. Topics and partition leaders cannot change.');
-  if (offline > 0)
-    return notice(
-      'bad',
-      `${count(offline)} ${offline === 1 ? 'partition is' : 'partitions are'} offline. Start the brokers that host the replicas, or check their disks.`,
+const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+function assessHealth({ verdict, findings, canDescribeCluster }) {
+  if (verdict !== 'healthy') {
+    const lines = findings.map(({ text, advice }) =>
+      element('div', {}, capitalize(text), element('div', { class: 'soft' }, `Remedy: ${advice}`)),
     );
-  const partitionPhrase = `${pluralize(underReplicated, 'partition')} ${underReplicated === 1 ? 'is' : 'are'}`;
-  if (fencedIds.length > 0) {
-    const brokerPhrase = fencedIds.length === 1 ? `Broker ${fencedIds[0]} is` : `Brokers ${fencedIds.join(', ')} are`;
-    const suffix = underReplicated > 0 ? `, and ${partitionPhrase} under-replicated` : '';
-    return notice(
-      'warn',
-      `${brokerPhrase} not responding${suffix}. Restart ${fencedIds.length === 1 ? 'it' : 'them'} or check the logs.`,
-    );
+    return notice(verdict === 'unhealthy' ? 'bad' : 'warn', element('div', {}, lines));
   }
-  if (underReplicated > 0) return notice('warn', `${partitionPhrase} under-replicated.`);
   if (!canDescribeCluster)
     return notice('good', 'Healthy: no problems in the part of the cluster that you are authorized to see.');
   return notice('good', 'Healthy: every partition has a leader, and all replicas are in sync.');
@@ -164,12 +171,12 @@ function brokerState({ fenced, inControlledShutdown, decommissioning }) {
   return decommissioning ? badge('warn', 'decommissioning') : badge('good', 'running');
 }
 
-export async function brokerPage([id], { signal, reload }) {
+export async function brokerPage([id], { me, signal, reload }) {
   const isAll = id === 'all';
   const entries = isAll ? await fetchJson('all-brokers', {}, signal) : await fetchJson('broker', { id }, signal);
   const save = (changes) => change('broker-configs', { name: isAll ? '' : id, ...changes }).then(reload);
   return [
     heading(isAll ? 'Cluster-wide broker configuration' : `Broker ${id}`, { within: link('Cluster', '') }),
-    configTable(entries, save),
+    configTable(entries, may(me, 'alter-configs') && save),
   ];
 }

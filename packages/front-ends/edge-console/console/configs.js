@@ -10,7 +10,7 @@ const SOURCES = {
 };
 const DYNAMIC = new Set(['DYNAMIC_TOPIC_CONFIG', 'DYNAMIC_BROKER_CONFIG', 'DYNAMIC_DEFAULT_BROKER_CONFIG']);
 
-/** `save` receives `{ set: { KEY: VALUE }, reset: [KEY] }`. */
+/** `save` receives `{ set: { KEY: VALUE }, reset: [KEY] }`. If it is false, the table is read-only. */
 export function configTable(entries, save) {
   const isSet = ({ source }) => source !== 'DEFAULT_CONFIG';
   const sorted = [...entries].sort((a, b) => isSet(b) - isSet(a) || (a.key < b.key ? -1 : 1));
@@ -27,7 +27,7 @@ export function configTable(entries, save) {
       'data',
     ],
     ['Source', (entry) => (isSet(entry) ? badge('info', SOURCES[entry.source] ?? entry.source) : 'default')],
-    ['', (entry) => !entry.readOnly && button('Edit', () => edit(entry, save), 'small')],
+    ['', (entry) => save && !entry.readOnly && button('Edit', () => edit(entry, save), 'small')],
   ];
   const all = element('input', { type: 'checkbox' });
   const show = (rows) => {

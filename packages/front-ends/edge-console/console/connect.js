@@ -1,7 +1,7 @@
 /** The pages for connectors and their tasks, as reported by the Connect workers. */
 import { area, choice, confirmByName, dialog, field } from './dialog.js';
 import { badge, button, count, element, filtered, heading, link, notice, table } from './elements.js';
-import { fetchJson, change } from './gateway.js';
+import { fetchJson, change, may } from './gateway.js';
 
 const KINDS = { RUNNING: 'good', PAUSED: 'warn', STOPPED: 'info', UNASSIGNED: 'warn' };
 const stateBadge = (state) => badge(KINDS[state] ?? 'bad', state.toLowerCase());
@@ -11,7 +11,7 @@ const taskBadge = (task) => (isWaiting(task) ? badge('warn', 'waiting') : stateB
 const connectorBadge = ({ connector, tasks }) =>
   connector.state === 'RUNNING' && tasks.some(isWaiting) ? badge('warn', 'waiting') : stateBadge(connector.state);
 
-export async function connectPage(_, { signal, reload }) {
+export async function connectPage(_, { me, signal, reload }) {
   const { absent, connectors, plugins } = await fetchJson('connectors', {}, signal);
   if (absent !== undefined) return [heading('Connect'), notice('info', absent)];
   const rows = Object.entries(connectors).map(([name, { info, status }]) => ({ name, info, status }));
@@ -34,7 +34,7 @@ export async function connectPage(_, { signal, reload }) {
     ],
   ];
   return [
-    heading('Connect', { actions: [button('Create connector', create, 'main')] }),
+    heading('Connect', { actions: [may(me, 'alter-cluster') && button('Create connector', create, 'main')] }),
     filtered(
       rows,
       ({ name }) => name,
@@ -44,7 +44,7 @@ export async function connectPage(_, { signal, reload }) {
   ];
 }
 
-export async function connectorPage([name], { signal, reload }) {
+export async function connectorPage([name], { me, signal, reload }) {
   const { info, status, topics } = await fetchJson('connector', { name }, signal);
   const problem = element('div', { role: 'status' });
   const runAction = (call, body) =>
@@ -67,12 +67,14 @@ export async function connectorPage([name], { signal, reload }) {
   return [
     heading(name, {
       within: link('Connect', 'connect'),
-      actions: [
-        isRunning ? to('pause', 'Pause') : to('resume', 'Resume'),
-        to('restart', 'Restart'),
-        button('Edit', edit),
-        button('Delete', remove),
-      ],
+      actions: may(me, 'alter-cluster')
+        ? [
+            isRunning ? to('pause', 'Pause') : to('resume', 'Resume'),
+            to('restart', 'Restart'),
+            button('Edit', edit),
+            button('Delete', remove),
+          ]
+        : [],
     }),
     problem,
     element('p', {}, connectorBadge(status), ` ${info.type} connector on worker ${status.connector.worker_id}`),
@@ -82,7 +84,12 @@ export async function connectorPage([name], { signal, reload }) {
         ['Task', ({ id }) => String(id), 'number'],
         ['State', taskBadge],
         ['Worker', ({ worker_id: worker }) => worker, 'data'],
-        ['', ({ id }) => button('Restart', () => void runAction('restart-task', { name, task: id }), 'small')],
+        [
+          '',
+          ({ id }) =>
+            may(me, 'alter-cluster') &&
+            button('Restart', () => void runAction('restart-task', { name, task: id }), 'small'),
+        ],
       ],
       status.tasks,
       'The connector has no tasks.',

@@ -1,15 +1,16 @@
 /** Routes to the page that the URL fragment names. A page cancels its work when `signal` is aborted. */
 import { accessPage } from './access.js';
+import { auditPage } from './audit.js';
 import { connectorPage, connectPage } from './connect.js';
 import { brokerPage, overviewPage } from './cluster.js';
-import { field } from './dialog.js';
 import { button, element, heading, notice, svg } from './elements.js';
-import { fetchJson, change, signIn, SignInRequiredError, signOut } from './gateway.js';
+import { fetchJson, may, SignInRequiredError } from './gateway.js';
 import { groupPage, groupsPage } from './groups.js';
 import { messagesPage } from './messages.js';
 import { mirrorsPage } from './mirrors.js';
 import { queuePage, queuesPage } from './queues.js';
 import { schemaPage, schemasPage } from './schemas.js';
+import { checkProxy, loadUser, showExpiry, signInForm } from './session.js';
 import { sqlPage } from './sql.js';
 import { streamsPage } from './streams.js';
 import { isLocalTime, setLocalTime } from './time-zone.js';
@@ -35,6 +36,7 @@ const PAGES = {
   streams: streamsPage,
   sql: sqlPage,
   access: accessPage,
+  audit: auditPage,
 };
 /** `[page, title, subpages, SVG path of its icon]`. */
 const NAVIGATION = [
@@ -59,9 +61,12 @@ const NAVIGATION = [
   ['streams', 'Streams', [], 'M2 5.5c3-3 4 3 6 1s4-3 6-1M2 10.5c3-3 4 3 6 1s4-3 6-1'],
   ['mirrors', 'Mirrors', [], 'M2.5 2.5h7.5v7.5H2.5zM6 12.5v1h7.5V6h-1'],
   ['access', 'Access', [], 'M3.5 7h9v6.5h-9zM5.5 7V5a2.5 2.5 0 0 1 5 0v2'],
+  ['audit', 'Audit log', [], 'M3.5 2.5h9v11h-9zM6 5.5h4M6 8h4M6 10.5h2'],
 ];
 
 let current = new AbortController();
+/** The user, as of the last navigation. */
+let me = {};
 
 async function show() {
   current.abort();
@@ -81,9 +86,13 @@ async function show() {
     const page = Object.hasOwn(PAGES, name) ? PAGES[name] : undefined;
     const [, title = 'Console'] = NAVIGATION.find(([to, , more]) => to === name || more.includes(name)) ?? [];
     document.title = `${rest[0] ?? title} – Barnabas`;
-    mark(name);
+    try {
+      me = await loadUser(show, shown.signal);
+    } finally {
+      if (!shown.signal.aborted) mark(name);
+    }
     if (page === undefined) throw new Error(`Page ${name} does not exist.`);
-    const context = { signal: shown.signal, query: new URLSearchParams(query), reload: show };
+    const context = { me, signal: shown.signal, query: new URLSearchParams(query), reload: show };
     const children = await page(rest, context);
     if (!shown.signal.aborted) fill(...children.flat(Infinity).filter(Boolean));
   } catch (error) {
@@ -93,12 +102,12 @@ async function show() {
       return;
     }
     const methods = await fetchJson('sign-in').catch(() => ({ password: true }));
-    if (!shown.signal.aborted) fill(signInForm(error.message, methods));
+    if (!shown.signal.aborted) fill(signInForm(error.message, methods, show));
   }
 }
 
 function mark(name) {
-  const links = NAVIGATION.map(([target, title, more, lines]) => {
+  const links = NAVIGATION.filter(([target]) => may(me, `view-${target}`)).map(([target, title, more, lines]) => {
     const isCurrent = target === name || more.includes(name);
     const icon = svg(
       'svg',
@@ -117,67 +126,7 @@ function mark(name) {
   if (!isVisible) container.scrollLeft = offsetLeft - (container.clientWidth - offsetWidth) / 2;
 }
 
-/** The provider returns the browser to the current page. */
-function signInAtProvider() {
-  location.assign(`oidc/login?${new URLSearchParams({ page: location.hash })}`);
-}
-
-function signInForm(rejection, { singleSignOn = false, password: hasPasswords }) {
-  const userArea = document.getElementById('who');
-  const hasExpired = singleSignOn && userArea.querySelector('button') !== null;
-  const problem = rejection === '' && hasExpired ? 'Your session has expired. Sign in again.' : rejection;
-  signOut();
-  userArea.replaceChildren();
-  const passwordFields = [
-    field('User', 'user', { required: true, autocomplete: 'username', autofocus: !singleSignOn }),
-    field('Password', 'password', { type: 'password', required: true, autocomplete: 'current-password' }),
-    element('button', { class: singleSignOn ? undefined : 'main' }, 'Sign in'),
-  ];
-  const form = element(
-    'form',
-    { class: 'sign-in' },
-    element('h1', {}, 'Sign in'),
-    problem !== '' && notice('bad', problem),
-    singleSignOn && button('Continue with single sign-on', signInAtProvider, 'main'),
-    ...(hasPasswords ? passwordFields : []),
-  );
-  form.addEventListener('submit', (event) => {
-    event.preventDefault();
-    const { user, password } = Object.fromEntries(new FormData(form));
-    signIn(user, password);
-    start();
-  });
-  return form;
-}
-
-/** Loads the signed-in user, and then shows the page. */
-function start() {
-  fetchJson('me').then(
-    ({ principal, isSignedIn }) => {
-      const leave = async () => {
-        signOut();
-        try {
-          await change('sign-out', {});
-        } catch (error) {
-          document.getElementById('page').prepend(notice('bad', `Failed to sign out: ${error.message}`));
-          return;
-        }
-        document.getElementById('who').replaceChildren();
-        start();
-      };
-      const name = element(
-        'span',
-        { title: principal },
-        // The user is authenticated by a certificate, or by a password that signing out discards.
-        principal === 'User:ANONYMOUS' ? 'not signed in' : principal.replace(/^User:/, ''),
-      );
-      document.getElementById('who').replaceChildren(name, ...(isSignedIn ? [button('Sign out', leave)] : []));
-    },
-    () => {},
-  );
-  void show();
-}
-
+addEventListener('session-expired', () => showExpiry(show));
 addEventListener('hashchange', async () => {
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();
   await show();
@@ -204,4 +153,5 @@ localTime.addEventListener('change', () => {
   setLocalTime(localTime.checked);
   void show();
 });
-start();
+void checkProxy();
+void show();

@@ -29,6 +29,9 @@ export function link(text, ...parts) {
   return element('a', { href: `#/${parts.map(encodeURIComponent).join('/')}` }, text);
 }
 
+/** Plain text if the user may not open the page. */
+export const linkIf = (isAllowed, text, ...parts) => (isAllowed ? link(text, ...parts) : text);
+
 export function button(text, click, kind) {
   return element('button', { type: 'button', class: kind, click }, text);
 }
@@ -39,7 +42,7 @@ export function heading(title, { within, actions = [] } = {}) {
     'div',
     { class: 'heading' },
     element('div', {}, within && element('p', { class: 'within' }, within), element('h1', { tabindex: -1 }, title)),
-    actions.length > 0 && element('div', { class: 'actions' }, actions),
+    actions.some(Boolean) && element('div', { class: 'actions' }, actions),
   );
 }
 

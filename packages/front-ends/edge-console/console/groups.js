@@ -3,7 +3,7 @@ import { timeChart } from './chart.js';
 import { trafficLines, perSecond } from './activity.js';
 import { choice, confirmByName, dialog, field, optionalNumber } from './dialog.js';
 import { badge, button, cards, count, duration, element, filtered, heading, link, notice, table } from './elements.js';
-import { fetchJson, change } from './gateway.js';
+import { fetchJson, change, may } from './gateway.js';
 import { TIME_EXAMPLES, typedTime, zone } from './time-zone.js';
 
 const REFRESH_MS = 3_000;
@@ -38,7 +38,7 @@ export async function groupsPage(_, { signal }) {
   fill();
   const fillLags = async () => {
     const names = groups.slice(0, MAX_GROUPS_PER_LAG_REQUEST).map(({ groupId }) => groupId);
-    const lags = names.length === 0 ? {} : await fetchJson('lags', { groups: JSON.stringify(names) }, signal);
+    const lags = await fetchLags(names, signal);
     for (const group of groups.filter(({ groupId }) => Object.hasOwn(lags, groupId))) {
       const lag = lags[group.groupId];
       // The verdict comes from an older sample, and must not contradict the current lag.
@@ -55,6 +55,18 @@ export async function groupsPage(_, { signal }) {
 const groupState = (state) => badge(state === 'Stable' ? 'good' : state === 'Empty' ? 'info' : 'warn', state);
 
 /** Refreshes periodically, and charts the lag over time. */
+/** By default, nginx limits a request line to 8 KiB. */
+const MAX_QUERY_LENGTH = 6_000;
+
+async function fetchLags(names, signal) {
+  if (names.length === 0) return {};
+  const query = { groups: JSON.stringify(names) };
+  if (names.length === 1 || String(new URLSearchParams(query)).length <= MAX_QUERY_LENGTH)
+    return fetchJson('lags', query, signal);
+  const half = Math.ceil(names.length / 2);
+  return { ...(await fetchLags(names.slice(0, half), signal)), ...(await fetchLags(names.slice(half), signal)) };
+}
+
 export async function groupPage([groupId], { signal, reload }) {
   const container = element('div');
   const explanation = element('div', { class: 'why' });
@@ -75,8 +87,9 @@ export async function groupPage([groupId], { signal, reload }) {
     draw(group);
     explanation.replaceChildren(...group.why.map(({ kind, text }) => notice(kind, text)));
     container.replaceChildren(...groupParts(group, reload));
+    return group;
   };
-  await refresh();
+  const loaded = await refresh();
   const refreshGroup = async () => {
     if (signal.aborted) return;
     // Do not replace content that is selected or focused.
@@ -95,15 +108,15 @@ export async function groupPage([groupId], { signal, reload }) {
     if (changed !== undefined) location.hash = '#/groups';
   };
   const actions = [
-    button('Reset offsets', async () => (await resetDialog(groupId)) && void reload()),
-    button('Delete group', deleteGroup),
+    may(loaded, 'reset') && button('Reset offsets', async () => (await resetDialog(groupId)) && void reload()),
+    may(loaded, 'delete') && button('Delete group', deleteGroup),
   ];
   return [heading(groupId, { within: link('Consumer groups', 'groups'), actions }), explanation, charts, container];
 }
 
 function groupParts({ groupId, state, assignor, members, partitions, lag, coordinatorId }, reload) {
   const oldest = Math.max(-1, ...partitions.map(({ lagMs }) => lagMs ?? -1));
-  const topics = [...new Set(partitions.map(({ topic }) => topic))];
+  const topics = [...new Set(partitions.filter((item) => may(item, 'delete-offsets')).map(({ topic }) => topic))];
   const deleteOffsets = async (topic) => {
     const topicPartitions = partitions
       .filter((partition) => partition.topic === topic)

@@ -2,7 +2,7 @@
 import { choice, field } from './dialog.js';
 import { button, count, element, heading, link, pluralize, menu, notice } from './elements.js';
 import { exportRecords } from './export.js';
-import { fetchJson, open } from './gateway.js';
+import { fetchJson, open, may } from './gateway.js';
 import { produceDialog } from './produce.js';
 import { copy } from './record.js';
 import { recordTable } from './records.js';
@@ -16,7 +16,12 @@ const LIVE_MS = 1_000;
 const MAX_LIVE = 1_000;
 
 export async function messagesPage([topic], { signal, query }) {
-  const { partitions } = await fetchJson('topic', { topic }, signal);
+  const described = await fetchJson('topic', { topic }, signal);
+  const within = link(topic, 'topic', topic);
+  if (!may(described, 'read'))
+    return [heading('Messages', { within }), notice('info', `Viewing messages requires READ on the topic ${topic}.`)];
+  const { partitions } = described;
+  const mayProduce = may(described, 'produce');
   const empty = element('p', { class: 'empty', hidden: true });
   const status = element('div', { class: 'status', role: 'status' });
   const stop = button('Stop', () => running?.abort());
@@ -26,7 +31,7 @@ export async function messagesPage([topic], { signal, query }) {
   const columnsOf = (text) => text?.split(',').map(decodeURIComponent);
   let columns = columnsOf(query.get('columns') ?? undefined);
   const records = recordTable({
-    ...{ topic, partitions: partitions.length, chosen: columns },
+    ...{ topic, partitions: partitions.length, chosen: columns, mayProduce },
     order: () => searchParameters.order,
     onColumns(chosen) {
       columns = chosen;
@@ -153,8 +158,8 @@ export async function messagesPage([topic], { signal, query }) {
   form.dispatchEvent(new SubmitEvent('submit', { cancelable: true }));
   return [
     heading('Messages', {
-      within: link(topic, 'topic', topic),
-      actions: [button('Produce', () => void produceDialog(topic, partitions.length), 'main')],
+      within,
+      actions: [mayProduce && button('Produce', () => void produceDialog(topic, partitions.length), 'main')],
     }),
     form,
     element(

@@ -1,9 +1,9 @@
 /** The page for cluster links and their mirror topics. */
 import { confirmByName } from './dialog.js';
 import { badge, button, count, duration, element, heading, link, notice, table } from './elements.js';
-import { fetchJson, change } from './gateway.js';
+import { fetchJson, change, may } from './gateway.js';
 
-export async function mirrorsPage(_, { signal, reload }) {
+export async function mirrorsPage(_, { me, signal, reload }) {
   const { links, topics } = await fetchJson('mirrors', {}, signal);
   const problem = element('div', { role: 'status' });
   const alter = (body) =>
@@ -30,7 +30,11 @@ export async function mirrorsPage(_, { signal, reload }) {
           'Problems',
           ({ problems }) => (problems.length === 0 ? badge('good', 'none') : notice('bad', problems.join('; '))),
         ],
-        ['', ({ name }) => isFollowing(name) && button('Promote all', () => void promote(name), 'small')],
+        [
+          '',
+          ({ name }) =>
+            may(me, 'alter-cluster') && isFollowing(name) && button('Promote all', () => void promote(name), 'small'),
+        ],
       ],
       links,
       'There are no mirror links. Create one with "barnabas mirrors create".',
@@ -52,6 +56,7 @@ export async function mirrorsPage(_, { signal, reload }) {
         [
           '',
           ({ topic, link: name, state }) =>
+            may(me, 'alter-cluster') &&
             state !== 'promoted' &&
             element(
               'div',

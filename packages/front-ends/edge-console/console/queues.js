@@ -9,11 +9,12 @@ import {
   filtered,
   heading,
   link,
+  linkIf,
   pluralize,
   notice,
   table,
 } from './elements.js';
-import { fetchJson, change } from './gateway.js';
+import { fetchJson, change, may } from './gateway.js';
 
 export async function queuesPage(_, { signal }) {
   const queues = await fetchJson('queues', {}, signal);
@@ -51,7 +52,11 @@ export async function queuePage([groupId], { signal, reload }) {
       `A record is delivered at most ${pluralize(queue.deliveryCountLimit, 'time')} and is then `,
       deadLetterTopic === ''
         ? 'dropped, because the group has no dead letter topic.'
-        : ['moved to the dead letter topic ', link(deadLetterTopic, 'messages', deadLetterTopic), '.'],
+        : [
+            'moved to the dead letter topic ',
+            linkIf(may(queue, 'read-dead-letters'), deadLetterTopic, 'messages', deadLetterTopic),
+            '.',
+          ],
     ),
     deadLetters !== undefined && 'error' in deadLetters && notice('warn', deadLetters.message),
     element('h2', {}, 'Partitions'),
@@ -79,7 +84,8 @@ export async function queuePage([groupId], { signal, reload }) {
   ];
 }
 
-function queueActions({ groupId, deadLetterTopic }, reload) {
+function queueActions(queue, reload) {
+  const { groupId, deadLetterTopic } = queue;
   const redrive = async () => {
     const done = await dialog({
       title: 'Redrive dead letters',
@@ -120,8 +126,8 @@ function queueActions({ groupId, deadLetterTopic }, reload) {
     if (done !== undefined) location.hash = '#/queues';
   };
   return [
-    deadLetterTopic !== '' && button('Redrive dead letters', redrive, 'main'),
-    button('Reset', reset),
-    button('Delete', remove),
+    deadLetterTopic !== '' && may(queue, 'redrive') && button('Redrive dead letters', redrive, 'main'),
+    may(queue, 'reset') && button('Reset', reset),
+    may(queue, 'delete') && button('Delete', remove),
   ].filter(Boolean);
 }

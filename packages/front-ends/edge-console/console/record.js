@@ -22,7 +22,7 @@ export function recordDetails({ partition, offset, timestamp, key, value, header
       'p',
       { class: 'soft' },
       `Partition ${partition}, offset ${offset}, ${time(timestamp)} ${zone()}`,
-      button('Edit and produce', resend, 'small'),
+      resend && button('Edit and produce', resend, 'small'),
     ),
     readersView,
     renderPart('Key', key),

@@ -18,7 +18,7 @@ const READERS_CACHE_MS = 15_000;
  * `chosen` holds previously selected columns, or undefined for automatic ones. `onColumns` is called when the selection
  * changes, and `onField` when the user picks a field to filter by.
  */
-export function recordTable({ topic, partitions, order, chosen, onColumns, onField }) {
+export function recordTable({ topic, mayProduce, partitions, order, chosen, onColumns, onField }) {
   const head = element('tr');
   const body = element('tbody');
   const columns = menu('Columns', () => choices());
@@ -121,7 +121,11 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
         const fullRecord = await fetchJson('record', { topic, partition, offset });
         const readersView = element('p', { class: 'soft' });
         container.replaceChildren(
-          recordDetails(fullRecord, () => void produceDialog(topic, partitions, fullRecord), readersView),
+          recordDetails(
+            fullRecord,
+            mayProduce && (() => void produceDialog(topic, partitions, fullRecord)),
+            readersView,
+          ),
         );
         readersView.append(...(await readers(partition, offset)));
       } catch (error) {

@@ -17,7 +17,7 @@ import {
   renderPart,
   table,
 } from './elements.js';
-import { fetchJson, change } from './gateway.js';
+import { fetchJson, change, may } from './gateway.js';
 import { refreshPeriodically } from './refresh.js';
 import { produceDialog } from './produce.js';
 import { shortCell } from './record.js';
@@ -27,7 +27,7 @@ const COUNT_BATCH_SIZE = 20;
 /** The number of topics whose records are counted in one request. */
 const MAX_COUNTED = 100;
 
-export async function topicsPage(_, { signal }) {
+export async function topicsPage(_, { me, signal }) {
   const topics = await fetchJson('topics', {}, signal);
   const internal = element('input', { type: 'checkbox' });
   const cells = new Map();
@@ -53,7 +53,7 @@ export async function topicsPage(_, { signal }) {
     ['Partitions', ({ partitions }) => count(partitions), 'number wide', ({ partitions }) => partitions],
     ['Replicas', ({ replicas }) => count(replicas), 'number wide', ({ replicas }) => replicas],
     ['Health', topicHealth, undefined, ({ offline, underReplicated }) => offline * 1e6 + underReplicated],
-    ['', ({ name }) => link('Messages', 'messages', name), 'wide'],
+    ['', (topic) => may(topic, 'read') && link('Messages', 'messages', topic.name), 'wide'],
   ];
   const show = (found) => {
     const displayed = found.filter((item) => internal.checked || !item.internal);
@@ -67,7 +67,7 @@ export async function topicsPage(_, { signal }) {
   };
   void countRecords(topics, cells, signal).catch(() => {});
   return [
-    heading('Topics', { actions: [button('Create topic', createTopic, 'main')] }),
+    heading('Topics', { actions: [may(me, 'create-topic') && button('Create topic', createTopic, 'main')] }),
     filtered(topics, ({ name }) => name, show, element('label', { class: 'check' }, internal, 'Show internal topics')),
   ];
 }
@@ -147,14 +147,17 @@ export async function topicPage([name], { signal, reload }) {
       ['In sync', `${partitions.filter(isInSync).length} of ${partitions.length}`],
     ),
     charts.element,
-    skew(name, partitions, signal),
+    may(topic, 'read') && skew(name, partitions, signal),
     element('h2', {}, 'Partitions'),
-    table(partitionColumns(name), partitions),
+    table(partitionColumns(name, may(topic, 'read')), partitions),
     element('h2', {}, 'Consumer groups'),
     consumers,
     element('h2', {}, 'Configuration'),
     renderPart(topic.configs, (entries) =>
-      configTable(entries, (changes) => change('topic-configs', { name, ...changes }).then(reload)),
+      configTable(
+        entries,
+        may(topic, 'alter-configs') && ((changes) => change('topic-configs', { name, ...changes }).then(reload)),
+      ),
     ),
   ];
 }
@@ -198,7 +201,7 @@ function hotKeys(topic, partition, { sampled, keys }) {
   ];
 }
 
-function partitionColumns(topic) {
+function partitionColumns(topic, mayRead) {
   return [
     ['Partition', ({ partition }) => String(partition), 'number', ({ partition }) => partition],
     [
@@ -211,7 +214,7 @@ function partitionColumns(topic) {
     ['Replicas', ({ replicas }) => replicas.join(', '), 'wide'],
     [
       'In-sync replicas',
-      ({ isr, replicas }) => (isr.length < replicas.length ? badge('warn', isr.join(', ') || 'none') : isr.join(', ')),
+      ({ isr, isUnderReplicated }) => (isUnderReplicated ? badge('warn', isr.join(', ') || 'none') : isr.join(', ')),
     ],
     ['Start offset', ({ logStartOffset }) => count(logStartOffset), 'number wide'],
     ['End offset', ({ highWatermark }) => count(highWatermark), 'number', ({ highWatermark }) => highWatermark],
@@ -220,7 +223,7 @@ function partitionColumns(topic) {
     [
       '',
       ({ partition }) =>
-        element('a', { href: `#/messages/${encodeURIComponent(topic)}?partition=${partition}` }, 'Messages'),
+        mayRead && element('a', { href: `#/messages/${encodeURIComponent(topic)}?partition=${partition}` }, 'Messages'),
       'wide',
     ],
   ];
@@ -250,7 +253,8 @@ async function fillConsumers(container, { name }, signal) {
   }
 }
 
-function topicActions({ name, partitions }, reload) {
+function topicActions(topic, reload) {
+  const { name, partitions } = topic;
   const addPartitions = async () => {
     const changed = await dialog({
       title: 'Add partitions',
@@ -294,10 +298,11 @@ function topicActions({ name, partitions }, reload) {
     if (changed !== undefined) location.hash = '#/topics';
   };
   return [
-    element('a', { class: 'button main', href: `#/messages/${encodeURIComponent(name)}` }, 'Messages'),
-    button('Produce', () => void produceDialog(name, partitions.length)),
-    button('Add partitions', addPartitions),
-    button('Delete records', deleteRecords),
-    button('Delete topic', deleteTopic),
+    may(topic, 'read') &&
+      element('a', { class: 'button main', href: `#/messages/${encodeURIComponent(name)}` }, 'Messages'),
+    may(topic, 'produce') && button('Produce', () => void produceDialog(name, partitions.length)),
+    may(topic, 'add-partitions') && button('Add partitions', addPartitions),
+    may(topic, 'delete') && button('Delete records', deleteRecords),
+    may(topic, 'delete') && button('Delete topic', deleteTopic),
   ];
 }

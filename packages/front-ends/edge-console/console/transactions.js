@@ -1,10 +1,10 @@
 /** The page for transactions, including hanging ones. */
 import { confirmByName, dialog, field } from './dialog.js';
 import { badge, button, count, element, filtered, heading, notice, table, duration } from './elements.js';
-import { fetchJson, change } from './gateway.js';
+import { fetchJson, change, may } from './gateway.js';
 import { time, zone } from './time-zone.js';
 
-export async function transactionsPage(_, { signal, reload }) {
+export async function transactionsPage(_, { me, signal, reload }) {
   const all = await fetchJson('transactions', {}, signal);
   const details = element('div');
   const columns = [
@@ -17,7 +17,7 @@ export async function transactionsPage(_, { signal, reload }) {
     ],
     ['Producer ID', ({ producerId }) => String(producerId), 'number'],
     ['Coordinator', ({ coordinatorId }) => String(coordinatorId), 'number'],
-    ['', ({ transactionalId }) => button('Details', () => void describe(transactionalId, reload), 'small')],
+    ['', ({ transactionalId }) => button('Details', () => void describe(transactionalId, me, reload), 'small')],
   ];
   const findHangingTransactions = async () => {
     const input = await dialog({
@@ -27,10 +27,12 @@ export async function transactionsPage(_, { signal, reload }) {
       action: 'Find',
       send: async ({ topic }) => ({ topic, found: await fetchJson('hanging', { topic }) }),
     });
-    if (input !== undefined) details.replaceChildren(...hangingParts(input, reload));
+    if (input !== undefined) details.replaceChildren(...hangingParts(input, me, reload));
   };
   return [
-    heading('Transactions', { actions: [button('Find hanging transactions', findHangingTransactions)] }),
+    heading('Transactions', {
+      actions: [may(me, 'find-hanging') && button('Find hanging transactions', findHangingTransactions)],
+    }),
     details,
     filtered(
       all,
@@ -45,9 +47,10 @@ export async function transactionsPage(_, { signal, reload }) {
   ];
 }
 
-async function describe(id, reload) {
+async function describe(id, me, reload) {
   const item = await fetchJson('transaction', { id }).catch((error) => ({ error }));
   const isOpen = item.startedMs !== undefined;
+  const mayAbort = isOpen && may(me, 'alter-cluster');
   const text = isOpen
     ? `Open since ${time(item.startedMs)} ${zone()}. The transaction timeout is ${duration(item.timeoutMs)}.`
     : 'No transaction is open.';
@@ -61,14 +64,14 @@ async function describe(id, reload) {
       item.error ? notice('bad', item.error.message) : element('p', {}, text),
       locations.length > 0 && element('p', { class: 'data' }, locations.join(', ')),
     ],
-    action: isOpen ? 'Abort transaction' : 'Close',
-    isDangerous: isOpen,
-    send: () => (isOpen ? change('abort-transaction', { id }) : undefined),
+    action: mayAbort ? 'Abort transaction' : 'Close',
+    isDangerous: mayAbort,
+    send: () => (mayAbort ? change('abort-transaction', { id }) : undefined),
   });
-  if (changed !== undefined && isOpen) void reload();
+  if (changed !== undefined && mayAbort) void reload();
 }
 
-function hangingParts({ topic, found }, reload) {
+function hangingParts({ topic, found }, me, reload) {
   if (found.length === 0) return [notice('good', `There are no hanging transactions in ${topic}.`)];
   const abort = async ({ partition, producerId }) => {
     const done = await confirmByName({
@@ -89,7 +92,7 @@ function hangingParts({ topic, found }, reload) {
         ['Producer ID', ({ producerId }) => String(producerId), 'number'],
         ['Start offset', ({ transactionStartOffset }) => count(transactionStartOffset), 'number'],
         [`Last record (${zone()})`, ({ lastTimestampMs }) => time(lastTimestampMs)],
-        ['', (item) => button('Abort', () => void abort(item), 'small')],
+        ['', (item) => may(me, 'alter-cluster') && button('Abort', () => void abort(item), 'small')],
       ],
       found,
     ),

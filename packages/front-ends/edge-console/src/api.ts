@@ -5,6 +5,7 @@
  */
 import * as access from './api/access-control.js';
 import * as activity from './api/activity.js';
+import * as audit from './api/audit.js';
 import * as cluster from './api/cluster.js';
 import * as connect from './api/connect.js';
 import * as groups from './api/groups.js';
@@ -16,7 +17,20 @@ import * as topics from './api/topics.js';
 import * as transactions from './api/transactions.js';
 import type { Change, Page } from './pages.js';
 
-const MODULES = [cluster, activity, topics, records, groups, queues, schemas, sql, transactions, access, connect];
+const MODULES = [
+  cluster,
+  activity,
+  topics,
+  records,
+  groups,
+  queues,
+  schemas,
+  sql,
+  transactions,
+  access,
+  audit,
+  connect,
+];
 
 export const PAGES: ReadonlyMap<string, Page> = new Map(MODULES.flatMap(({ pages }) => Object.entries<Page>(pages)));
 export const CHANGES: ReadonlyMap<string, Change> = new Map(

@@ -1,4 +1,14 @@
-import { boolean, defineConfig, isLoopback, key, list, long, password, string } from '@barnabas/common/config';
+import {
+  boolean,
+  defineConfig,
+  isLoopback,
+  key,
+  list,
+  long,
+  parseUserList,
+  password,
+  string,
+} from '@barnabas/common/config';
 import type { ConfigOf } from '@barnabas/common/config';
 
 function isPlainUrl(text: string): boolean {
@@ -81,7 +91,8 @@ export const consoleConfig = defineConfig(
     },
     {
       key: 'console.connect.basic.auth.user.info',
-      holds: ({ 'console.connect.basic.auth.user.info': login }) => login === null || /^[^:,]+:[^,]/.test(login),
+      holds: ({ 'console.connect.basic.auth.user.info': login }) =>
+        login === null || Boolean(parseUserList(login)?.[0]?.[1]),
       allowed: 'USER:PASSWORD',
     },
     {

@@ -4,6 +4,7 @@ import { ruleKey } from '@barnabas/broker';
 import { BarnabasClient } from '@barnabas/client';
 import { startTestNode } from '../../../../test/support/test-node.js';
 import type { RunningNode } from '../../../../test/support/test-node.js';
+import { until } from '../../../../test/support/until.js';
 
 const HTML = '<img src=x onerror="alert(1)">';
 let node: RunningNode;
@@ -297,4 +298,50 @@ test('the console decodes records with a registered schema as JSON, and shows su
     settings: { value: { compatibility: 'BACKWARD' } },
   });
   expect((await get('api/schema?subject=typed-value')).status).toBe(403);
+});
+
+test('browsing leaves no denial in the audit log, but a request for a hidden topic or for forbidden records does', async () => {
+  await change('set-password', { name: 'vera', password: 'c' });
+  await change('group-members', { group: 'viewers', add: ['vera'] });
+  const rule = { resourceType: 'TOPIC', patternType: 'LITERAL', resourceName: 'open', host: '*' };
+  await change('add-rule', { rule: { ...rule, principal: 'Group:viewers', operation: 'DESCRIBE' }, allow: true });
+  const vera = basicAuth('vera', 'c');
+  for (const name of [
+    'overview',
+    'activity',
+    'topics',
+    'groups',
+    'queues',
+    'schemas',
+    'streams',
+    'access',
+    'consumers?topic=open',
+  ])
+    expect([name, (await get(`api/${name}`, vera)).status]).toEqual([name, 200]);
+  expect((await json('api/topic?topic=open', vera)).forbidden).toEqual([
+    'read',
+    'produce',
+    'add-partitions',
+    'delete',
+    'alter-configs',
+  ]);
+  expect((await json('api/me', vera)).forbidden).toEqual(expect.arrayContaining(['create-topic', 'view-audit']));
+  expect((await json('api/me', basicAuth('admin', 'a'))).forbidden).toEqual([]);
+
+  for (const name of ['messages?topic=secret', 'record?topic=open&partition=0&offset=0', 'audit'])
+    expect([name, (await get(`api/${name}`, vera)).status]).toEqual([name, 403]);
+  const denied = async (): Promise<string[]> => {
+    const { events } = await json('api/audit?principal=vera&outcome=denied', basicAuth('admin', 'a'));
+    return events.map(
+      ({ action, resources }: { action: string; resources: string[] }) => `${action} ${resources.join()}`,
+    );
+  };
+  await until(async () => (await denied()).includes('GetMetadata __audit_log'));
+  expect(await denied()).toEqual(['GetMetadata __audit_log', 'Consume open', 'GetMetadata secret']);
+});
+
+test('the group editor rejects invalid names and unauthorized users', async () => {
+  for (const group of ['a,b', ' ', '*', 'Group:a'])
+    expect([group, (await change('group-members', { group, add: ['ann'] })).status]).toEqual([group, 400]);
+  expect((await change('group-members', { group: 'a', add: ['ann'] }, basicAuth('ann', 'b'))).status).toBe(403);
 });

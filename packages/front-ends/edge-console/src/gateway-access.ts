@@ -28,12 +28,17 @@ export interface CallerView {
   readonly address: string;
   /** False if the gateway does not require credentials. */
   readonly isSignedIn: boolean;
+  /** The remaining lifetime of the credentials, if they expire. */
+  readonly expiresInMs: number | undefined;
   readonly client: BarnabasClient;
   readonly log: ServiceClient<v1.LogServiceDefinition>;
+  readonly security: ServiceClient<v1.SecurityServiceDefinition>;
   readonly history: ServiceClient<v1.HistoryServiceDefinition>;
   /** The cluster changes that this gateway has observed. `permits` determines which of them the caller may see. */
   readonly changes: Pick<RecentChanges, 'sinceMs' | 'all'>;
   readonly permits: Admitted['permits'];
+  readonly permitsOnSomeTopic: Admitted['permitsOnSomeTopic'];
+  readonly startBrowsing: Admitted['startBrowsing'];
   readonly connect: ConnectWorkers;
   /** Throws once the credentials have expired. Long-running requests call it. */
   check(): void;
@@ -43,7 +48,7 @@ export interface CallerView {
 /** With single sign-on, a session counts unless the request has credentials of its own, and nobody is anonymous. */
 async function admit(localServer: LocalServer, from: HttpCaller, signOn: SingleSignOn | undefined): Promise<Admitted> {
   if (signOn === undefined) return localServer.admit(from, CLIENT_ID);
-  const identity = from.headers.authorization === undefined ? signOn.identityOf(from) : undefined;
+  const identity = from.headers.authorization === undefined ? await signOn.identityOf(from) : undefined;
   if (identity !== undefined) {
     return localServer.open({
       identity,
@@ -69,7 +74,8 @@ export async function viewOf(
   { connect, changes }: Pick<CallerView, 'connect' | 'changes'>,
   signOn?: SingleSignOn,
 ): Promise<CallerView> {
-  const { identity, principal, caller, channel, permits, connector } = await admit(localServer, from, signOn);
+  const admitted = await admit(localServer, from, signOn);
+  const { identity, principal, caller, channel, permits, permitsOnSomeTopic, startBrowsing, connector } = admitted;
   const { clock, timers, random } = localServer.environment;
   const client = new BarnabasClient({
     bootstrap: LOCAL_ADDRESS,
@@ -83,11 +89,15 @@ export async function viewOf(
     principal,
     address: caller?.address ?? '',
     isSignedIn: identity !== undefined,
+    expiresInMs: identity?.expiresAtMs === undefined ? undefined : identity.expiresAtMs - clock.now(),
     client,
     log: channel.client(v1.LogServiceDefinition),
+    security: channel.client(v1.SecurityServiceDefinition),
     history: channel.client(v1.HistoryServiceDefinition),
     changes,
     permits,
+    permitsOnSomeTopic,
+    startBrowsing,
     connect,
     check() {
       if (identity?.isValid() === false) {

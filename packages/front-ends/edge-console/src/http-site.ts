@@ -20,8 +20,19 @@ import { viewOf } from './gateway-access.js';
 import type { CallerView, ConnectWorkers } from './gateway-access.js';
 import { CHANGES, PAGES } from './api.js';
 import { SQL_RESULT_BYTES } from './api/sql.js';
+import { namesOnlyVisible } from './permissions.js';
 import { readFiles } from './static-files.js';
-import { fail, jsonOf, OriginGuard, Parameters, readBody, reserveForBody, send, sendJson } from '@barnabas/edge/http';
+import {
+  fail,
+  jsonOf,
+  OriginGuard,
+  Parameters,
+  readBody,
+  reserveForBody,
+  send,
+  sendJson,
+  statusOf,
+} from '@barnabas/edge/http';
 import type { RecentChanges } from './recent-changes.js';
 import { search } from './search.js';
 import type { SearchEvent } from './search.js';
@@ -48,6 +59,8 @@ const HEADERS = {
   'x-content-type-options': 'nosniff',
   'x-frame-options': 'DENY',
   'cache-control': 'no-store',
+  // Otherwise nginx holds back the progress of a search.
+  'x-accel-buffering': 'no',
 };
 const API = '/api/';
 /** The maximum number of concurrent searches across all callers, since a search can read a whole topic. */
@@ -97,7 +110,7 @@ export class ConsoleSite implements HttpSite {
         return;
       }
       if (name === `${API}sign-out` && method === 'POST') {
-        this.#signOn?.signOut(response);
+        await this.#signOn?.signOut(response);
         sendJson(response, 200, {});
         return;
       }
@@ -108,11 +121,16 @@ export class ConsoleSite implements HttpSite {
         await view.close();
       }
     } catch (error) {
-      fail(response, toBarnabasError(error));
+      const failure = toBarnabasError(error);
+      // A person reads this response in place of the page.
+      if (name === '/' && !response.headersSent)
+        send(response, statusOf(failure), 'text/plain; charset=utf-8', Buffer.from(`${failure.message}\n`));
+      else fail(response, failure);
     }
   }
 
   close(): void {
+    this.#signOn?.close();
     for (const running of this.#searches) running.abort();
   }
 
@@ -136,6 +154,7 @@ export class ConsoleSite implements HttpSite {
       return;
     }
     const parameters = new Parameters(query);
+    if (namesOnlyVisible(view, name, parameters)) view.startBrowsing();
     if (name === 'messages') {
       await this.#search(view, parameters, response);
       return;

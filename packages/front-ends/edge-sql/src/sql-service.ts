@@ -199,8 +199,18 @@ export class SqlSite {
           budget: memory,
           client: { protocol: 'sql', address, principal, clientId: effectiveCaller.clientId },
         },
-        audit: (action, name, error) =>
-          access.audit?.changed(effectiveCaller, { action, resourceType: 'SQL', resources: [name] }, error),
+        audit: (action, name, error, effect) =>
+          access.audit?.changed(
+            effectiveCaller,
+            {
+              action,
+              resourceType: 'SQL',
+              resources: [name],
+              details: { topic: effect?.topic },
+              isUnchanged: effect?.isChanged === false,
+            },
+            error,
+          ),
         require: (operation, topic) =>
           access.require?.(effectiveCaller, [{ operation, resourceType: 'TOPIC', resourceName: topic }], 'Execute'),
       }),

@@ -13,7 +13,7 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Address, NamedAddress } from '@barnabas/common/config';
 import type { HttpSite } from '@barnabas/common/node';
 import type { MetadataPublisher } from '@barnabas/metadata';
-import type { CallerAccess, LocalServer, PortAccess } from '@barnabas/api';
+import type { CallerAccess, LocalServer, PortAccess, SessionStore } from '@barnabas/api';
 import type { Environment, FaultListener, ServiceRegistration } from '@barnabas/rpc';
 
 /** The dependencies that a node provides to each edge. */
@@ -39,6 +39,7 @@ export interface EdgeParts {
   readonly follow: (publisher: MetadataPublisher) => void;
   /** Creates a topic that the edges of all nodes share, unless it already exists. */
   readonly makeTopic: (name: string) => Promise<void>;
+  readonly sessions: SessionStore;
   readonly onFault: FaultListener;
 }
 

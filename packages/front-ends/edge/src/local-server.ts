@@ -3,7 +3,7 @@
  * cluster through it.
  */
 export { LocalServer, LOCAL_ADDRESS, accessOf, addressOfHttpCaller } from '@barnabas/api';
-export type { Admitted, CallerAccess, HttpCaller, PortAccess } from '@barnabas/api';
+export type { Admitted, CallerAccess, HttpCaller, PortAccess, SessionStore } from '@barnabas/api';
 /** Topics that edges of all nodes share. */
 export { SCHEMAS_TOPIC, SQL_TOPIC } from '@barnabas/metadata';
 /** For edges that follow the metadata log. */

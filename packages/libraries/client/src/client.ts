@@ -58,6 +58,7 @@ export class BarnabasClient {
   #areProducersClosed = false;
   #closing: Promise<void> | undefined;
 
+  /** Creates a client, without waiting for a connection. Throws if an option is invalid. */
   constructor(given: ClientOptions) {
     const { bootstrap, connector, clientId, interceptors, tls, security, environment, ...rest } =
       resolveClientOptions(given);
@@ -75,7 +76,7 @@ export class BarnabasClient {
         clientId,
         interceptors: [...secured.interceptors, ...interceptors],
         tls: secured.tls,
-        limits: limitsOf(options),
+        limits: { ...limitsOf(options), ...(bootstrap.length > 1 && { firstHandshakeMs: 500 }) },
         logger,
       });
     this.#ownsConnector = connector === undefined;
@@ -92,6 +93,7 @@ export class BarnabasClient {
     this.#keepAlive = environment?.timers === undefined ? setInterval(() => undefined, KEEP_ALIVE_MS) : undefined;
   }
 
+  /** Creates a producer, which is closed with the client. Reuse it, so that records are batched. */
   producer(options: ProducerOptions = {}): Producer {
     this.#checkOpen();
     if (this.#producers.size >= MAX_IDLE_PRODUCERS) this.#suspendIdleProducers();
@@ -111,8 +113,9 @@ export class BarnabasClient {
     }
   }
 
+  /** Creates a consumer, which is closed with the client. Call `subscribe` or `assign` before reading. */
   consumer(options: ConsumerOptions = {}): Consumer {
-    this.#checkOpen();
+    this.#checkOpen(this.#closing !== undefined);
     const consumer: Consumer = new Consumer(this.router, options, {
       clientId: this.#clientId,
       onClosed: () => this.#consumers.delete(consumer),
@@ -155,6 +158,7 @@ export class BarnabasClient {
     return runSql(this.router, text, options) as AsyncGenerator<Row, void, undefined>;
   }
 
+  /** Returns an interface for administering the cluster. It need not be closed. */
   admin(): Admin {
     this.#checkOpen();
     return new Admin(this.router);
@@ -169,7 +173,10 @@ export class BarnabasClient {
     return keyHistory(this.router, topic, key, options);
   }
 
-  /** Closes consumers, producers (once their records are acknowledged) and connections, all within `timeoutMs`. */
+  /**
+   * Stops consuming, waits for running handlers and loop bodies, which may still send, then waits for pending records
+   * and closes the connections, all within `timeoutMs`.
+   */
   close(timeoutMs?: number): Promise<void> {
     this.#closing ??= this.#close(timeoutMs);
     return this.#closing;
@@ -178,15 +185,15 @@ export class BarnabasClient {
   async #close(timeoutMs: number | undefined): Promise<void> {
     this.#telemetry?.close();
     const remainingMs = countdown(this.router.environment.clock, timeoutMs ?? Number.POSITIVE_INFINITY);
-    // Flush lingering records while the consumers shut down. Their handlers may still send, so producers close last.
+    // Flush lingering records while the consumers shut down. Their handlers may still send, so senders close last.
     for (const producer of this.#producers) void producer.flush();
     await Promise.all([
       ...[...this.#consumers].map((consumer) => consumer.close(timeoutMs)),
-      ...[...this.#queues].map((queue) => queue.close(timeoutMs)),
-      ...[...this.#tables].map((table) => table.close(timeoutMs)),
+      ...[...this.#queues].map((queue) => queue.stopConsuming(timeoutMs)),
     ]);
     this.#areProducersClosed = true;
-    await Promise.all([...this.#producers].map((producer) => producer.close(remainingMs())));
+    const senders = [...this.#queues, ...this.#tables, ...this.#producers];
+    await Promise.all(senders.map((sender) => sender.close(timeoutMs === undefined ? undefined : remainingMs())));
     this.router.close();
     this.#metadata.close();
     this.#pool.close();
@@ -195,8 +202,9 @@ export class BarnabasClient {
     clearInterval(this.#keepAlive);
   }
 
-  #checkOpen(): void {
-    if (this.#closing !== undefined) throw new BarnabasError('INVALID_REQUEST', 'The client is closed');
+  /** Handlers that `close` is waiting for may still use the client. */
+  #checkOpen(isClosed = this.#areProducersClosed): void {
+    if (isClosed) throw new BarnabasError('INVALID_REQUEST', 'The client is closed');
   }
 }
 

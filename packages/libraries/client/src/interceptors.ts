@@ -9,6 +9,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import type { OffsetAndMetadata } from './group/group-types.js';
 import type { ConsumerRecord, ProducerRecord, RecordMetadata } from './records.js';
 
+/** Hooks that observe or replace records before they are sent, and observe the results. */
 export interface ProducerInterceptor {
   /** Called before the record is partitioned. Returns the record or a replacement. */
   onSend?(record: ProducerRecord): ProducerRecord;
@@ -20,6 +21,7 @@ export interface ProducerInterceptor {
   ): void;
 }
 
+/** Hooks that observe or replace consumed records, and observe commits. */
 export interface ConsumerInterceptor {
   /** Called with records of one partition before the application receives them. Returns the records or replacements. */
   onConsume?(records: readonly ConsumerRecord[]): readonly ConsumerRecord[];

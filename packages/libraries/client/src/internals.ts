@@ -58,3 +58,5 @@ export { isSupportTopic, listUserTopics, supportTopicsAmong } from './admin/comp
 export { countRecordsFrom, endOfRecords, startOfNewestRecords, totalRecords } from './admin/offset-gaps.js';
 export { MAX_UNCOUNTED_OFFSETS, countPassedRecords, countQuery, recordsFound } from './consumer/record-counts.js';
 export type { CountedRange } from './consumer/record-counts.js';
+export { readAuditEvents } from './admin/audit-events.js';
+export type { AuditFilter, AuditPage, AuditQuery } from './admin/audit-events.js';

@@ -2,6 +2,7 @@
 
 /** One partition of a topic. */
 export interface TopicPartition {
+  /** The topic name. */
   readonly topic: string;
   /** The partition number, starting at 0. */
   readonly partition: number;
@@ -17,6 +18,7 @@ export type ProducerHeaders =
 
 /** A record to send. */
 export interface ProducerRecord {
+  /** The topic name. */
   readonly topic: string;
   /** The target partition. If omitted, the partitioner chooses one. */
   readonly partition?: number;
@@ -24,6 +26,7 @@ export interface ProducerRecord {
   readonly key?: RecordBytes | null;
   /** A null value is a tombstone in a compacted topic. */
   readonly value: RecordBytes | null;
+  /** The record's headers. */
   readonly headers?: ProducerHeaders;
   /** Milliseconds since the Unix epoch. Defaults to the current time. */
   readonly timestamp?: number;
@@ -47,7 +50,9 @@ export interface AppendCondition {
 
 /** The location of a record that was written. */
 export interface RecordMetadata {
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
   /**
    * The record's offset. It is -1 with acks 0, and for a duplicate batch whose offset the leader no longer remembers.
@@ -59,19 +64,27 @@ export interface RecordMetadata {
 
 /** A header of a consumed record. The value is a view into the batch: copy it if it must outlive the batch. */
 export interface ConsumerHeader {
+  /** The header's name, which need not be unique. */
   readonly key: string;
+  /** The header's bytes, or null if it has no value. */
   readonly value: Uint8Array | null;
 }
 
 /** A consumed record. The key and value are views into its batch: copy them to avoid retaining the whole batch. */
 export interface ConsumerRecord {
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
+  /** The record's offset in its partition. */
   readonly offset: number;
   /** Milliseconds since the Unix epoch; -1 if the record has none. */
   readonly timestamp: number;
+  /** The record's key, or null if it has none. */
   readonly key: Buffer | null;
+  /** The record's value, or null for a tombstone. */
   readonly value: Buffer | null;
+  /** The record's headers. */
   readonly headers: readonly ConsumerHeader[];
 }
 
@@ -83,12 +96,15 @@ export type Position = 'earliest' | 'latest' | { readonly offset: number } | { r
 
 /** A partition to read and where to start. Without a position, auto.offset.reset applies. */
 export interface Assignment extends TopicPartition {
+  /** Where to start. Default: the group's committed offset if there is one, otherwise `autoOffsetReset`. */
   readonly position?: Position;
 }
 
 /** The result of an offset lookup by timestamp. */
 export interface OffsetAndTimestamp {
+  /** The offset that was found. */
   readonly offset: number;
+  /** The timestamp of the record that was found, in milliseconds since the Unix epoch. */
   readonly timestamp: number;
   /** -1 if unknown. */
   readonly leaderEpoch: number;

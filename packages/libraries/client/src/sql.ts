@@ -5,12 +5,15 @@ import { BarnabasError, parseJson, v1 } from '@barnabas/protocol';
 import type { Channel, MessageStream } from '@barnabas/rpc';
 import type { ClusterRouter } from './cluster/cluster-router.js';
 
+/** A column of a query's result. */
 export interface SqlColumn {
+  /** The column name or alias. */
   readonly name: string;
   /** The SQL type, such as BIGINT or ARRAY<VARCHAR>. */
   readonly type: string;
 }
 
+/** Options of `BarnabasClient.sql`. */
 export interface SqlOptions {
   /** Start an EMIT CHANGES query with the existing records. By default it sees only new records. */
   readonly fromBeginning?: boolean;

@@ -16,12 +16,15 @@ export type ConfigType = 'string' | 'int' | 'long' | 'double' | 'boolean' | 'lis
 
 /** The definition of a configuration key, used for validation, defaults, the REST API and the documentation. */
 export interface ConfigKey {
+  /** The key as it appears in a connector's configuration. */
   readonly name: string;
   /** The type that the value must parse as. A `password` never appears in REST responses, statuses or logs. */
   readonly type: ConfigType;
   /** The value used when the key is not set. A key without a default is required. */
   readonly default?: string;
+  /** How prominently tools should show the key. */
   readonly importance: 'high' | 'medium' | 'low';
+  /** The description shown to users. */
   readonly documentation: string;
   /** Receives the parsed value (boolean, number, string or string[]) and returns an error message if it is invalid. */
   readonly validate?: (value: unknown, config: ConnectorConfig) => string | undefined;
@@ -56,19 +59,25 @@ export type SchemaType =
 
 /** A field of a struct schema. */
 export interface SchemaField {
+  /** The field's name. */
   readonly name: string;
+  /** The schema of the field's value. */
   readonly schema: Schema;
 }
 
 /** A schema in Kafka Connect's data model, which accompanies a plain value. A value without a schema is JSON-like. */
 export interface Schema {
+  /** The primitive or container type. */
   readonly type: SchemaType;
   /** The value may be null or undefined. */
   readonly optional?: boolean;
   /** The name of a struct, or of a logical type. */
   readonly name?: string;
+  /** The version of the named schema. */
   readonly version?: number;
+  /** A description of the value. */
   readonly doc?: string;
+  /** The default for a missing value. */
   readonly default?: unknown;
   /** The fields of a struct. */
   readonly fields?: readonly SchemaField[];
@@ -76,13 +85,17 @@ export interface Schema {
   readonly keys?: Schema;
   /** The schema of a map's values or an array's elements. */
   readonly values?: Schema;
+  /** Additional properties, such as the scale of a decimal. */
   readonly parameters?: Readonly<Record<string, string>>;
 }
 
 /** A record header, before serialization or after deserialization by the header converter. */
 export interface ConnectHeader {
+  /** The header's name. */
   readonly key: string;
+  /** The header's unserialized value. */
   readonly value: unknown;
+  /** The value's schema, if it has one. */
   readonly schema?: Schema;
 }
 
@@ -97,15 +110,21 @@ export interface SourceRecord {
   readonly sourcePartition: SourcePosition;
   /** The position from which to resume after this record. */
   readonly sourceOffset: SourcePosition;
+  /** The topic name. */
   readonly topic: string;
   /** The target partition. If omitted, it is chosen from the key. */
   readonly partition?: number;
+  /** The record's timestamp, in milliseconds since the Unix epoch. */
   readonly timestampMs?: number;
+  /** The key's schema; absent for a schemaless key. */
   readonly keySchema?: Schema;
+  /** The key, or undefined or null if the record has none. */
   readonly key?: unknown;
+  /** The value's schema; absent for a schemaless value. */
   readonly valueSchema?: Schema;
   /** The value, or undefined or null for a tombstone. */
   readonly value?: unknown;
+  /** The record's headers. */
   readonly headers?: readonly ConnectHeader[];
   /** Stores only the offset. Use it when the source has advanced without producing a record. */
   readonly isOffsetOnly?: boolean;
@@ -115,19 +134,27 @@ export interface SourceRecord {
 
 /** A record that is delivered to a sink task, after conversion and transformations. */
 export interface SinkRecord {
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
   /**
    * The partition that the record was read from, before transforms changed `topic` or `partition`. Offsets refer to it.
    */
   readonly original: TopicPartition;
+  /** The record's offset in its partition. */
   readonly offset: bigint;
+  /** The record's timestamp, in milliseconds since the Unix epoch. */
   readonly timestampMs: number;
+  /** The key's schema; absent for a schemaless key. */
   readonly keySchema?: Schema;
+  /** The key, or undefined or null if the record has none. */
   readonly key?: unknown;
+  /** The value's schema; absent for a schemaless value. */
   readonly valueSchema?: Schema;
   /** The value, or undefined or null for a tombstone. */
   readonly value?: unknown;
+  /** The record's headers. */
   readonly headers: readonly ConnectHeader[];
 }
 
@@ -169,7 +196,9 @@ export interface SourceTask {
 
 /** A partition of a topic. */
 export interface TopicPartition {
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
 }
 
@@ -247,6 +276,7 @@ export interface SinkTask {
  * ```
  */
 export interface Connector {
+  /** Whether the connector imports records (`source`) or exports them (`sink`). */
   readonly type: 'source' | 'sink';
   /** The version that the REST API reports for the connector. */
   readonly version: string;

@@ -2,7 +2,9 @@
 
 /** An error with an HTTP status. The REST API returns it as `{"error_code", "message"}`, as Kafka Connect does. */
 export class ConnectError extends Error {
+  /** The name of the error class. */
   override readonly name = 'ConnectError';
+  /** Creates an error that the REST API returns with this HTTP status. */
   constructor(
     readonly status: number,
     message: string,

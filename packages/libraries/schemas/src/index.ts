@@ -1,6 +1,14 @@
 /** Schema-based serialization for applications. The server-side registry is in ./registry. */
 export { SchemaSerde } from './codec/schema-serde.js';
-export type { EncodeOptions, SchemaReader, SchemaWriter } from './codec/schema-serde.js';
+export type {
+  EncodeOptions,
+  EventSerde,
+  EventType,
+  ReadOptions,
+  SchemaReader,
+  SchemaWriter,
+  TypedEvent,
+} from './codec/schema-serde.js';
 export { headerOf, readIndexes, withHeader, writeIndexes } from './codec/framing.js';
 export { KNOWN_FILES as KNOWN_PROTO_FILES } from './protobuf/proto-file.js';
 export type { FieldType } from './codec/value-codec.js';

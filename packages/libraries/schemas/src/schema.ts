@@ -52,6 +52,8 @@ export interface SchemaLanguage<Parsed extends ParsedSchema = ParsedSchema> {
   problems(reader: Parsed, writer: Parsed, names: SideNames, maxSteps?: number): readonly string[];
   /** The canonical text of the form in which serializers send a stored schema, which may differ from its own. */
   clientForm?(stored: Parsed): string | undefined;
+  /** Like `clientForm`, but equal for schemas that differ only in how they number their messages. */
+  unindexedForm?(parsed: Parsed): string;
   mayBeClientForm?(given: Parsed): boolean;
 }
 

@@ -13,8 +13,10 @@ export type StreamsErrorKind =
 
 /** An error in a topology, in its use, or in processing a record. `kind` gives the category. */
 export class StreamsError extends Error {
+  /** The name of the error class. */
   override readonly name = 'StreamsError';
 
+  /** Creates an error of the given category. */
   constructor(
     readonly kind: StreamsErrorKind,
     message: string,

@@ -12,6 +12,7 @@ import type { Cancellable, ProcessorContext, PunctuationType } from './topology/
 
 /** A record that a processor forwarded to a `MockProcessorContext`. */
 export interface CapturedForward<K, V> {
+  /** The forwarded record. */
   readonly record: StreamRecord<K, V>;
   /** Undefined if the record was forwarded to all children. */
   readonly childName: string | undefined;
@@ -19,9 +20,13 @@ export interface CapturedForward<K, V> {
 
 /** A punctuator that a processor scheduled on a `MockProcessorContext`. */
 export interface CapturedPunctuator {
+  /** The requested interval, in milliseconds. */
   readonly intervalMs: number;
+  /** Whether the interval is in stream time or wall-clock time. */
   readonly type: PunctuationType;
+  /** The callback. Call it to simulate a punctuation. */
   readonly punctuator: (timestamp: number) => void;
+  /** Whether the processor has cancelled the schedule. */
   readonly cancelled: boolean;
 }
 
@@ -52,7 +57,9 @@ const EMPTY: StateReader = {
  * ```
  */
 export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, VOut> {
+  /** The id of the streams application. */
   readonly applicationId: string;
+  /** The task id, as `SUBTOPOLOGY_PARTITION`. */
   readonly taskId: string;
   readonly #stores = new Map<string, StateStore>();
   #forwards: CapturedForward<KOut, VOut>[] = [];
@@ -62,6 +69,7 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
   #systemTimeMs: number | undefined;
   #isCommitted = false;
 
+  /** Creates a context that has captured nothing yet. */
   constructor({ applicationId = 'test', taskId = '0_0' }: MockProcessorContextOptions = {}) {
     this.applicationId = applicationId;
     this.taskId = taskId;

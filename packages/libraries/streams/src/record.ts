@@ -2,14 +2,19 @@
 
 /** A record header. The value is raw bytes. */
 export interface Header {
+  /** The header's name, which need not be unique. */
   readonly key: string;
+  /** The header's bytes, or null if it has no value. */
   readonly value: Uint8Array | null;
 }
 
 /** The position of the input record from which a record was derived. Records created by punctuators have none. */
 export interface RecordMetadata {
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
+  /** The record's offset in its partition. */
   readonly offset: number;
 }
 
@@ -17,6 +22,7 @@ const NO_HEADERS: readonly Header[] = [];
 
 /** An immutable record passed between processors. The `with…` methods return modified copies. */
 export class StreamRecord<K, V> {
+  /** Creates a record. The timestamp is in milliseconds since the Unix epoch. */
   constructor(
     readonly key: K,
     readonly value: V,
@@ -49,12 +55,15 @@ export class StreamRecord<K, V> {
 
 /** A time range. `start` is inclusive. `end` is exclusive, except for session and sliding windows. */
 export interface Window {
+  /** The start of the window, in milliseconds since the Unix epoch. */
   readonly start: number;
+  /** The end of the window, in milliseconds since the Unix epoch. */
   readonly end: number;
 }
 
 /** The key of a windowed table: the original key and its window. */
 export class Windowed<K> {
+  /** Pairs a key with a window. */
   constructor(
     readonly key: K,
     readonly window: Window,
@@ -76,6 +85,8 @@ export interface Change<V> {
 
 /** A value with the timestamp of the latest record that contributed to it. */
 export interface ValueAndTimestamp<V> {
+  /** The stored value. */
   readonly value: V;
+  /** The value's record timestamp, in milliseconds since the Unix epoch. */
   readonly timestamp: number;
 }

@@ -16,7 +16,9 @@ export interface Serde<T> {
 
 /** The encoder and decoder of a message type, as provided by generated protobuf code. */
 export interface MessageCodec<T> {
+  /** Returns a writer whose `finish` returns the encoded message. */
   encode(message: T): { finish(): Uint8Array };
+  /** Decodes one message. */
   decode(bytes: Uint8Array): T;
 }
 

@@ -21,15 +21,21 @@ export interface TopologyTestDriverOptions extends Partial<Omit<MemoryTopologyOp
 
 /** A deserialized record, as read from a `TestOutputTopic`. */
 export interface TestRecord<K, V> {
+  /** The record's key, or null if it has none. */
   readonly key: K | null;
+  /** The record's value, or null for a tombstone. */
   readonly value: V | null;
+  /** The record's timestamp, in milliseconds since the Unix epoch. */
   readonly timestamp: number;
+  /** The record's headers. */
   readonly headers: readonly Header[];
 }
 
 /** The key and value serdes of a test topic. */
 export interface SerdesOf<K, V> {
+  /** The serde for keys. */
   readonly key: Serde<K>;
+  /** The serde for values. */
   readonly value: Serde<V>;
 }
 
@@ -59,6 +65,7 @@ export class TopologyTestDriver {
   readonly #running: MemoryTopology;
   readonly #outputs = new Map<string, OutputRecord[]>();
 
+  /** Starts the topology in memory. */
   constructor(
     private readonly topology: Topology,
     { keepsOutputs = true, ...options }: TopologyTestDriverOptions = {},
@@ -72,6 +79,7 @@ export class TopologyTestDriver {
 
   /** Returns a handle for piping records into an input topic. Without serdes, keys and values are strings. */
   createInputTopic(topic: string): TestInputTopic<string, string>;
+  /** Returns a handle for an input topic. A key or value without a serde is a string. */
   createInputTopic<K = string, V = string>(topic: string, serdes: Partial<SerdesOf<K, V>>): TestInputTopic<K, V>;
   createInputTopic(topic: string, serdes: Partial<SerdesOf<unknown, unknown>> = {}): never {
     this.topology.discover([topic]);
@@ -84,6 +92,7 @@ export class TopologyTestDriver {
 
   /** Returns a handle for reading the records that the topology writes to a topic. */
   createOutputTopic(topic: string): TestOutputTopic<string, string>;
+  /** Returns a handle for an output topic. A key or value without a serde is a string. */
   createOutputTopic<K = string, V = string>(topic: string, serdes: Partial<SerdesOf<K, V>>): TestOutputTopic<K, V>;
   createOutputTopic(topic: string, serdes: Partial<SerdesOf<unknown, unknown>> = {}): never {
     return new TestOutputTopic(orText(serdes), () => this.#outputOf(topic)) as never;

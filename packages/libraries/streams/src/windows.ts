@@ -66,6 +66,7 @@ const END_OF_TIME = 8.64e15;
 
 /** A single window that never closes and contains all records from its start. */
 export class UnlimitedWindows implements FixedWindows {
+  /** Always 0, because the window never closes. */
   readonly graceMs = 0;
 
   private constructor(readonly startMs: number) {}
@@ -80,6 +81,7 @@ export class UnlimitedWindows implements FixedWindows {
     return new UnlimitedWindows(notNegative('The window start', startMs));
   }
 
+  /** The time from the window's start to the largest supported timestamp. */
   get sizeMs(): number {
     return END_OF_TIME - this.startMs;
   }

@@ -16,3 +16,5 @@ export { makeSchemasTopic, makeSharedTopic } from './shared-topic.js';
 export type { SharedTopicParts } from './shared-topic.js';
 export { telemetry } from './admin/telemetry.js';
 export { addressOfHttpCaller, identifyHttpCaller } from './local-server.js';
+export { sessionStore } from './session-store.js';
+export type { SessionStore } from './session-store.js';

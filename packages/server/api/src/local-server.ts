@@ -7,15 +7,19 @@
 import { ConnectionMemory } from '@barnabas/common/connection-memory';
 import {
   ANONYMOUS_PRINCIPAL,
+  BROWSING_HEADER,
+  fitsInHeader,
   forwardingHeaders,
   certificateFacts,
   createConnector,
+  groupsOfPeer,
   LocalNetwork,
   principalOfPeer,
 } from '@barnabas/rpc';
 import type {
   Authenticator,
   Caller,
+  CertificateMapping,
   Channel,
   Connector,
   Environment,
@@ -26,19 +30,21 @@ import type { Access } from '@barnabas/metadata/acls';
 import { BarnabasError } from '@barnabas/protocol';
 
 /** The authentication and authorization of the node's gRPC listeners, which also apply to all other callers. */
-export interface CallerAccess {
+export interface CallerAccess extends CertificateMapping {
   /** Checks the `authorization` header. If undefined, callers are anonymous. */
   readonly authenticator?: Authenticator | undefined;
   /** If set, the reason why callers are rejected, for example that a listener requires certificates which they lack. */
   readonly refusal?: string | undefined;
-  /** Maps a certificate's subject to a principal, enabling mutual TLS over HTTP. `authorization` takes precedence. */
-  readonly principalOf?: ((subject: string) => string) | undefined;
   /** Wraps the node's services with ACLs and quotas, and adds the user and ACL services. */
   readonly secure: (services: readonly ServiceRegistration[]) => readonly ServiceRegistration[];
   /** Throws if the ACLs deny the caller. Absent if ACLs are disabled. */
   readonly require?: ((caller: Caller, needs: readonly Access[], method: string) => void) | undefined;
   /** Whether the ACLs allow the access. Absent if ACLs are disabled. */
-  readonly permits?: ((caller: Caller, access: Access) => boolean) | undefined;
+  readonly permits?: ((caller: Caller, access: Access, method?: string) => boolean) | undefined;
+  /** Whether the ACLs allow the operation on at least one topic name. Absent if ACLs are disabled. */
+  readonly permitsOnSomeTopic?: ((caller: Caller, operation: Access['operation']) => boolean) | undefined;
+  /** Moves the groups that ACLs name to the front. */
+  readonly groupsByRelevance?: ((groups: readonly string[]) => readonly string[]) | undefined;
   /** For events that are not calls of the node's services. Those are recorded anyway. */
   readonly audit?: EdgeAudit | undefined;
 }
@@ -48,7 +54,13 @@ export interface EdgeAudit {
   /** Records a change, or with `error` its failure. */
   changed(
     caller: Caller,
-    change: { readonly action: string; readonly resourceType: string; readonly resources: readonly string[] },
+    change: {
+      readonly action: string;
+      readonly resourceType: string;
+      readonly resources: readonly string[];
+      readonly details?: Readonly<Record<string, unknown>>;
+      readonly isUnchanged?: boolean;
+    },
     error?: unknown,
   ): void;
   failedLogin(listener: string, user: string | undefined, address: string): void;
@@ -70,8 +82,11 @@ export interface Admitted {
   /** The caller as the node's services see it. */
   readonly caller?: Caller;
   readonly channel: Channel;
-  /** Checks a permission, for clients that query what they may do. */
-  readonly permits: (access: Access) => boolean;
+  /** Checks a permission, for clients that query what they may do. With `method`, a denial is audited. */
+  readonly permits: (access: Access, method?: string) => boolean;
+  readonly permitsOnSomeTopic: (operation: Access['operation']) => boolean;
+  /** From now on, a call that lacks only DESCRIBE or DESCRIBE_CONFIGS fails without being reported as a denial. */
+  readonly startBrowsing: () => void;
   /** The receiver of this object must close the connector. */
   readonly connector: Connector;
 }
@@ -82,16 +97,23 @@ export const addressOfHttpCaller = ({ socket }: HttpCaller): string =>
 
 /** Throws SASL_AUTHENTICATION_FAILED if credentials are required and are missing or invalid. */
 export async function identifyHttpCaller(
-  { authenticator, refusal, principalOf }: CallerAccess,
+  { authenticator, refusal, principalOf, groupsOf }: CallerAccess,
   request: HttpCaller,
-): Promise<Pick<Admitted, 'identity' | 'principal'> & Pick<Caller, 'address'>> {
+): Promise<Pick<Admitted, 'identity' | 'principal'> & Pick<Caller, 'address' | 'groups'>> {
   const { authorization } = request.headers;
   const address = addressOfHttpCaller(request);
   const { certificate } = principalOf === undefined ? {} : certificateFacts(request.socket);
   // A caller with an untrusted certificate can still authenticate with credentials.
   const isLogin = authenticator === undefined || (authorization === undefined && certificate?.isTrusted === true);
   if (certificate !== undefined && isLogin) {
-    return { identity: undefined, principal: principalOfPeer({ principalOf }, { address, certificate }), address };
+    const peer = { address, certificate };
+    const groups = groupsOfPeer({ groupsOf }, peer);
+    return {
+      identity: undefined,
+      principal: principalOfPeer({ principalOf }, peer),
+      address,
+      ...(groups && { groups }),
+    };
   }
   if (refusal !== undefined) throw new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', refusal);
   const identity = await authenticator?.authenticate(authorization, address);
@@ -129,8 +151,12 @@ export class LocalServer {
   open({
     identity,
     ...who
-  }: Pick<Admitted, 'identity'> & Pick<Caller, 'principal' | 'address' | 'clientId' | 'groups'>): Admitted {
-    const { principal, address, clientId, groups = identity?.groups } = who;
+  }: Pick<Admitted, 'identity'> &
+    Pick<Caller, 'principal' | 'address' | 'clientId'> & {
+      readonly groups?: readonly string[] | undefined;
+    }): Admitted {
+    const { principal, address, clientId, groups: all = identity?.groups } = who;
+    const groups = all === undefined || fitsInHeader(all) ? all : (this.access.groupsByRelevance?.(all) ?? all);
     const caller: Caller = {
       principal,
       address,
@@ -141,10 +167,21 @@ export class LocalServer {
       ...(groups !== undefined && { groups }),
     };
     const { logger } = this.environment;
-    const headers = forwardingHeaders(caller);
+    const headers = forwardingHeaders(caller, Infinity);
     const connector = createConnector({ local: this.#local, logger, interceptors: [{ headers: () => headers }] });
-    const permits = (access: Access): boolean => this.access.permits?.(caller, access) ?? true;
-    return { identity, principal, caller, channel: connector.channel(LOCAL_ADDRESS), permits, connector };
+    const permits = (access: Access, method?: string): boolean => this.access.permits?.(caller, access, method) ?? true;
+    return {
+      identity,
+      principal,
+      caller,
+      channel: connector.channel(LOCAL_ADDRESS),
+      permits,
+      permitsOnSomeTopic: (operation) => this.access.permitsOnSomeTopic?.(caller, operation) ?? true,
+      startBrowsing() {
+        headers[BROWSING_HEADER] = '1';
+      },
+      connector,
+    };
   }
 
   close(): void {

@@ -16,6 +16,8 @@ export interface PortAccess {
   readonly usesScram?: ((user: string) => boolean) | undefined;
   /** Returns the principal of a client without SASL. Throws if SASL is required or the certificate is not accepted. */
   readonly principalOf: (peer: PeerFacts) => string;
+  /** Returns the groups of a client without SASL. */
+  readonly groupsOf?: ((peer: PeerFacts) => readonly string[] | undefined) | undefined;
   /** Whether clients are accepted without authentication. */
   readonly isOpen: boolean;
   readonly gate?: ConnectionGate | undefined;

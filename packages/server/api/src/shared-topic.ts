@@ -5,7 +5,7 @@
 import { errorFromProto } from '@barnabas/protocol';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import type { MetadataSource } from '@barnabas/metadata';
-import { SCHEMAS_TOPIC } from '@barnabas/metadata';
+import { SCHEMAS_TOPIC, SHARED_TOPIC_REPLICATION } from '@barnabas/metadata';
 
 export interface SharedTopicParts {
   readonly source: Pick<MetadataSource, 'image' | 'waitFor'>;
@@ -13,15 +13,12 @@ export interface SharedTopicParts {
 }
 
 const TIMEOUT_MS = 30_000;
-/**
- * Like offsets.topic.replication.factor: reduced if fewer brokers are serving, and tolerates one replica being down.
- */
-const REPLICAS = 3;
-const CONFIGS = { 'cleanup.policy': 'compact', 'min.insync.replicas': '2' };
+const { replicationFactor, minInSyncReplicas } = SHARED_TOPIC_REPLICATION;
+const CONFIGS = { 'cleanup.policy': 'compact', 'min.insync.replicas': String(minInSyncReplicas) };
 
 export async function makeSharedTopic(name: string, { source, controller }: SharedTopicParts): Promise<void> {
   if (source.image.topics.named(name) !== undefined) return;
-  const request = { name, partitions: 1, replicationFactor: REPLICAS, configs: CONFIGS };
+  const request = { name, partitions: 1, replicationFactor, configs: CONFIGS };
   const { result, metadataOffset } = await controller.createInternalTopic(request, { timeoutMs: TIMEOUT_MS });
   if (result?.error !== undefined) throw errorFromProto(result.error);
   await source.waitFor((image) => image.offset >= metadataOffset, TIMEOUT_MS);

@@ -8,3 +8,4 @@ export { KerberosAcceptor } from './kerberos/acceptor.js';
 export { gssapiLogin } from './kerberos/gssapi-login.js';
 export { KerberosNames } from './kerberos/kerberos-names.js';
 export { Keytab } from './kerberos/keytab.js';
+export { ServiceAccountMechanism } from './oauth/service-accounts.js';

@@ -20,6 +20,11 @@ export function sampleLogs(metrics: Metrics, stats: () => LogManagerStats): void
     'Unused copies of partition logs that are kept until an operator removes them.',
     (now) => now.setAsideLogs,
   );
+  gauge(
+    'barnabas_log_stray_copies',
+    'Logs that the metadata does not assign to this broker, and that may be the last copy.',
+    (now) => now.strayLogs,
+  );
 }
 
 export function logMetrics(metrics: Metrics): LogMetrics {

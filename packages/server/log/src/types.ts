@@ -376,6 +376,8 @@ export interface LogManagerStats {
   readonly offlineLogs: number;
   /** Copies of logs that are out of use and never expire. */
   readonly setAsideLogs: number;
+  /** Those of them whose partition is not assigned to this broker. */
+  readonly strayLogs: number;
 }
 
 export type { AcceptedLoss };
@@ -462,7 +464,7 @@ export interface LogManager {
    * Moves a log to another directory of this broker in the background, while it stays in use. A log that does not exist
    * yet will be created there. Throws LOG_DIR_NOT_FOUND.
    */
-  moveLog(partition: TopicPartition, directory: string): void;
+  moveLog(partition: TopicPartition, directory: string): 'requested' | 'unchanged';
   /** The directory that a log is in or would be created in. Absent if logs are not stored on disk. */
   directoryOf?(topicId: string, partition: number): string;
   /** The current disk space of one of the directories. */

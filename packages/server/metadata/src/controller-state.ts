@@ -8,6 +8,7 @@
  *   healing/moves                    HealingMoves as JSON
  *   healing/left/TOPIC_ID/N/BROKER   empty; present for a while after self-healing has moved a replica off the broker
  *   history/…                        see history.ts; requires metadata.version 9
+ *   session/KIND/ID                  an expiry time, a space and a value, for console sessions; requires level 12
  */
 import type { internal } from '@barnabas/protocol';
 import { CONTROLLER_STATE_METADATA_VERSION, METADATA_VERSION } from './features.js';
@@ -25,6 +26,7 @@ export interface HealingMoveImage {
   readonly partition: number;
   /** A broker is gone, a disk is filling up, a rack or machine has become available, or a broker is nearly empty. */
   readonly reason: 'gone' | 'disk' | 'spread' | 'fill';
+  /** Empty if the move only adds replicas to an internal topic. */
   readonly from: readonly number[];
   readonly to: readonly number[];
   /** The size of the log, or 0 if it is unknown. */
@@ -37,6 +39,8 @@ export interface HealingMoves {
   readonly moves: readonly HealingMoveImage[];
   /** Brokers that were nearly empty, and do not have their share yet. */
   readonly filling: readonly number[];
+  /** The ids of internal topics that receive replicas, and whose min.insync.replicas is raised afterwards. */
+  readonly growing?: readonly string[];
 }
 
 const NO_MOVES: HealingMoves = { bytesPerSecond: Infinity, moves: [], filling: [] };

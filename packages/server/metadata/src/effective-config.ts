@@ -9,6 +9,8 @@
  */
 import type { ConfigEntry } from '@barnabas/common/config';
 import { v1 } from '@barnabas/protocol';
+import { AUDIT_TOPIC_DEFAULTS, stopsAuditLog } from './audit-topic-config.js';
+import { AUDIT_TOPIC } from './topic-name.js';
 import { groupConfig } from './group-config.js';
 import type { ConfigResource, MetadataImage } from './image.js';
 import { clientMetricsConfig } from './client-metrics-config.js';
@@ -168,8 +170,11 @@ function* topicValues(
   broker: ConfiguredBroker,
 ): Generator<v1.ConfigSynonym> {
   const value = image.configs.of({ type: 'topic', name: topic }).get(key);
-  if (value !== undefined) yield { key, value, source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG };
-  yield* brokerValues(image, brokerSynonyms[key], broker);
+  const auditDefault = topic === AUDIT_TOPIC ? AUDIT_TOPIC_DEFAULTS[key] : undefined;
+  if (value !== undefined && (auditDefault === undefined || !stopsAuditLog(key, value)))
+    yield { key, value, source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG };
+  if (auditDefault !== undefined) yield { key, value: auditDefault, source: v1.ConfigSource.DEFAULT_CONFIG };
+  else yield* brokerValues(image, brokerSynonyms[key], broker);
 }
 
 function* brokerValues(image: MetadataImage, key: string, broker: ConfiguredBroker): Generator<v1.ConfigSynonym> {

@@ -85,9 +85,11 @@ export const SCRUB_METADATA_VERSION = 10;
 export const TRUNCATIONS_METADATA_VERSION = 11;
 /** The level at which produce requests can form a series. */
 export const REQUEST_SERIES_METADATA_VERSION = 11;
+/** The level at which the log may hold the state of console sessions, and the groups of delegation tokens. */
+export const CREDENTIALS_METADATA_VERSION = 12;
 
 /** The level that this release uses for a new cluster, and the highest that it supports. */
-export const SUPPORTED_METADATA_VERSION = 11;
+export const SUPPORTED_METADATA_VERSION = 12;
 
 /** The range of a feature's levels that a node supports. */
 export interface FeatureRangeImage {

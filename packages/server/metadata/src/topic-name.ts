@@ -42,6 +42,9 @@ export const SCHEMAS_TOPIC = '_schemas';
 /** The topic that stores the definitions of SQL streams and tables (docs/sql.md). */
 export const SQL_TOPIC = '_sql';
 
+/** The replication of the audit, schema and SQL topics. Both values are lower while the cluster has too few brokers. */
+export const SHARED_TOPIC_REPLICATION = { replicationFactor: 3, minInSyncReplicas: 2 } as const;
+
 export function isSystemTopic(name: string): boolean {
   return isInternalTopic(name) || name === SCHEMAS_TOPIC || name === SQL_TOPIC;
 }

@@ -1,6 +1,6 @@
 /** A user's configuration in the metadata log: SCRAM credentials in Kafka's format, which contain no password. */
 import { defineConfig, key, string } from '@barnabas/common/config';
-import { DELEGATION_TOKEN, delegationTokenType } from './acls/delegation-token.js';
+import { DELEGATION_TOKEN, delegationTokenType, TOKEN_GROUPS, tokenGroupsType } from './acls/delegation-token.js';
 import { USER_GROUPS, userGroupsType } from './acls/user-groups.js';
 
 const BASE64 = '[A-Za-z0-9+/]+={0,2}';
@@ -20,6 +20,10 @@ export const userConfig = defineConfig({
   [DELEGATION_TOKEN]: key(delegationTokenType, {
     default: null,
     doc: 'Creates a delegation token for the user ("barnabas delegation-tokens").',
+  }),
+  [TOKEN_GROUPS]: key(tokenGroupsType, {
+    default: null,
+    doc: 'The groups of the credentials with which a delegation token was created. Their deny ACLs apply to the token.',
   }),
   [USER_GROUPS]: key(userGroupsType, {
     default: null,

@@ -3,7 +3,14 @@
  * leader. It needs only the metadata that a broker or gateway of the node follows.
  */
 import { formatAddress } from '@barnabas/common/config';
-import { ACCESS_METADATA_VERSION, AUDIT_TOPIC, METADATA_VERSION, nodeEndpointOf } from '@barnabas/metadata';
+import {
+  ACCESS_METADATA_VERSION,
+  AUDIT_RETENTION,
+  AUDIT_TOPIC,
+  METADATA_VERSION,
+  effectiveTopicValue,
+  nodeEndpointOf,
+} from '@barnabas/metadata';
 import type { MetadataImage, MetadataPublisher } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import { BarnabasError, errorFromProto, internal } from '@barnabas/protocol';
@@ -13,11 +20,16 @@ import type { AuditLog, AuditSink } from './access/index.js';
 export interface AuditRoutes {
   /** Connects to brokers. */
   readonly connector: Connector;
-  readonly controller: Pick<ControllerClient, 'createInternalTopic'>;
+  readonly controller: Pick<ControllerClient, 'createInternalTopic' | 'reportAuditStatus'>;
   readonly interBrokerListener: string | undefined;
 }
 
 const TIMEOUT_MS = 10_000;
+/** A shorter retention deletes records before anybody can read them. */
+const MIN_RETENTION = [
+  ['retention.ms', 3_600_000],
+  ['retention.bytes', 1024 * 1024],
+] as const;
 /** The controller lowers the replication factor and min.insync.replicas if the cluster has fewer brokers. */
 const TOPIC = {
   name: AUDIT_TOPIC,
@@ -27,8 +39,8 @@ const TOPIC = {
     'cleanup.policy': 'delete',
     'min.insync.replicas': '2',
     'max.message.bytes': String(1024 * 1024),
-    'retention.ms': String(90 * 86_400_000),
-    'retention.bytes': String(10 * 1024 ** 3),
+    'retention.ms': String(AUDIT_RETENTION.ms),
+    'retention.bytes': String(AUDIT_RETENTION.bytes),
   },
 };
 
@@ -39,7 +51,26 @@ export class AuditTopic implements AuditSink {
   constructor(private readonly image: () => MetadataImage | undefined) {}
 
   isSupported(): boolean {
-    return this.routes !== undefined && (this.image()?.features.get(METADATA_VERSION) ?? 0) >= ACCESS_METADATA_VERSION;
+    if (this.routes === undefined) return false;
+    const image = this.image();
+    // Once the topic exists, a downgrade of metadata.version does not stop the log.
+    return (
+      image?.topics.named(AUDIT_TOPIC) !== undefined ||
+      (image?.features.get(METADATA_VERSION) ?? 0) >= ACCESS_METADATA_VERSION
+    );
+  }
+
+  misconfiguration(): string | undefined {
+    const image = this.image();
+    if (this.routes === undefined || !image?.clusterId) return undefined;
+    if (!this.isSupported())
+      return `metadata.version is below ${ACCESS_METADATA_VERSION}; run "barnabas features upgrade"`;
+    for (const [key, minimum] of MIN_RETENTION) {
+      const value = effectiveTopicValue(image, AUDIT_TOPIC, key);
+      if (value >= 0 && value < minimum)
+        return `${AUDIT_TOPIC} discards records with ${key}=${value}; set at least ${minimum}`;
+    }
+    return undefined;
   }
 
   async append(requestId: string, records: readonly string[], signal: AbortSignal): Promise<void> {

@@ -89,7 +89,11 @@ export const listenerConfig = defineConfig({
   }),
   'ssl.principal.mapping.rules': key(string({ minLength: 1 }), {
     default: 'DEFAULT',
-    doc: 'Comma-separated rules that map the subject of a client certificate to a principal: RULE:pattern/replacement/[LU] or DEFAULT. The first matching rule applies.',
+    doc: 'Comma-separated rules that map a client certificate to a principal: RULE:pattern/replacement/[LU] or DEFAULT for its subject, and the same with URI or DNS in place of either word for its alternative names. The first matching rule applies.',
+  }),
+  'barnabas.ssl.groups.mapping.rules': key(string({ minLength: 1 }), {
+    default: null,
+    doc: 'Rules that map a client certificate to groups, in the syntax of ssl.principal.mapping.rules. Each match of each rule adds a group. They apply when the certificate determines the principal.',
   }),
   'sasl.enabled.mechanisms': key(list(enumeration(SASL_MECHANISMS), { min: 1, unique: true }), {
     default: ['PLAIN'],
@@ -108,7 +112,7 @@ export const listenerConfig = defineConfig({
     sensitive: true,
     doc:
       'Users that may authenticate with PLAIN, as a shorter alternative to sasl.jaas.config: ' +
-      '`alice:secret,bob:hush`.',
+      '`alice:secret,bob:hush`. If a password ends with a comma or has a colon after one, use JSON: `{"alice": "a,b:c"}`.',
   }),
   'sasl.oauthbearer.jwks.endpoint.url': key(string({ minLength: 1 }), {
     default: null,
@@ -116,7 +120,7 @@ export const listenerConfig = defineConfig({
   }),
   'sasl.oauthbearer.expected.audience': key(list(string({ minLength: 1 })), {
     default: [],
-    doc: 'Accepted token audiences (the aud claim). If not set, any audience is accepted.',
+    doc: 'Accepted token audiences (the aud claim). If not set, tokens that were issued for other applications are accepted too, and the node warns.',
   }),
   'sasl.oauthbearer.expected.issuer': key(string({ minLength: 1 }), {
     default: null,
@@ -145,6 +149,18 @@ export const listenerConfig = defineConfig({
   'barnabas.sasl.oauthbearer.required.scopes': key(list(string({ minLength: 1 })), {
     default: [],
     doc: 'Scopes that a token must have.',
+  }),
+  'barnabas.sasl.kubernetes.audience': key(string({ minLength: 1 }), {
+    default: null,
+    doc: 'If set, OAUTHBEARER accepts Kubernetes service account tokens that are projected for this audience (docs/security.md#workload-identity). Choose one that no other application uses.',
+  }),
+  'barnabas.sasl.kubernetes.jwks.url': key(string({ minLength: 1 }), {
+    default: null,
+    doc: 'Location of the JWKS that verifies service account tokens: an https or file URL, or a path. Default: `https://kubernetes.default.svc/openid/v1/jwks`.',
+  }),
+  'barnabas.sasl.kubernetes.credentials.location': key(string({ minLength: 1 }), {
+    default: null,
+    doc: 'A directory with the files ca.crt and token, used to fetch that JWKS over https. Default: the pod’s service account if barnabas.sasl.kubernetes.jwks.url is not set, and otherwise none.',
   }),
   'sasl.kerberos.service.name': key(string({ minLength: 1 }), {
     default: null,
@@ -283,6 +299,10 @@ export const nodeConfig = defineConfig({
     default: null,
     doc: 'Whether this node records changes, denials and failed logins in the topic __audit_log (docs/audit.md). If not set, it does when authorizer.class.name is set.',
   }),
+  'audit.log.connect.topics': key(list(string({ minLength: 1 })), {
+    default: [],
+    doc: 'Connect’s configuration, offset and status topics, so that the audit log records writes to them. Names such as connect-configs or prod-connect-cluster-status need not be listed.',
+  }),
   'encryption.keys.location': key(string({ minLength: 1 }), {
     default: null,
     doc:
@@ -293,6 +313,10 @@ export const nodeConfig = defineConfig({
   'http.host': key(string({ minLength: 1 }), {
     default: '127.0.0.1',
     doc: 'The interface on which HTTP is served: /metrics, /healthz and /readyz.',
+  }),
+  'barnabas.dns.cache.ms': key(integer({ min: 0 }), {
+    default: 0,
+    doc: 'How long DNS caches may hold the previous address of a restarted broker or controller. For this long after startup the node is not ready, and a broker rejoins only if a partition is unavailable without it.',
   }),
   'broker.http.port': key(port(), {
     default: 7780,

@@ -21,13 +21,13 @@ export function protectedMetrics(page: MetricsPage, access: CallerAccess): Metri
     expose: () => page.expose(),
     async rejection(request) {
       try {
-        const { identity, principal, address } = await identifyHttpCaller(access, request);
+        const { identity, principal, address, groups } = await identifyHttpCaller(access, request);
         if (principal === ANONYMOUS_PRINCIPAL)
           return { status: 401, message: `Metrics require a client certificate (${KEY})` };
         const caller = {
           principal,
           address,
-          groups: identity?.groups ?? [],
+          groups: groups ?? identity?.groups ?? [],
           clientId: '',
           listener: 'HTTP',
           gateway: undefined,

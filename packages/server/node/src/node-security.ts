@@ -10,8 +10,8 @@ import { hostname } from 'node:os';
 import type { Logger, Metrics } from '@barnabas/common';
 import type { CallerAccess, PortAccess } from '@barnabas/api';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { ConfigError, isLoopback } from '@barnabas/common/config';
-import type { Assignments, Listener, NamedAddress, SecurityProtocol } from '@barnabas/common/config';
+import { ConfigError, isLoopback, parseUserList } from '@barnabas/common/config';
+import type { Assignments, Listener, NamedAddress, SecurityProtocol, UserList } from '@barnabas/common/config';
 import { systemClock, systemTimers } from '@barnabas/common/node';
 import type { HttpTls } from '@barnabas/common/node';
 import {
@@ -20,27 +20,21 @@ import {
   CertificateStore,
   contextOptions,
   CredentialsAuthenticator,
+  groupsOfPeer,
   isCertified,
   loginOf,
   parseJaas,
   plainLogin,
   PlainMechanism,
-  PrincipalMapper,
   principalOfPeer,
   SCRAM_MECHANISMS,
   ScramService,
   service as serviceOf,
   usersOf,
 } from '@barnabas/rpc';
-import {
-  gssapiLogin,
-  KerberosAcceptor,
-  KerberosNames,
-  KerberosService,
-  Keytab,
-  OauthBearerMechanism,
-} from '@barnabas/auth';
+import { gssapiLogin, KerberosAcceptor, KerberosNames, KerberosService, Keytab } from '@barnabas/auth';
 import type {
+  CertificateMapping,
   ChannelTls,
   ClientInterceptor,
   ConnectionAge,
@@ -49,6 +43,7 @@ import type {
   ListenerTls,
   Mechanism,
   SaslMechanism,
+  ScramArbiters,
   ScramDirectory,
   ServiceRegistration,
 } from '@barnabas/rpc';
@@ -59,7 +54,9 @@ import { AuditTopic } from './audit-topic.js';
 import { RejectionLog } from './rejection-log.js';
 import { listenerConfigOf } from './listener-config.js';
 import type { ListenerConfig, NodeWideConfig, SplitLayers } from './listener-config.js';
+import { acceptsAnyAudience, bearerMechanism, carriesGroups, certificateMapping } from './listener-identities.js';
 import type { RoleName } from './role-set.js';
+import { BrokerArbiters } from './scram-arbiters.js';
 import { FollowedUsers } from './users.js';
 import type { MetadataSource } from './users.js';
 
@@ -112,7 +109,8 @@ const GATEWAY_MAX_AGE_MS = 3_600_000;
 
 export class NodeSecurity {
   /** The users in the metadata log, available once a role follows it. */
-  readonly users = new FollowedUsers(systemClock);
+  readonly users = new FollowedUsers(systemClock, (user): boolean => this.#mayCarryGroups(user));
+  readonly arbiters: BrokerArbiters;
   readonly auditTopic = new AuditTopic(this.users.image);
   readonly audit: AuditLog;
   readonly #stores = new Map<string, CertificateStore>();
@@ -120,6 +118,7 @@ export class NodeSecurity {
   readonly #quotas: QuotaControl;
   readonly #connections: ConnectionQuotas;
   readonly #counts: AccessMetrics;
+  readonly #listenersWithoutAudience = new Set<string>();
   #isFollowing = false;
 
   constructor(private readonly options: NodeSecurityOptions) {
@@ -128,6 +127,7 @@ export class NodeSecurity {
       isEnabled: config['audit.log.enable'] ?? config['authorizer.class.name'] !== null,
       node: options.nodeName ?? hostname(),
       sink: this.auditTopic,
+      connectTopics: config['audit.log.connect.topics'],
       image: this.users.image,
       clock: systemClock,
       timers: systemTimers,
@@ -137,6 +137,7 @@ export class NodeSecurity {
     this.#counts = new AccessMetrics(options.metrics, new RejectionLog(logger, systemClock), (...login) =>
       this.audit.failedLogin(...login),
     );
+    this.arbiters = new BrokerArbiters(this.users.image, systemClock, logger);
     const superUsers = (config['super.users'] ?? '').split(';').map((principal) => principal.trim());
     this.#access = new AccessControl({
       image: this.users.image,
@@ -145,6 +146,8 @@ export class NodeSecurity {
       reportsOnly: config['barnabas.authorizer.report.only'],
       logger: logger.child({ log: 'audit' }),
       onDenied: this.audit.denied,
+      onTokenRejected: (caller, error) =>
+        this.audit.changed(caller, { action: 'CreateDelegationToken', resourceType: 'DELEGATION_TOKEN' }, error),
       clock: systemClock,
     });
     const windows = { count: config['quota.window.num'], seconds: config['quota.window.size.seconds'] };
@@ -210,7 +213,7 @@ export class NodeSecurity {
     const forwarding = new Set(config['barnabas.forwarding.principals']);
     const nodes = new Set(config['barnabas.node.principals']);
     const clientAuth = ownConfig['ssl.client.auth'];
-    const mapper = new PrincipalMapper(ownConfig['ssl.principal.mapping.rules']);
+    const mapping = certificateMapping(ownConfig);
     return {
       protocol,
       tls: protocol.endsWith('SSL')
@@ -226,7 +229,7 @@ export class NodeSecurity {
         name,
         ...(clientAuth !== 'none' &&
         (protocol === 'SSL' || (protocol === 'SASL_SSL' && ownConfig['barnabas.ssl.login.enable']))
-          ? { principalOf: (subject: string) => mapper.principalOf(subject) }
+          ? mapping
           : {}),
         authenticator: authentication?.authenticator,
         // A caller admitted on an internal listener has full access, which includes acting on behalf of others.
@@ -256,6 +259,7 @@ export class NodeSecurity {
                 describeSecurity: async () => ({
                   requiresCredentials:
                     authentication !== undefined || (protocol === 'SSL' && clientAuth === 'required'),
+                  acceptsAnyAudience: this.#listenersWithoutAudience.size > 0,
                   metricsRequireCredentials: config['http.metrics.require.credentials'],
                 }),
               }),
@@ -281,10 +285,14 @@ export class NodeSecurity {
     // This listener is not exposed, so it must not trigger the warning about unauthenticated listeners.
     const { services, guard } = this.listener({ ...chosen, host: '127.0.0.1' }, use);
     const secure: CallerAccess['secure'] = (own) => [...own, ...services].map(guard);
-    const principalOf = this.#certificateAuthenticator(withPasswords);
+    const mapping = this.#certificateAuthenticator(withPasswords);
+    const groupsByRelevance: CallerAccess['groupsByRelevance'] = (groups) => this.#access.groupsByRelevance(groups);
     const hasRules = this.options.config['authorizer.class.name'] !== null;
     const require: CallerAccess['require'] = hasRules
       ? (...requested) => this.#access.require(...requested)
+      : undefined;
+    const permitsOnSomeTopic: CallerAccess['permitsOnSomeTopic'] = hasRules
+      ? (...requested) => this.#access.permitsOnSomeTopic(...requested)
       : undefined;
     const permits: CallerAccess['permits'] = hasRules
       ? (...requested) => this.#access.permits(...requested)
@@ -293,10 +301,12 @@ export class NodeSecurity {
       const ownConfig = this.#configOf(withPasswords.name);
       return {
         authenticator: this.#authenticationOf(withPasswords.name, withBasic(ownConfig), this.users).authenticator,
-        principalOf,
+        ...mapping,
+        groupsByRelevance,
         secure,
         require,
         permits,
+        permitsOnSomeTopic,
         audit: this.audit,
       };
     }
@@ -307,10 +317,12 @@ export class NodeSecurity {
       'client certificates are accepted over gRPC, and over HTTP with http.ssl.enable; present one, or add a SASL listener to the gateway';
     return {
       ...(acceptsClientCertificates && { refusal: rejection }),
-      principalOf,
+      ...mapping,
+      groupsByRelevance,
       secure,
       require,
       permits,
+      permitsOnSomeTopic,
       audit: this.audit,
     };
   }
@@ -318,14 +330,13 @@ export class NodeSecurity {
   /**
    * Client certificate authentication over HTTP. Undefined if there is no certificate, or a password is also required.
    */
-  #certificateAuthenticator(withPasswords: Listener | undefined): CallerAccess['principalOf'] {
+  #certificateAuthenticator(withPasswords: Listener | undefined): CertificateMapping | undefined {
     const ownConfig = this.#configOf(HTTP);
     if (!this.options.config['http.ssl.enable'] || ownConfig['ssl.client.auth'] === 'none') return undefined;
     if (withPasswords !== undefined && this.#configOf(withPasswords.name)['ssl.client.auth'] === 'required') {
       return undefined;
     }
-    const mapper = new PrincipalMapper(ownConfig['ssl.principal.mapping.rules']);
-    return (subject) => mapper.principalOf(subject);
+    return certificateMapping(ownConfig);
   }
 
   #firstSaslListener(listeners: readonly Listener[]): Listener | undefined {
@@ -397,6 +408,7 @@ export class NodeSecurity {
         if (!requiresSasl || isCertified(identity, peer)) return principalOfPeer(identity, peer);
         throw new BarnabasError('SASL_AUTHENTICATION_FAILED', `Listener ${name} requires authentication`);
       },
+      groupsOf: (peer) => groupsOfPeer(identity, peer),
       isOpen: !requiresSasl && !(protocol === 'SSL' && tls?.clientAuth === 'required'),
       maxIdleMs: connectionAge.maxIdleMs,
     };
@@ -465,7 +477,21 @@ export class NodeSecurity {
   ): Authentication {
     const onChecked = (isAccepted: boolean, user?: string, address?: string) =>
       this.#counts.login(name, isAccepted, user, address);
-    return authenticationOf({ name, own, users, isForConnections, onChecked });
+    if (acceptsAnyAudience(own) && !this.#listenersWithoutAudience.has(name)) {
+      this.#listenersWithoutAudience.add(name);
+      this.options.logger.warn('Listener accepts OAuth tokens that were issued for other applications', {
+        action: "set sasl.oauthbearer.expected.audience to the aud claim of this cluster's tokens",
+        listener: name,
+      });
+    }
+    return authenticationOf({ name, own, users, isForConnections, onChecked, arbiters: this.arbiters });
+  }
+
+  #mayCarryGroups(user: string): boolean {
+    const { given, overrides } = this.options;
+    const configs = ['', ...overrides.keys()].map((name) => this.#configOf(name));
+    const hasSource = given.has('console.oidc.issuer.url') || configs.some(carriesGroups);
+    return hasSource && !configs.some((own) => configuredUsers(own).has(user));
   }
 
   #protocolOf(name: string): SecurityProtocol {
@@ -539,17 +565,26 @@ interface AuthenticationOptions {
   /** The users in the metadata log. Absent on controllers, which only other nodes call. */
   readonly users: ScramDirectory | undefined;
   readonly isForConnections: boolean;
+  readonly arbiters: ScramArbiters;
   /** Reports the result of authenticating a call. */
   readonly onChecked: (isAccepted: boolean, user?: string, address?: string) => void;
 }
 
-function authenticationOf({ name, own, users, isForConnections, onChecked }: AuthenticationOptions): Authentication {
+function authenticationOf({
+  name,
+  own,
+  users,
+  isForConnections,
+  onChecked,
+  arbiters,
+}: AuthenticationOptions): Authentication {
   const enabled = own['sasl.enabled.mechanisms'];
   const scram = SCRAM_MECHANISMS.filter((mechanism) => enabled.includes(mechanism));
   const { kerberos, login } = enabled.includes('GSSAPI') ? kerberosOf(name, own, isForConnections) : NO_KERBEROS;
   const service = new ScramService({
     users: users ?? NO_USERS,
     mechanisms: scram,
+    arbiters,
     kerberos,
     onRefused: (user, address) => onChecked(false, user, address),
   });
@@ -559,7 +594,7 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
   let configured: ReadonlyMap<string, string> = new Map();
   if (kerberos !== undefined) mechanisms.push(kerberos);
   if (enabled.includes('PLAIN')) {
-    configured = new Map([...usersOf(parseJaas(own['sasl.jaas.config'] ?? '')), ...shortUsers(own)]);
+    configured = configuredUsers(own);
     if (configured.size === 0 && users === undefined) {
       throw listenerError(name, 'PLAIN', 'it has no users. Set sasl.jaas.config or barnabas.sasl.plain.users.');
     }
@@ -569,7 +604,14 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
     logins.push(plainLogin((value) => passwords.authenticate(`Basic ${value}`)));
   }
   if (enabled.includes('OAUTHBEARER')) {
-    const bearer = oauthBearer(name, own);
+    const bearer = bearerMechanism(own);
+    if (bearer === undefined) {
+      throw listenerError(
+        name,
+        'OAUTHBEARER',
+        'set sasl.oauthbearer.jwks.endpoint.url or barnabas.sasl.kubernetes.audience',
+      );
+    }
     mechanisms.push(bearer);
     logins.push(bearerLogin((token) => bearer.authenticate(token)));
   }
@@ -597,22 +639,6 @@ function withBasic(own: ListenerConfig): ListenerConfig {
 
 const NO_USERS: ScramDirectory = { credentialsOf: () => [], users: () => [] };
 
-function oauthBearer(name: string, own: ListenerConfig): OauthBearerMechanism {
-  const jwksUrl = own['sasl.oauthbearer.jwks.endpoint.url'];
-  if (jwksUrl === null) throw listenerError(name, 'OAUTHBEARER', 'set sasl.oauthbearer.jwks.endpoint.url');
-  return new OauthBearerMechanism({
-    jwksUrl,
-    expectedAudience: own['sasl.oauthbearer.expected.audience'],
-    expectedIssuer: own['sasl.oauthbearer.expected.issuer'] ?? undefined,
-    principalClaim: own['sasl.oauthbearer.sub.claim.name'],
-    groupsClaim: own['barnabas.sasl.oauthbearer.groups.claim.name'] ?? undefined,
-    scopeClaim: own['sasl.oauthbearer.scope.claim.name'],
-    requiredScopes: own['barnabas.sasl.oauthbearer.required.scopes'],
-    clockSkewSeconds: own['sasl.oauthbearer.clock.skew.seconds'],
-    jwksRefreshMs: own['sasl.oauthbearer.jwks.endpoint.refresh.ms'],
-  });
-}
-
 interface KerberosUse {
   /** For calls over gRPC. */
   readonly kerberos?: KerberosService;
@@ -629,17 +655,23 @@ function kerberosOf(name: string, own: ListenerConfig, isForConnections: boolean
   const keytab = new Keytab(file);
   const names = new KerberosNames(keytab.realm, own['sasl.kerberos.principal.to.local.rules'] ?? undefined);
   const [serviceName = ''] = service.split('/');
-  const login = gssapiLogin(new KerberosAcceptor({ keytab, serviceName, now: () => systemClock.now() }), names);
-  return isForConnections ? { login } : { login, kerberos: new KerberosService({ service, keytab: file, names }) };
+  const acceptor = new KerberosAcceptor({ keytab, serviceName, now: () => systemClock.now() });
+  const login = gssapiLogin(acceptor, names);
+  return isForConnections
+    ? { login }
+    : { login, kerberos: new KerberosService({ service, keytab: file, names, acceptor }) };
 }
 
-function shortUsers(own: ListenerConfig): readonly [string, string][] {
-  // A Secret that is created from a file ends with the file's line break.
-  const text = (own['barnabas.sasl.plain.users'] ?? '').replace(/[\r\n]+$/, '');
-  return text.split(',').flatMap((pair): [string, string][] => {
-    const colon = pair.indexOf(':');
-    return colon < 1 ? [] : [[pair.slice(0, colon).trim(), pair.slice(colon + 1)]];
-  });
+function configuredUsers(own: ListenerConfig): ReadonlyMap<string, string> {
+  return new Map([...usersOf(parseJaas(own['sasl.jaas.config'] ?? '')), ...shortUsers(own)]);
+}
+
+function shortUsers(own: ListenerConfig): UserList {
+  const key = 'barnabas.sasl.plain.users';
+  const users = parseUserList(own[key] ?? '');
+  if (users !== undefined) return users;
+  const allowed = 'USER:PASSWORD pairs, or a JSON object with string values';
+  throw new ConfigError({ key, allowed, text: `${key} is malformed. Use ${allowed}.` });
 }
 
 function listenerError(name: string, protocol: string, why: string): ConfigError {

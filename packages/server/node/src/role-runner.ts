@@ -6,18 +6,20 @@
  *
  * Invariants:
  *   RR1  a role is reported as serving only after it has started and before it begins to stop; the node's overall
- *        health status (the one without a service name) follows once the role is ready
+ *        health status (the one without a service name) follows the role's readiness
  *   RR2  if startup fails, everything already started is stopped before the error is propagated
  *   RR3  the first fault of any role becomes the node's fault
+ *   RR4  once a node with several roles has been ready, it stays ready while it can serve clients
  *
  * A draining node reports that it is not ready, but keeps serving until it is stopped.
  */
 import { deferred, present } from '@barnabas/common';
-import type { Clock, Deferred, Logger } from '@barnabas/common';
+import type { Clock, Deferred, Logger, Timer, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import type { Address, Listener } from '@barnabas/common/config';
+import { systemTimers } from '@barnabas/common/system';
 import { serve } from '@barnabas/rpc';
-import type { LocalNetwork, Role, RunningServer, ServeOptions, ServiceRegistration } from '@barnabas/rpc';
+import type { LocalNetwork, NotReady, Role, RunningServer, ServeOptions, ServiceRegistration } from '@barnabas/rpc';
 import { CliError } from '@barnabas/common/exit';
 import type { RoleName } from './role-set.js';
 
@@ -61,6 +63,9 @@ export interface RoleRunnerOptions {
   readonly memory?: ServeOptions['memory'];
   readonly logger: Logger;
   readonly clock: Clock;
+  readonly timers?: Timers;
+  /** barnabas.dns.cache.ms. Default: 0. */
+  readonly dnsCacheMs?: number;
 }
 
 interface BoundRole {
@@ -72,18 +77,23 @@ interface BoundRole {
 }
 
 const UNBOUND_ADDRESS: Address = { host: '', port: 0 };
+const READINESS_INTERVAL_MS = 250;
 
 export class RoleRunner {
   readonly #options: RoleRunnerOptions;
   readonly #roles: BoundRole[] = [];
-  readonly #serving = new Set<RoleName>();
   readonly #failed: Deferred<never> = deferred<never>();
   readonly #ready: Deferred<void> = deferred<void>();
   #stopping: Promise<void> | undefined;
   #isDraining = false;
+  #hasBeenReady = false;
+  readonly #reachableAtMs: number;
+  readonly #problems = new Map<RoleName, NotReady | undefined>();
+  readonly #nextChecks = new Map<RoleName, Timer>();
 
   constructor(options: RoleRunnerOptions) {
     this.#options = options;
+    this.#reachableAtMs = options.clock.monotonic() + (options.dnsCacheMs ?? 0);
     // Prevents an unhandled rejection if the caller does not await faults.
     this.#failed.promise.catch(() => {});
   }
@@ -129,28 +139,50 @@ export class RoleRunner {
     return this.#stopping;
   }
 
-  /** Resolves when every role is ready for the first time. */
+  /** Resolves when every role has completed its startup, including a broker's catch-up. */
   get ready(): Promise<void> {
     return this.#ready.promise;
   }
 
-  /** The roles that are currently not ready; undefined if all are. */
+  /** Why the node is not ready; undefined if it is. */
   get notReady(): string | undefined {
-    if (this.#stopping !== undefined || this.#isDraining) return 'stopping';
-    return this.#serving.size === this.#options.setups.length ? undefined : 'starting';
+    return this.problem?.reason;
+  }
+
+  get problem(): NotReady | undefined {
+    const { length } = this.#options.setups;
+    if (this.#isLeaving()) return { reason: 'stopping' };
+    if (this.#problems.size < length) return { reason: 'starting' };
+    const isTolerant = this.#hasBeenReady && length > 1;
+    return [...this.#problems.values()].find((one) => one !== undefined && !(isTolerant && one.servesClients === true));
+  }
+
+  #isLeaving(): boolean {
+    return this.#stopping !== undefined || this.#isDraining;
   }
 
   #startServing(bound: BoundRole): void {
-    const { role } = bound;
     setServicesServing(bound, true);
-    const isReady = (): void => {
-      if (this.#stopping !== undefined || this.#isDraining) return;
-      setNodeServing(bound, true);
-      this.#serving.add(role.name);
-      if (this.notReady === undefined) this.#ready.resolve();
-    };
-    if (role.ready === undefined) isReady();
-    else role.ready().then(isReady, (fault: unknown) => this.#onFault(fault));
+    const checked = bound.role.ready?.().then(() => this.#checkReadiness(bound)) ?? this.#checkReadiness(bound);
+    checked.catch((fault: unknown) => this.#onFault(fault));
+  }
+
+  async #checkReadiness(bound: BoundRole): Promise<void> {
+    const { role } = bound;
+    const { clock, logger, setups, timers = systemTimers } = this.#options;
+    let problem = role.checkReadiness === undefined ? undefined : await role.checkReadiness();
+    if (this.#isLeaving()) return;
+    if (role.name !== 'gateway' && clock.monotonic() < this.#reachableAtMs)
+      problem ??= { reason: 'waiting for DNS caches to expire' };
+    if (problem?.reason !== this.#problems.get(role.name)?.reason) {
+      logger.info('Readiness changed', { role: role.name, isReady: problem === undefined, reason: problem?.reason });
+    }
+    this.#problems.set(role.name, problem);
+    setNodeServing(bound, problem === undefined);
+    this.#hasBeenReady ||= this.problem === undefined;
+    if (this.#problems.size === setups.length) this.#ready.resolve();
+    const check = (): void => void this.#checkReadiness(bound).catch((fault: unknown) => this.#onFault(fault));
+    this.#nextChecks.set(role.name, timers.after(READINESS_INTERVAL_MS, check));
   }
 
   async #bind(setup: RoleSetup): Promise<BoundRole> {
@@ -194,6 +226,7 @@ export class RoleRunner {
   }
 
   async #stopAll(graceMs: number): Promise<void> {
+    for (const timer of this.#nextChecks.values()) timer.cancel();
     const deadline = this.#options.clock.monotonic() + graceMs;
     const remainingMs = () => Math.max(0, deadline - this.#options.clock.monotonic());
     for (const bound of this.#roles.toReversed()) {

@@ -29,7 +29,7 @@ import type { Gateway, GatewayOptions } from '@barnabas/gateway';
 import type * as KafkaSource from '@barnabas/kafka-source';
 import { ControllerClient, ControllerDirectory } from '@barnabas/metadata/follower';
 import { LocalNetwork, createConnector } from '@barnabas/rpc';
-import type { Connector, Environment, Role, ServiceRegistration } from '@barnabas/rpc';
+import type { Connector, Environment, NotReady, Role, ServiceRegistration } from '@barnabas/rpc';
 import { openLogDisks } from '@barnabas/log';
 import { checkDatabaseFiles } from '@barnabas/store';
 import type { ObjectStore } from '@barnabas/store';
@@ -38,6 +38,7 @@ import { limitMatchCpu } from '@barnabas/common/regex';
 import { setTaskMemory } from '@barnabas/common/task-thread';
 import type { MachineBrokers, RunningBroker } from './machine/brokers.js';
 import { brokersOfMachine, processCountOf } from './machine/broker-settings.js';
+import { reportAuditStatus } from './audit-status.js';
 import { brokerJoins } from './audit-topic.js';
 import { generateClusterId } from './cluster-id.js';
 import { openDataDirectory } from './data-directory.js';
@@ -113,8 +114,10 @@ export interface RunningNode {
   readonly isRenewed: boolean;
   /** The broker processes that are currently serving. Empty if the node runs its broker in-process. */
   readonly brokers: readonly RunningBroker[];
-  /** Resolves when all roles are ready: another node may then be stopped. */
+  /** Resolves when all roles have started and the broker has caught up. */
   readonly ready: Promise<void>;
+  /** Why the node is currently not ready. */
+  readonly notReady?: NotReady | undefined;
   /** Rejects with the first fault of a role, after which the node must be stopped. Never resolves. */
   readonly failed: Promise<never>;
   /** Marks the node as not ready. It keeps serving until it is stopped. */
@@ -204,15 +207,24 @@ async function startRoles(
   const connectors: Connector[] = [];
   const connectorTo = (listener: string) => {
     const { tls, interceptors } = nodeCallOptions(security, listener);
-    const connector = createConnector({ local, clientId: `node-${config.nodeId}`, logger, tls, interceptors });
+    const connector = createConnector({
+      local,
+      clientId: `node-${config.nodeId}`,
+      logger,
+      tls,
+      interceptors,
+      limits: { firstHandshakeMs: 500 },
+    });
     connectors.push(connector);
     return connector;
   };
   let http: HttpServer | undefined;
   let kafka: KafkaPort | undefined;
+  let stopAuditReports: (() => void) | undefined;
   const collector = collectAfterPeaks(memory, systemTimers);
   const close = async () => {
     collector.cancel();
+    stopAuditReports?.();
     await disks.close();
     await audit.close(0);
     await http?.close();
@@ -245,6 +257,18 @@ async function startRoles(
         controllers: ControllerDirectory.of(seeds),
       }),
       interBrokerListener: node['inter.broker.listener.name'] ?? undefined,
+    };
+    const { routes } = security.auditTopic;
+    if (routes && audit.isEnabled)
+      stopAuditReports = reportAuditStatus(audit, nodeNameOf(config), routes.controller, environment);
+    if (routes && !audit.isEnabled && node['authorizer.class.name'] !== null)
+      logger.warn('The audit log is disabled on this node', {
+        action: 'remove audit.log.enable=false to record changes and denials',
+      });
+    security.arbiters.routes = {
+      connector,
+      interBrokerListener: node['inter.broker.listener.name'] ?? undefined,
+      brokerId: config.broker && config.nodeId,
     };
     const httpTls = security.httpTls();
     const metricsPage = metricsPageOf(brokers?.mergedMetricsPage(ownMetrics) ?? ownMetrics, config, security, options);
@@ -279,7 +303,15 @@ async function startRoles(
       edges,
     };
     const setups = roles.map((role) => setupOf(role, parts));
-    runner = new RoleRunner({ setups, local, logger, memory, clock: environment.clock });
+    runner = new RoleRunner({
+      setups,
+      local,
+      logger,
+      memory,
+      clock: environment.clock,
+      dnsCacheMs: node['barnabas.dns.cache.ms'],
+    });
+    made.runner = runner;
     const served = { notReady: () => runner?.notReady ?? brokers?.notReady, metricsPage, tls: httpTls };
     if (!roles.includes('gateway') && !options.isOneOfSeveral)
       http = await serveHttp(config, roles, logger, { ...served, memory });
@@ -319,21 +351,25 @@ async function startRoles(
       return brokers?.running ?? [];
     },
     ready,
+    get notReady() {
+      return made.runner?.problem;
+    },
     failed,
     get isRenewed() {
       return encryption.isRenewed;
     },
     drain() {
-      made.isDraining = true;
       kafka?.drain();
       runner.drain();
     },
     async stop(graceMs) {
       // First, while this node's broker may still lead the audit topic.
-      await audit.close(Math.min(graceMs, AUDIT_FLUSH_MS));
+      await audit.flush(Math.min(graceMs, AUDIT_FLUSH_MS));
       await encryption.stopRenewal();
       await kafka?.close(graceMs);
       await runner.stop(graceMs);
+      // The calls that finished during the shutdown.
+      await audit.close(Math.min(graceMs, AUDIT_FLUSH_MS));
       await close();
       directory?.release();
     },
@@ -476,8 +512,7 @@ interface CreatedRoles {
   /** The metadata that one of the node's roles follows. */
   metadata?: FollowedMetadata;
   isServing?: boolean;
-  /** The node is about to shut down. */
-  isDraining?: boolean;
+  runner?: RoleRunner;
 }
 
 function setupOf(name: RoleName, parts: NodeParts): RoleSetup {
@@ -513,6 +548,7 @@ function controllerSetup(parts: NodeParts): RoleSetup {
         scrubProgress: scrubProgressFile,
         firstUsers: readFirstUsers(parts.dataDir),
         watchesRecoveries: true,
+        handsOverOnStop: true,
       }),
     aliases: self.map(formatAddress),
   };
@@ -538,6 +574,7 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         openLogs: (options) => openLogDisks({ ...options, encrypt: encryption.encrypt }),
         endpoints: () => kafka?.endpoints ?? [],
         samplesHistory: true,
+        dnsCacheMs: config.node['barnabas.dns.cache.ms'],
         reservesProducerIds: true,
         metadataCopies: keepingUnreadable(
           encryption.objects(openMetadataCopies(parts.dataDir)),
@@ -587,7 +624,7 @@ function gatewaySetup(parts: NodeParts): RoleSetup {
         controllers,
         interBrokerListener: config.node['inter.broker.listener.name'] ?? undefined,
         metricsPage,
-        notReady: () => (made.isDraining === true ? 'stopping' : brokers?.notReady),
+        notReady: () => made.runner?.notReady ?? brokers?.notReady,
         onMetadata,
         onAutoCreated: parts.security.audit.autoCreated,
         callers: parts.security.callerAccess(listeners),

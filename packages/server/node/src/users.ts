@@ -3,9 +3,9 @@ import { delegationTokenOf } from '@barnabas/broker';
 import type { DelegationToken } from '@barnabas/broker';
 import type { Clock } from '@barnabas/common';
 import type { GatewayOptions } from '@barnabas/gateway';
-import { groupsOfUser } from '@barnabas/metadata/acls';
-import { BarnabasError } from '@barnabas/protocol';
-import { isScramMechanism, parseScramCredential } from '@barnabas/rpc';
+import { groupsOfUser, tokenGroupsOf } from '@barnabas/metadata/acls';
+import { BarnabasError, DENY_ONLY_PREFIX, UNKNOWN_GROUPS } from '@barnabas/protocol';
+import { fitsInHeader, isScramMechanism, parseScramCredential } from '@barnabas/rpc';
 import type { ScramCredential, ScramDirectory } from '@barnabas/rpc';
 
 export type MetadataSource = Parameters<NonNullable<GatewayOptions['onMetadata']>>[0];
@@ -20,7 +20,11 @@ export class FollowedUsers implements ScramDirectory {
   /** Parsed once for each change. */
   readonly #parsed = new WeakMap<ReadonlyMap<string, string>, ParsedUser>();
 
-  constructor(private readonly clock: Clock) {}
+  /** `mayCarryGroups` reports whether the credentials of a user that the cluster does not store can carry groups. */
+  constructor(
+    private readonly clock: Clock,
+    private readonly mayCarryGroups: (user: string) => boolean,
+  ) {}
 
   follow(source: MetadataSource): void {
     this.#source ??= source;
@@ -37,6 +41,17 @@ export class FollowedUsers implements ScramDirectory {
 
   ownerOf(user: string): string | undefined {
     return this.#user(user).token?.owner;
+  }
+
+  /** A token is subject to the deny ACLs of its owner's groups, but does not get their rights, which it could outlast. */
+  groupsOfToken(id: string): readonly string[] {
+    const recorded = tokenGroupsOf(this.#image().configs.of({ type: 'user', name: id }));
+    if (recorded === undefined) {
+      const owner = this.ownerOf(id)?.slice('User:'.length) ?? '';
+      return this.credentialsOf(owner).length === 0 && this.mayCarryGroups(owner) ? [UNKNOWN_GROUPS] : [];
+    }
+    const groups = recorded.map((group) => DENY_ONLY_PREFIX + group);
+    return recorded.includes(UNKNOWN_GROUPS) || !fitsInHeader(groups) ? [UNKNOWN_GROUPS] : groups;
   }
 
   groupsOf(user: string): readonly string[] {

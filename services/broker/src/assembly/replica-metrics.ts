@@ -29,7 +29,7 @@ export function sampleReplicaMetrics(
     offlinePartitions: count((partition) => partition.isLeader && driver.writeError(partition) !== undefined),
     underMinIsr: count(({ isLeader, isUnderMinIsr }) => isLeader && isUnderMinIsr),
     atMinIsr: count(({ isLeader, isr, requiredIsr }) => isLeader && isr.length === requiredIsr),
-    underReplicated: count(({ isLeader, isr, replicas }) => isLeader && isr.length < replicas.length),
+    underReplicated: count(({ isLeader, isUnderReplicated }) => isLeader && isUnderReplicated),
     maxLag: maxFollowerLag(() => driver.partitions(), leaderQueries(router)),
     producerIds: () => {
       let producers = 0;

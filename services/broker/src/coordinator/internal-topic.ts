@@ -5,7 +5,16 @@
 import type { Logger } from '@barnabas/common';
 import type { MetadataSource, TopicImage } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
-import { BarnabasError, errorFromProto, toBarnabasError } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  CONSUMER_OFFSETS_TOPIC,
+  SHARE_GROUP_STATE_TOPIC,
+  TRANSACTION_STATE_TOPIC,
+  errorFromProto,
+  toBarnabasError,
+} from '@barnabas/protocol';
+import type { internal } from '@barnabas/protocol';
+import type { BrokerConfig } from '../config.js';
 
 /** The settings with which the topic is created. */
 export interface InternalTopicShape {
@@ -24,6 +33,29 @@ export interface InternalTopicOptions {
   readonly controller: Pick<ControllerClient, 'createInternalTopic'>;
   readonly timeoutMs: number;
   readonly logger: Logger;
+}
+
+/** For heartbeats: the controller adds the missing replicas once the cluster has enough brokers. */
+export function internalTopicGoals(config: BrokerConfig): internal.InternalTopicGoals {
+  return {
+    goals: [
+      {
+        name: CONSUMER_OFFSETS_TOPIC,
+        replicationFactor: config['offsets.topic.replication.factor'],
+        minInSyncReplicas: 0,
+      },
+      {
+        name: TRANSACTION_STATE_TOPIC,
+        replicationFactor: config['transaction.state.log.replication.factor'],
+        minInSyncReplicas: config['transaction.state.log.min.isr'],
+      },
+      {
+        name: SHARE_GROUP_STATE_TOPIC,
+        replicationFactor: config['share.coordinator.state.topic.replication.factor'],
+        minInSyncReplicas: config['share.coordinator.state.topic.min.isr'],
+      },
+    ],
+  };
 }
 
 export class InternalTopic {
@@ -79,7 +111,7 @@ export class InternalTopic {
       // A single-broker cluster is a trial or a standalone server, and is unreplicated by design.
       if (replicas < replicationFactor && source.image.brokers.size > 1) {
         logger.warn(`Internal topic ${name} has fewer replicas than configured because too few brokers are available`, {
-          action: `start more brokers and add replicas with "barnabas reassign", or lower ${replicationKey}`,
+          action: `start more brokers so that self-healing can add replicas, or lower ${replicationKey}`,
           replicationFactor: replicas,
           wanted: replicationFactor,
         });

@@ -25,7 +25,7 @@
  *   P11 a partition either leads or follows in the leader epoch of its assignment, never both
  * Protocol: docs/protocols/produce.md, section 3; docs/protocols/replication.md.
  */
-import { InvariantError, assert, requiredIsrOf } from '@barnabas/common';
+import { InvariantError, assert, isUnderReplicated, requiredIsrOf } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import { AppendQueue } from './append-queue.js';
 import type { Assignment, LogCut, LostOffsets, ReplicaConfig } from './assignment.js';
@@ -217,6 +217,10 @@ export class Partition<Token = unknown> {
   get requiredIsr(): number {
     return requiredIsrOf(this.config['min.insync.replicas'], this.#assignment);
   }
+  get isUnderReplicated(): boolean {
+    return isUnderReplicated({ ...this.#assignment, isr: this.isr });
+  }
+
   get isUnderMinIsr(): boolean {
     return this.isr.length < this.requiredIsr;
   }

@@ -50,10 +50,11 @@ async function deletePartitionRecords(
     const log = await driver.openLog(replica);
     const before = checkedOffset(beforeOffset, replica);
     const waitingRecords = (await log.delayedRecordsBelow(before, clock.now())) || undefined;
+    const unchanged = before <= log.logStartOffset || undefined;
     await log.deleteRecordsBefore(before);
     driver.logStartMoved(replica, log.logStartOffset);
     await whenDeletedEverywhere(replica, before, access);
-    return { topic, partition, logStartOffset: log.logStartOffset, error: undefined, waitingRecords };
+    return { topic, partition, logStartOffset: log.logStartOffset, error: undefined, waitingRecords, unchanged };
   } catch (error) {
     if (error instanceof InvariantError) throw error;
     return { topic, partition, logStartOffset: -1, error: errorToProto(toBarnabasError(error)) };

@@ -40,11 +40,14 @@ export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: Log
           .sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1)),
       }));
     },
-    cleanup: () => ({ stalled: [...stalls()] }),
+    cleanup: () => {
+      const { setAsideLogs, strayLogs } = requireLogManager().stats();
+      return { stalled: [...stalls()], setAsideLogs, strayLogs };
+    },
     move: ({ topic, partition, logDir }) => {
       const topicId = source.image.topics.named(topic)?.id;
       if (topicId === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} does not exist`);
-      requireLogManager().moveLog({ topic, topicId, partition }, logDir);
+      return requireLogManager().moveLog({ topic, topicId, partition }, logDir);
     },
   };
 }

@@ -43,7 +43,9 @@ export class HistorySampler {
     const { history, directories, logs, clock, timers } = this.options;
     for (const directory of directories) {
       const disk = logs.diskNow?.(directory);
-      if (disk !== undefined) history.recordDisk(directory, disk.totalBytes - disk.usableBytes, disk.totalBytes);
+      if (disk === undefined) continue;
+      const totalBytes = disk.totalBytes - (disk.reservedBytes ?? 0);
+      history.recordDisk(directory, totalBytes - disk.usableBytes, totalBytes);
     }
     // Unresponsive leaders leave gaps in the history.
     void this.#sampleGroups()

@@ -33,9 +33,8 @@ export class DiskReports {
           sizeBytes: log.tier?.localSizeInBytes ?? log.sizeInBytes,
         }))
         .sort((one, other) => other.sizeBytes - one.sizeBytes);
-      return [
-        { totalBytes: disk.totalBytes, usableBytes: disk.usableBytes, replicas: replicas.slice(0, MAX_LOGS_PER_DISK) },
-      ];
+      const totalBytes = disk.totalBytes - (disk.reservedBytes ?? 0);
+      return [{ totalBytes, usableBytes: disk.usableBytes, replicas: replicas.slice(0, MAX_LOGS_PER_DISK) }];
     });
     return disks.length === 0 ? undefined : { disks };
   }

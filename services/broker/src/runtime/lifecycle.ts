@@ -55,6 +55,7 @@ export interface LifecycleOptions {
   readonly stalledDisks?: () => internal.StalledDisks | undefined;
   /** The state of the disks, for the heartbeats in which it is due. */
   readonly disks?: () => internal.DiskReports | undefined;
+  readonly internalTopics?: internal.InternalTopicGoals;
   /** Heartbeats compare it with the clocks of the other nodes. */
   readonly clusterClock?: Pick<ClusterClock, 'systemNow' | 'compare'>;
   readonly heartbeatIntervalMs: number;
@@ -88,6 +89,7 @@ export class BrokerLifecycle {
   #brokerEpoch: number | undefined;
   /** The latest broker epoch since which no data has been lost, or -1 after a crash. */
   #previousEpoch = -1;
+  #failingSinceMs: number | undefined;
   #leaving = false;
   #over = false;
   /** The next heartbeat has something to report that cannot wait for the regular interval. */
@@ -121,6 +123,12 @@ export class BrokerLifecycle {
   get brokerEpoch(): number {
     if (this.#brokerEpoch !== undefined) return this.#brokerEpoch;
     throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is registering with the controller. Retry the call.');
+  }
+
+  /** Whether heartbeats have been failing for so long that the broker may have been fenced without knowing it. */
+  get isOutOfContact(): boolean {
+    const { clock, heartbeatIntervalMs } = this.options;
+    return clock.monotonic() - (this.#failingSinceMs ?? Infinity) > LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
   }
 
   /** See ConfirmLeadership. */
@@ -289,6 +297,7 @@ export class BrokerLifecycle {
       wantShutDown: this.#leaving,
       ...(usages.length > 0 && { tenants: { usages } }),
       ...(disks && { disks }),
+      ...(this.options.internalTopics && { internalTopics: this.options.internalTopics }),
       ...(stalledDisks && { stalledDisks }),
       ...(this.options.clusterClock && { timeMs: this.options.clusterClock.systemNow() }),
       ...(full.length > 0 && { fullReplicas: { topics: full } }),
@@ -298,6 +307,7 @@ export class BrokerLifecycle {
     this.#restores?.advanceIfDue();
     try {
       const response = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
+      this.#failingSinceMs = undefined;
       if (response.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
       this.options.clusterClock?.compare(response.clocks ?? { readings: [], awaited: 0 }, sentAtMs);
       tenants?.setFullTenants(response.fullTenants?.names ?? []);
@@ -311,6 +321,7 @@ export class BrokerLifecycle {
         return true;
       }
       const error = toBarnabasError(caught);
+      this.#failingSinceMs ??= sentAtMs;
       if (isUnknownToController(error)) {
         logger.warn("Controller no longer recognizes this broker's registration", {
           action:

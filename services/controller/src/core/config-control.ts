@@ -8,7 +8,10 @@
  */
 import {
   ACCESS_METADATA_VERSION,
+  AUDIT_TOPIC,
   CLIENT_METRICS_METADATA_VERSION,
+  checkAuditTopicConfig,
+  CREDENTIALS_METADATA_VERSION,
   checkedConfigValue,
   checkGroupConfig,
   checkGroupLimits,
@@ -23,7 +26,7 @@ import {
   withEntry,
 } from '@barnabas/metadata';
 import type { ConfigResource, MetadataImage } from '@barnabas/metadata';
-import { USER_GROUPS } from '@barnabas/metadata/acls';
+import { TOKEN_GROUPS, USER_GROUPS } from '@barnabas/metadata/acls';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { planConfigChange } from './config-effects.js';
 import { Plan, reply, rejection } from './decision.js';
@@ -63,13 +66,16 @@ export function alterConfigs(
       const after = entriesAfter(before, changed, records);
       if (changed.type === 'mirror') checkLink(before, changed.name, after);
       if (changed.type === 'topic') checkTiering(after);
+      if (changed.type === 'topic' && changed.name === AUDIT_TOPIC) checkAuditTopicConfig(changesOf(records));
       if (changed.type === 'group') {
         checkGroupLimits(changesOf(records), groupLimits);
         checkGroupConfig(after);
       }
       if (changed.type === 'tenant') checkTenant(before, changed.name, after);
       if (changed.type === 'user') {
+        checkUserName(changed.name, after);
         if (after.has(USER_GROUPS)) checkVersion(before, ACCESS_METADATA_VERSION, 'Groups of users');
+        if (after.has(TOKEN_GROUPS)) checkVersion(before, CREDENTIALS_METADATA_VERSION, 'Groups of delegation tokens');
         // Tokens first, each as a unit: a user may have more of them than fit in one.
         const removed = new Map<string, internal.MetadataRecord[]>();
         for (const { user: name, key } of entriesRemovedWith(before, changed.name, after)) {
@@ -137,8 +143,8 @@ function requireResource(image: MetadataImage, resource: v1.ConfigResource | und
       );
     case v1.ConfigResourceType.USER:
       checkVersion(image, USERS_METADATA_VERSION, 'Users and ACLs');
-      if (isUserName(resource.name)) return { type: 'user', name: resource.name };
-      throw new BarnabasError('INVALID_REQUEST', 'A user name must have 1 to 255 characters and no colons or commas');
+      if (/^[^\s\p{Cc}]\P{Cc}{0,254}$/u.test(resource.name)) return { type: 'user', name: resource.name };
+      throw new BarnabasError('INVALID_REQUEST', 'A user name must have 1 to 255 printable characters');
     case v1.ConfigResourceType.MIRROR:
       checkVersion(image, MIRRORS_METADATA_VERSION, 'Cluster links');
       if (/^[a-zA-Z0-9._-]{1,100}$/.test(resource.name)) return { type: 'mirror', name: resource.name };
@@ -196,9 +202,13 @@ function checkVersion(image: MetadataImage, needed: number, feature: string): vo
   );
 }
 
-/** Colons are excluded because a colon separates the name from the password. */
-function isUserName(name: string): boolean {
-  return /^[^\s:,=\p{Cc}][^:,=\p{Cc}]{0,254}$/u.test(name);
+/** PLAIN and SCRAM use these characters as separators. Certificates and service accounts have them in their names. */
+function checkUserName(name: string, entries: ReadonlyMap<string, string>): void {
+  if (!/[:,=]/.test(name) || [...entries.keys()].every((key) => key === USER_GROUPS)) return;
+  throw new BarnabasError(
+    'INVALID_REQUEST',
+    'The name of a user with a password must have no colons or commas, and no "="',
+  );
 }
 
 function isKnownBroker(image: MetadataImage, name: string): boolean {
@@ -281,7 +291,11 @@ function split(text: string): string[] {
     .filter((element) => element !== '');
 }
 
-function configRecord({ type, name }: ConfigResource, key: string, value: string | undefined): internal.MetadataRecord {
+export function configRecord(
+  { type, name }: ConfigResource,
+  key: string,
+  value: string | undefined,
+): internal.MetadataRecord {
   const kinds = internal.ConfigRecordResourceType;
   const resourceType = {
     topic: kinds.TOPIC,

@@ -15,6 +15,8 @@ import {
   ACCESS_METADATA_VERSION,
   METADATA_VERSION,
   CONTROLLER_STATE_METADATA_VERSION,
+  CREDENTIALS_METADATA_VERSION,
+  SESSION_PREFIX,
   CLIENT_METRICS_METADATA_VERSION,
   TENANTS_METADATA_VERSION,
   MIRRORS_METADATA_VERSION,
@@ -31,9 +33,10 @@ import {
   USERS_METADATA_VERSION,
 } from '@barnabas/metadata';
 import type { FeatureRangeImage, MetadataImage, PartitionImage } from '@barnabas/metadata';
-import { USER_GROUPS } from '@barnabas/metadata/acls';
+import { TOKEN_GROUPS, USER_GROUPS } from '@barnabas/metadata/acls';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
+import { configRecord } from './config-control.js';
 import { Plan, reply } from './decision.js';
 import type { Decision } from './decision.js';
 import { MAX_FEATURES } from './limits.js';
@@ -74,9 +77,18 @@ export function updateFeatures(
 function stateChanges(image: MetadataImage, level: number): readonly internal.MetadataRecord[] {
   if (level >= CONTROLLER_STATE_METADATA_VERSION && !hasControllerState(image))
     return [stateRecord(HEALING_MODE_KEY, 'off')];
-  const levelOf = (key: string): number =>
-    key.startsWith(HISTORY_PREFIX) ? IDENTITY_METADATA_VERSION : CONTROLLER_STATE_METADATA_VERSION;
-  return [...image.controllerState].filter(([key]) => level < levelOf(key)).map(([key]) => stateRecord(key, undefined));
+  const levelOf = (key: string): number => {
+    if (key.startsWith(SESSION_PREFIX)) return CREDENTIALS_METADATA_VERSION;
+    return key.startsWith(HISTORY_PREFIX) ? IDENTITY_METADATA_VERSION : CONTROLLER_STATE_METADATA_VERSION;
+  };
+  const tokens =
+    level < CREDENTIALS_METADATA_VERSION
+      ? [...image.configs.users].filter(([, entries]) => entries.has(TOKEN_GROUPS))
+      : [];
+  return [
+    ...[...image.controllerState].filter(([key]) => level < levelOf(key)).map(([key]) => stateRecord(key, undefined)),
+    ...tokens.map(([name]) => configRecord({ type: 'user', name }, TOKEN_GROUPS, undefined)),
+  ];
 }
 
 function checkShape(updates: readonly v1.FeatureUpdate[]): void {

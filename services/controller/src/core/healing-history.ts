@@ -7,6 +7,7 @@ import { HEALING_LEFT_PREFIX, HEALING_MOVES_KEY, healingMovesOf } from '@barnaba
 import type { BrokerImage, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import { serves } from './broker-states.js';
+import { InternalTopicGoals } from './internal-topic-goals.js';
 
 export interface TimedMove {
   readonly move: HealingMoveImage;
@@ -24,6 +25,7 @@ const stateOf = (broker: BrokerImage): string => (serves(broker) ? `serving ${br
 export class HealingHistory {
   /** The latest report of each broker. */
   readonly disks = new Map<number, readonly internal.DiskReport[]>();
+  readonly internalTopics = new InternalTopicGoals();
   #brokers = new Map<number, { readonly state: string; readonly sinceMs: number }>();
   #seen: (Pick<MetadataImage, 'brokers'> & { readonly moves: string | undefined }) | undefined;
   #started = new Map<string, TimedMove>();
@@ -140,9 +142,12 @@ export class HealingHistory {
       }),
     );
     const endedMoves = [...before.values()].filter(({ move }) => {
-      const replicas = image.topics.partition(move.topicId, move.partition)?.replicas ?? move.from;
+      const partition = image.topics.partition(move.topicId, move.partition);
+      if (partition === undefined) return false;
+      const { replicas, addingReplicas } = partition;
       // A move whose destination is gone may have been redirected to the original replicas, and then adds none.
-      const hasArrived = move.to.length > 0 && move.to.every((id) => replicas.includes(id));
+      const hasArrived =
+        move.to.length > 0 && move.to.every((id) => replicas.includes(id) && !addingReplicas.includes(id));
       return hasArrived && !move.from.some((id) => replicas.includes(id));
     });
     this.#endedMoves = [...endedMoves.map(({ move }) => ({ move, atMs: nowMs })), ...this.#endedMoves].slice(

@@ -42,6 +42,11 @@ export class HealingRules {
     return 4 * this.settings.delayMs;
   }
 
+  /** How long work on a log of this size may take before it is reported. All moves may share one broker's throttle. */
+  stuckAfterMs(bytes: number): number {
+    return 4 * this.settings.delayMs + (2_000 * bytes * this.maxMoves()) / this.bytesPerSecond();
+  }
+
   /** So many missing brokers suggest a network or power failure, which copying would only make worse. */
   isMassFailure(dead: number, brokers: number): boolean {
     return dead > Math.max(1, Math.floor(brokers / 3));

@@ -1,4 +1,4 @@
-import { healingMovesOf } from '@barnabas/metadata';
+import { effectiveTopicValue, healingMovesOf } from '@barnabas/metadata';
 import { CoreCluster } from '../test-kit/core-cluster.js';
 import { heal } from './healing.js';
 import { HealingHistory } from './healing-history.js';
@@ -8,13 +8,16 @@ const rules = new HealingRules({ ...DEFAULT_HEALING, maxMoves: 1 });
 const { delayMs } = DEFAULT_HEALING;
 let core: CoreCluster;
 let history: HealingHistory;
+let problems: readonly string[];
 
 function stepAfter(ms: number) {
   history.observe(core.image, core.now);
   history.observeOfflineReplicas(core.image, new Set(), core.now);
   core.now += ms;
   const { defaults } = core.settings;
-  core.run(heal(core.image, { history, rules, defaults, withFailedDisks: new Set(), nowMs: core.now }));
+  const decision = heal(core.image, { history, rules, defaults, withFailedDisks: new Set(), nowMs: core.now });
+  core.run(decision);
+  problems = decision.response.problems;
   history.observe(core.image, core.now);
   return healingMovesOf(core.image).moves;
 }
@@ -56,9 +59,67 @@ describe('a balancing move', () => {
     expect([core.partition('bulk', partition).replicas.length, history.ended]).toEqual([1, []]);
   });
 
+  test('is reported once it takes too long', () => {
+    stepAfter(4 * delayMs);
+    expect(problems).toEqual([]);
+    stepAfter(1);
+    expect(problems).toEqual([expect.stringContaining('has been moving for')]);
+  });
+
   test('is not listed as done if its destination is gone', () => {
     core.heartbeat(3, { wantFence: true });
     stepAfter(delayMs);
     expect([stepAfter(1), history.ended]).toEqual([[], []]);
+  });
+});
+
+test('a repair is reported as stuck if another broker keeps restarting', () => {
+  core.writeTopic('orders', [1, 2]);
+  core.heartbeat(2, { wantFence: true });
+  stepAfter(0);
+  core.now += 4 * delayMs;
+  core.heartbeat(3, { wantFence: true });
+  expect([stepAfter(1), problems]).toEqual([[], [expect.stringMatching(/^Broker 2 .* no repair can start/)]]);
+});
+
+describe('an internal topic with one replica', () => {
+  const name = '__transaction_state';
+  const minIsr = () => effectiveTopicValue(core.image, name, 'min.insync.replicas', core.settings.defaults);
+  const configure = (id: number, replicationFactor: number) =>
+    history.internalTopics.recordHeartbeat(id, [{ name, replicationFactor, minInSyncReplicas: 2 }]);
+  beforeEach(() => {
+    core.writeTopic(name, [1]);
+    for (const id of [1, 2, 3]) configure(id, 3);
+  });
+
+  test('grows, and only then gets its min.insync.replicas', () => {
+    expect(stepAfter(delayMs)).toMatchObject([{ from: [], to: [2, 3] }]);
+    stepAfter(1);
+    expect(minIsr()).toBe(1);
+    core.alterPartition(name, 0, [1, 2, 3]);
+    expect([stepAfter(1), minIsr(), history.ended.length]).toEqual([[], 2, 1]);
+  });
+
+  test('stays as it is if a broker is configured so, or has not reported', () => {
+    configure(2, 1);
+    expect(stepAfter(delayMs)).toEqual([]);
+    history.internalTopics.recordHeartbeat(2, []);
+    expect(stepAfter(1)).toEqual([]);
+  });
+
+  test('skips a size at which writes would need every replica', () => {
+    const config = { resourceType: 1, resourceName: name, key: 'min.insync.replicas', value: '2' };
+    core.write({ record: { $case: 'config', config } });
+    core.heartbeat(3, { wantFence: true });
+    expect([stepAfter(delayMs), problems]).toEqual([[], [expect.stringContaining('would reject writes')]]);
+  });
+
+  test('neither blocks a repair nor is listed as done while it waits for a broker that is gone', () => {
+    core.writeTopic('orders', [1, 3]);
+    stepAfter(delayMs);
+    core.alterPartition(name, 0, [1, 2]);
+    core.heartbeat(3, { wantFence: true });
+    expect(stepAfter(delayMs + 1)).toMatchObject([{ from: [] }, { topicId: 'id of orders', to: [2] }]);
+    expect(history.ended).toEqual([]);
   });
 });

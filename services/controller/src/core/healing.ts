@@ -1,7 +1,8 @@
 /**
  * Self-healing: decides which reassignments the controller starts by itself. One step ends the moves that have finished
  * and starts a few new ones, for these reasons in this order: a broker is gone or a replica stays offline, a disk is
- * filling up, replicas could be spread across more machines or racks, a broker is nearly empty.
+ * filling up, an internal topic lacks replicas, replicas could be spread across more machines or racks, a broker is
+ * nearly empty.
  * Manual: docs/self-healing.md.
  *
  * Invariants (checked by the simulator's `healing` scenario; healing-rules.ts has the rules):
@@ -11,15 +12,15 @@
  *   HE4  at most `maxMoves` partitions with a leader move at a time, and all moves are throttled
  *   HE5  a repair spreads replicas as well as the serving brokers allow, and no other move makes the spread worse
  *   HE6  no move reduces the number of in-sync replicas
- *   HE7  except in a repair, a replica does not return to a broker that it has recently left
+ *   HE7  except to reach the replication factor, a replica does not return to a broker that it has recently left
  *
  * It converges: a repair removes a replica from a gone broker, a disk move ends well below the limit, a spread move uses
  * one more domain, and a fill reduces the sum of the squared replica counts. None undoes a move that precedes it in that
  * order.
  */
-import { HEALING_MOVES_KEY, healingMovesOf, NO_LEADER, stateRecord } from '@barnabas/metadata';
+import { effectiveTopicValue, HEALING_MOVES_KEY, healingMovesOf, NO_LEADER, stateRecord } from '@barnabas/metadata';
 import type { ConfiguredBroker, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
-import type { internal } from '@barnabas/protocol';
+import { internal } from '@barnabas/protocol';
 import { balance } from './balancer.js';
 import { serves } from './broker-states.js';
 import { Plan } from './decision.js';
@@ -29,6 +30,8 @@ import { moveKey } from './healing-history.js';
 import type { HealingHistory } from './healing-history.js';
 import { departureKey, HealingLayout, keyOf, usageOf } from './healing-layout.js';
 import type { HealingRules } from './healing-rules.js';
+import { lacksReplicas } from './internal-topic-goals.js';
+import type { TopicGoal } from './internal-topic-goals.js';
 import { PartitionElections } from './leader-election.js';
 import type { PartitionAt } from './leader-election.js';
 import { isReassigning, targetOf } from './partition-change.js';
@@ -58,6 +61,9 @@ const FILL_TOLERANCE = 0.05;
 const MAX_FILL_CANDIDATES = 500;
 /** How long the disk reports may not reflect a completed move: the old log is deleted after a delay. */
 const DISK_LAG_MS = 120_000;
+/** With a short delay, a move can start before the size of its log is known. */
+const MIN_SLOW_MOVE_MS = 60_000;
+const MIN_ISR_KEY = 'min.insync.replicas';
 const MAX_PROBLEMS = 20;
 const MAX_EXPIRED_DEPARTURES = 1_000;
 
@@ -71,6 +77,7 @@ class Step {
   readonly #elections: PartitionElections;
   readonly #moves = new Map<string, HealingMoveImage>();
   readonly #filling: Set<number>;
+  readonly #growing: Set<string>;
   readonly #dead = new Set<number>();
   readonly #records: internal.MetadataRecord[] = [];
   readonly #started: HealingMoveImage[] = [];
@@ -86,7 +93,8 @@ class Step {
     this.#layout = new HealingLayout(image, history, rules, input.withFailedDisks);
     this.#manual = new ManualPlacements(image);
     this.#elections = new PartitionElections(image, defaults);
-    const { moves, filling } = healingMovesOf(image);
+    const { moves, filling, growing = [] } = healingMovesOf(image);
+    this.#growing = new Set(growing.filter((id) => image.topics.withId(id) !== undefined));
     this.#filling = new Set(filling);
     for (const move of moves) {
       const partition = image.topics.partition(move.topicId, move.partition);
@@ -108,10 +116,15 @@ class Step {
         !isVoluntary(partitionRef);
       if (this.#started.length === 0 && !this.#layout.partitions.some(isBusy)) {
         this.#drainFullDisks();
+        for (const goal of this.input.history.internalTopics.of(this.image, this.input.withFailedDisks)) {
+          if (lacksReplicas(goal)) this.#grow(goal);
+          else this.#finishGrowth(goal);
+        }
         this.#spread();
         this.#fill();
       }
-    }
+    } else this.#reportLongHold(hold);
+    this.#reportSlowMoves();
     const plan = new Plan(this.image);
     // One unit, so that a broker learns of the throttle together with the move.
     plan.add([...this.#stateRecords(), ...this.#records]);
@@ -143,11 +156,36 @@ class Step {
     );
     const brokers = this.image.brokers.size - downBrokers.length + missed.length;
     if (rules.isMassFailure(missed.length, brokers)) {
-      return `Too many brokers are gone at once (${missed.join(', ')} of ${brokers}). Start them, or run "barnabas brokers decommission" for those that are lost.`;
+      const hold = `Too many brokers are gone at once (${missed.join(', ')} of ${brokers}). Start them, or run "barnabas brokers decommission" for those that are lost.`;
+      this.#report(hold);
+      return hold;
     }
     const leftMs = rules.settleMs() - history.quietMs(this.image, nowMs);
     if (leftMs <= 0) return undefined;
     return `A node has started or stopped, which may be a rolling restart. Moves can start in ${duration(leftMs)}.`;
+  }
+
+  /** A pause that was forgotten, or a broker that keeps restarting, can hold up a repair indefinitely. */
+  #reportLongHold(hold: string): void {
+    const { history, rules, nowMs } = this.input;
+    if (this.#problems.length > 0 || healingModeOf(this.image) === 'off') return;
+    for (const broker of this.image.brokers.values()) {
+      const downMs = serves(broker) ? 0 : history.unchangedMs(broker, nowMs);
+      if (downMs > rules.stuckAfterMs(0) && this.#layout.countOf(broker.id) > 0)
+        this.#report(`Broker ${broker.id} has been down for ${duration(downMs)}, and no repair can start. ${hold}`);
+    }
+  }
+
+  #reportSlowMoves(): void {
+    const { history, rules, nowMs } = this.input;
+    for (const move of this.#moves.values()) {
+      const ageMs = history.ageOf(move, nowMs);
+      if (ageMs <= Math.max(MIN_SLOW_MOVE_MS, rules.stuckAfterMs(move.bytes)) || this.#started.includes(move)) continue;
+      const name = `${this.image.topics.withId(move.topicId)?.name}-${move.partition}`;
+      this.#report(
+        `${name} has been moving for ${duration(ageMs)}. Check its brokers, and that barnabas.healing.throttled.rate exceeds its write rate.`,
+      );
+    }
   }
 
   #repair(): void {
@@ -242,6 +280,54 @@ class Step {
         );
       }
     }
+  }
+
+  /** Adds replicas to an internal topic that was created when the cluster was smaller. */
+  #grow({ topic, configuredFactor, possibleFactor }: TopicGoal): void {
+    const minIsr = effectiveTopicValue(this.image, topic.name, MIN_ISR_KEY, this.input.defaults);
+    if (possibleFactor < configuredFactor && possibleFactor <= minIsr) {
+      this.#report(
+        `${topic.name} lacks replicas, but with ${possibleFactor} and ${MIN_ISR_KEY}=${minIsr}, it would reject writes whenever a broker stops. Add a broker.`,
+      );
+      return;
+    }
+    for (const [number, partition] of topic.partitions.entries()) {
+      const partitionRef = { topic, number, partition };
+      const target = [...targetOf(partition)];
+      if (target.length >= possibleFactor) continue;
+      if (!this.#mayMove(partitionRef))
+        this.#report(
+          `${topic.name} lacks replicas, but was placed by hand. Reassign it, or run "barnabas healing release ${topic.name}".`,
+        );
+      if (!this.#isIdle(partitionRef) || !this.#hasSlot()) continue;
+      while (target.length < possibleFactor) {
+        const id = this.#layout.replacementFor(partitionRef, target);
+        if (id === undefined) break;
+        target.push(id);
+      }
+      if (target.length < possibleFactor) {
+        this.#report(`${topic.name} lacks replicas, and too few brokers have free space. Add a broker, or free space.`);
+        continue;
+      }
+      // Controllers of earlier releases read the reason, so it must be one that they know.
+      this.#start(partitionRef, target, 'spread');
+      this.#growing.add(topic.id);
+    }
+  }
+
+  /** Raises min.insync.replicas to the value that the topic would be created with now, which tolerates one failure. */
+  #finishGrowth({ topic, minInSyncReplicas }: TopicGoal): void {
+    const isInSync = topic.partitions.every(({ isr, replicas }) => isr.length === replicas.length);
+    if (!isInSync || !this.#growing.delete(topic.id)) return;
+    const minIsr = Math.min(minInSyncReplicas, ...topic.partitions.map((partition) => targetOf(partition).length - 1));
+    if (minIsr <= effectiveTopicValue(this.image, topic.name, MIN_ISR_KEY, this.input.defaults)) return;
+    const config = {
+      resourceType: internal.ConfigRecordResourceType.TOPIC,
+      resourceName: topic.name,
+      key: MIN_ISR_KEY,
+      value: String(minIsr),
+    };
+    this.#records.push({ record: { $case: 'config', config } });
   }
 
   /** Undoes the compromises of repairs once the missing rack or machine is back. */
@@ -349,11 +435,16 @@ class Step {
   #stateRecords(): readonly internal.MetadataRecord[] {
     const { history, rules, nowMs } = this.input;
     const { controllerState } = this.image;
-    const [moves, filling] = [[...this.#moves.values()], [...this.#filling]];
+    const [moves, filling, growing] = [[...this.#moves.values()], [...this.#filling], [...this.#growing]];
     const text =
-      moves.length + filling.length === 0
+      moves.length + filling.length + growing.length === 0
         ? undefined
-        : JSON.stringify({ bytesPerSecond: rules.bytesPerSecond(), moves, filling });
+        : JSON.stringify({
+            bytesPerSecond: rules.bytesPerSecond(),
+            moves,
+            filling,
+            ...(growing.length > 0 && { growing }),
+          });
     const expired = history.departuresUntil(nowMs - rules.returnAfterMs()).filter((key) => controllerState.has(key));
     return [
       ...(text === controllerState.get(HEALING_MOVES_KEY) ? [] : [stateRecord(HEALING_MOVES_KEY, text)]),
@@ -370,10 +461,16 @@ class Step {
     return [...this.#moves.values(), ...finishing, ...endedMoves];
   }
 
-  /** A move without a leader copies nothing, and must not keep others from starting. */
+  /** A move that copies nothing must not keep others from starting. */
   #hasSlot(): boolean {
-    const isCopying = ({ topicId, partition }: HealingMoveImage): boolean =>
-      this.image.topics.partition(topicId, partition)?.leader !== NO_LEADER;
+    const isCopying = ({ topicId, partition: number, from, to }: HealingMoveImage): boolean => {
+      const partition = this.image.topics.partition(topicId, number);
+      if (partition === undefined || partition.leader === NO_LEADER) return false;
+      // A growing partition may use every broker, so one that fails cannot be replaced, and the move waits for it.
+      const isCatchingUp = (id: number): boolean =>
+        !partition.isr.includes(id) && !partition.offlineReplicas.includes(id) && !this.#dead.has(id);
+      return from.length > 0 || to.length === 0 || to.some(isCatchingUp);
+    };
     return [...this.#moves.values()].filter(isCopying).length < this.input.rules.maxMoves();
   }
 
@@ -394,7 +491,7 @@ class Step {
   }
 
   #report(problem: string): void {
-    if (this.#problems.length < MAX_PROBLEMS) this.#problems.push(problem);
+    if (this.#problems.length < MAX_PROBLEMS && !this.#problems.includes(problem)) this.#problems.push(problem);
   }
 }
 

@@ -40,3 +40,6 @@ export type { InspectedLogs } from './unclean-choice.js';
 export { checkOneCluster, recoverMetadata } from './quorum-recovery.js';
 export type { RecoveredMetadata } from './quorum-recovery.js';
 export type { RecoveryLosses, RecoverySource } from './recovery-sources.js';
+export { lacksReplicas } from './internal-topic-goals.js';
+export * from './audit-failures.js';
+export { storeSessionState } from './session-control.js';

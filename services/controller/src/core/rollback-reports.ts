@@ -13,10 +13,20 @@ const WAIT_SESSIONS = 3;
 /** Half of the default initial.broker.registration.timeout.ms. */
 const MAX_WAIT_MS = 30_000;
 
+/** A broker that is kept fenced. */
+export interface RollbackHold {
+  readonly brokerId: number;
+  /** The brokers that have not registered since the rollback. */
+  readonly waitingFor: readonly number[];
+  readonly maxWaitMs: number;
+}
+
 export class RollbackReports {
   /** By broker id: the end of the forgotten changes that it has seen, or 0 if it registered without any. */
   readonly #seenOffsets = new Map<number, number>();
   readonly #served = new Set<number>();
+  readonly #held = new Set<number>();
+  readonly #newHolds: RollbackHold[] = [];
   #isRolledBack = false;
   #deadlineMs: number | undefined;
 
@@ -48,6 +58,17 @@ export class RollbackReports {
     if (!isElectable) return false;
     // Counted from the first broker that waits, because the brokers may be restarted long after the rollback.
     this.#deadlineMs ??= nowMs + Math.min(WAIT_SESSIONS * this.sessionTimeoutMs, MAX_WAIT_MS);
-    return nowMs < this.#deadlineMs;
+    if (nowMs >= this.#deadlineMs) return false;
+    if (!this.#held.has(brokerId)) {
+      this.#held.add(brokerId);
+      const waitingFor = [...brokers.keys()].filter((id) => !this.#seenOffsets.has(id));
+      this.#newHolds.push({ brokerId, waitingFor, maxWaitMs: Math.ceil(this.#deadlineMs - nowMs) });
+    }
+    return true;
+  }
+
+  /** Returns each broker's hold once, for the log. */
+  takeNewHolds(): readonly RollbackHold[] {
+    return this.#newHolds.splice(0);
   }
 }

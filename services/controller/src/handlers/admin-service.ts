@@ -61,13 +61,24 @@ export function adminService(
 ): ServiceRegistration {
   const { defaults } = runtime.settings;
   const offset = () => ({ metadataOffset: runtime.timeline.committed.offset });
+  /** `effect` holds the fields that all responses to changes have. `decide` is not called for a repeated request. */
+  const commit = async <R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number, key?: string) => {
+    let units = 0;
+    const counted = (image: MetadataImage): Decision<R> => {
+      const decision = decide(image);
+      units = decision.units.length;
+      return decision;
+    };
+    const response = await runtime.submit(counted, timeoutMs, key);
+    return { response, effect: { ...offset(), ...(units === 0 && { unchanged: true }) } };
+  };
   const submit = <R>(request: object, context: CallContext, decide: (image: MetadataImage) => Decision<R>) => {
     const { timeoutMs }: { readonly timeoutMs?: number } = request;
-    return runtime.submit(decide, timeoutOf(context, timeoutMs), requestKey(request, context));
+    return commit(decide, timeoutOf(context, timeoutMs), requestKey(request, context));
   };
   const change = async <R>(request: object, context: CallContext, decide: (image: MetadataImage) => Decision<R[]>) => {
-    const results = await submit(request, context, decide);
-    return { results, ...offset() };
+    const { response: results, effect } = await submit(request, context, decide);
+    return { results, ...effect };
   };
   const handlers: Pick<AdminHandlers, ControllerMethod> & Partial<AdminHandlers> = {
     ...quorumHandlers(runtime),
@@ -103,35 +114,39 @@ export function adminService(
         return change(request, context, (image) => electLeaders(image, request, defaults, runtime.full));
       }
       const timeoutMs = timeoutOf(context, request.timeoutMs);
+      const before = runtime.timeline.committed.topics;
       const results = await runtime.uncleanElections.elect(request, timeoutMs, requestKey(request, context));
-      return { results, ...offset() };
+      return { results, ...offset(), ...(runtime.timeline.committed.topics === before && { unchanged: true }) };
     },
     decommissionBroker: async ({ brokerId, cancel, timeoutMs }, context) => {
       const decide = cancel ? cancelDecommission : decommissionBroker;
       const options = { defaults, random: runtime.random };
-      const progress = await runtime.submit((image) => decide(image, brokerId, options), timeoutOf(context, timeoutMs));
-      return { ...progress, ...offset() };
+      const { response: progress, effect } = await commit(
+        (image) => decide(image, brokerId, options),
+        timeoutOf(context, timeoutMs),
+      );
+      return { ...progress, ...effect };
     },
     unregisterBroker: async (request, context) => {
-      await submit(request, context, (image) =>
+      const { effect } = await submit(request, context, (image) =>
         unregisterBroker(image, request.brokerId, runtime.sessions, runtime.now()),
       );
-      return offset();
+      return effect;
     },
     describeNodes: async () => ({ nodes: await describeNodes(runtime, connector) }),
     describeHealing: async () => runtime.healer.describe(await runtime.readCommitted()),
     alterHealing: async (request, context) => {
-      await submit(request, context, (image) => alterHealing(image, request));
-      return offset();
+      const { effect } = await submit(request, context, (image) => alterHealing(image, request));
+      return effect;
     },
     describeFeatures: async () => ({ features: describeFeatures(await runtime.readCommitted()) }),
     updateFeatures: async (request, context) => {
       runtime.checkActive();
       const controllers = await featuresOfQuorum(runtime.raft, connector);
-      await submit(request, context, (image) =>
+      const { effect } = await submit(request, context, (image) =>
         withFirstHistory(image, updateFeatures(image, request, controllers), randomUuid(runtime.random)),
       );
-      return offset();
+      return effect;
     },
     alterMirrors: (request, context) => change(request, context, (image) => alterMirrors(image, request)),
   };

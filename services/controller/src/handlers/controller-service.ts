@@ -8,13 +8,20 @@
  *   core/topic-control.ts         AutoCreateTopics, CreateInternalTopic (per topic)
  *   core/isr-control.ts           AlterPartition (per partition), ReportOfflineReplicas
  *   core/gateway-leases.ts        GatewayHeartbeat
+ *   core/session-control.ts       StoreSessionState
  *   runtime/metadata-feeds.ts     FollowMetadata
  */
 import { announcedFeatures, historyIdOf } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
-import { allocateProducerIds, alterMirrorPartition, alterPartitions, reportOffline } from '../core/index.js';
+import {
+  allocateProducerIds,
+  alterMirrorPartition,
+  alterPartitions,
+  reportOffline,
+  storeSessionState,
+} from '../core/index.js';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
 import { localVersions } from '../runtime/node-versions.js';
 import type { RecoveryFence } from '../runtime/recovery-fence.js';
@@ -73,9 +80,21 @@ export function controllerService(
       }, timeoutOf(context));
       return {};
     },
+    reportAuditStatus: async (request) => {
+      runtime.checkActive();
+      runtime.auditFailures.record(request, runtime.now());
+      return {};
+    },
     gatewayHeartbeat: async (request) => {
       runtime.checkActive();
       return runtime.gateways.recordHeartbeat(request, runtime.now());
+    },
+    storeSessionState: async (request, context) => {
+      await runtime.submit(
+        (image) => storeSessionState(image, request, runtime.readClock().timeMs),
+        timeoutOf(context),
+      );
+      return { metadataOffset: runtime.timeline.committed.offset };
     },
     describeQuorum: async ({ withVersions }) => ({
       ...describeQuorum(runtime),
@@ -116,6 +135,7 @@ async function brokerHeartbeat(
   runtime.clocks.recordHeartbeat(broker.id, request.timeMs, now);
   runtime.tenants.recordHeartbeat(broker.id, request.tenants?.usages ?? []);
   if (request.disks !== undefined) runtime.healer.history.disks.set(broker.id, request.disks.disks);
+  runtime.healer.history.internalTopics.recordHeartbeat(broker.id, request.internalTopics?.goals ?? []);
   runtime.cluster.stalledDisks.recordHeartbeat(broker.id, request.stalledDisks?.disks ?? [], now);
   const hasNoDisk = request.haveAllDisksFailed === true || request.stalledDisks?.areAllHung === true;
   runtime.full.recordHeartbeat(broker.id, request.fullReplicas?.topics ?? [], hasNoDisk);
@@ -125,6 +145,7 @@ async function brokerHeartbeat(
     timeoutOf(context),
   );
   runtime.watchSessions();
+  runtime.logRollbackHolds();
   const names = runtime.tenants.full(image);
   const clocks = runtime.clocks.othersOf(broker, image.brokers.values(), runtime.readClock(), runtime.now());
   return {

@@ -45,7 +45,7 @@ export function quorumHandlers(runtime: ControllerRuntime) {
       const leaderId = await requireLeader(runtime).transferLeadership(target, {
         timeoutMs: timeoutOf(context, timeoutMs),
       });
-      return { leaderId };
+      return { leaderId, ...(leaderId === runtime.raft?.status.nodeId && { unchanged: true }) };
     },
   };
 }

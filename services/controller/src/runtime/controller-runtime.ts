@@ -19,6 +19,7 @@ import {
   ClusterControl,
   DEFAULT_HEALING,
   FullReplicas,
+  AuditFailures,
   GatewayLeases,
   ClockReadings,
   TenantUsage,
@@ -73,6 +74,7 @@ export class ControllerRuntime implements StateMachine {
   readonly clocks = new ClockReadings();
   readonly full = new FullReplicas();
   readonly gateways = new GatewayLeases();
+  readonly auditFailures = new AuditFailures();
   readonly feeds: MetadataFeeds;
   readonly brokerWatch: BrokerWatch;
   readonly healer: Healer;
@@ -234,6 +236,15 @@ export class ControllerRuntime implements StateMachine {
   /** Arms the session timer. Called after a heartbeat, or when a session may have become due. */
   watchSessions(): void {
     this.#watch.arm();
+  }
+
+  logRollbackHolds(): void {
+    for (const hold of this.sessions.rollback.takeNewHolds()) {
+      this.#logger.warn('Keeping a broker fenced after a metadata rollback until the other brokers have registered', {
+        ...hold,
+        action: 'start the brokers in waitingFor, which may know of newer records; the wait ends after maxWaitMs',
+      });
+    }
   }
 
   // The following methods are called by Raft.

@@ -4,7 +4,7 @@ import { hasControllerState, healingMovesOf } from '@barnabas/metadata';
 import type { ConfiguredBroker, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
-import { heal, HealingHistory, healingModeOf, HealingRules, ManualPlacements } from '../core/index.js';
+import { heal, HealingHistory, healingModeOf, HealingRules, lacksReplicas, ManualPlacements } from '../core/index.js';
 import type { Decision, HealingSettings, HealingStep } from '../core/index.js';
 
 export interface HealerOptions {
@@ -33,7 +33,7 @@ export class Healer {
   /** Incremented to cancel the step of an earlier activation. */
   #generation = 0;
   #stepMs = 0;
-  #hadProblems = false;
+  #problemCount = 0;
 
   constructor(private readonly options: HealerOptions) {
     this.rules = new HealingRules(options.settings);
@@ -47,7 +47,18 @@ export class Healer {
 
   stop(): void {
     this.#generation++;
+    this.#problemCount = 0;
     this.#timer?.cancel();
+  }
+
+  /** The problems of the latest step. */
+  get problemCount(): number {
+    return this.#problemCount;
+  }
+
+  underReplicatedInternalTopics(image: MetadataImage): string[] {
+    const goals = this.history.internalTopics.of(image, this.options.withFailedDisks);
+    return goals.filter(lacksReplicas).map(({ topic }) => topic.name);
   }
 
   describe(image: MetadataImage): v1.DescribeHealingResponse {
@@ -57,6 +68,7 @@ export class Healer {
     const recentMoves = this.history.ended
       .slice(0, MAX_RECENT_MOVES)
       .map(({ move, atMs }) => describeMove(image, move, nowMs - atMs));
+    const names = this.underReplicatedInternalTopics(image);
     const idle = problems.length > 0 ? 'Some problems need an operator.' : 'There is nothing to do.';
     return {
       mode: MODES[healingModeOf(image)],
@@ -65,6 +77,7 @@ export class Healer {
       recentMoves,
       problems: [...problems],
       manualPartitions: new ManualPlacements(image).count,
+      ...(names.length > 0 && { underReplicatedInternalTopics: { names } }),
     };
   }
 
@@ -109,13 +122,13 @@ export class Healer {
       const { topic, partition, from, to, reason } = describeMove(image(), move, 0);
       environment.logger.info('Self-healing is moving a partition', { topic, partition, from, to, reason });
     }
-    if (problems.length > 0 && !this.#hadProblems) {
+    if (problems.length > 0 && this.#problemCount === 0) {
       environment.logger.warn('Self-healing needs an operator', {
         problem: problems[0],
         action: 'run "barnabas healing status"',
       });
     }
-    this.#hadProblems = problems.length > 0;
+    this.#problemCount = problems.length;
   }
 }
 
@@ -124,7 +137,10 @@ function describeMove(image: MetadataImage, move: HealingMoveImage, ageMs: numbe
   const reasons: Readonly<Record<HealingMoveImage['reason'], string>> = {
     gone: 'restores the replication factor after the loss of a broker or a disk',
     disk: `a disk of broker ${from.join()} is filling up`,
-    spread: 'spreads the replicas across more racks or machines',
+    spread:
+      from.length === 0
+        ? 'adds the missing replicas of an internal topic'
+        : 'spreads the replicas across more racks or machines',
     fill: `broker ${to.join()} has less than its share of replicas`,
   };
   const topic = image.topics.withId(topicId)?.name ?? topicId;

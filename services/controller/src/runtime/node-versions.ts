@@ -38,12 +38,14 @@ export async function describeNodes(runtime: ControllerRuntime, connector: Conne
     version: reported.get(id) ?? '',
     ...hungDisksField(fenced ? [] : runtime.cluster.stalledDisks.hungDisksOf(id)),
   }));
+  const failures = runtime.auditFailures.current(runtime.now());
   return [
     ...controllers.map(({ id, endpoint, versions }) => ({
       role: v1.NodeRole.CONTROLLER,
       id,
       address: endpoint,
       version: versions?.controllerVersion ?? '',
+      ...(id === nodeId && failures.length > 0 && { auditFailures: { failures } }),
       ...hungDisksField(versions?.stalledDisk?.isHung === true ? [versions.stalledDisk] : []),
     })),
     ...brokers,

@@ -47,7 +47,7 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
         client.fetchOffsets(request, options),
       ),
     deleteOffsets: (request, context) =>
-      callCoordinator(router, request.groupId, context, emptyResults, (client, options) =>
+      callCoordinator<v1.DeleteOffsetsResponse>(router, request.groupId, context, emptyResults, (client, options) =>
         client.deleteOffsets(request, options),
       ),
     listGroups: (request, context) => listGroups(router, request, context),

@@ -34,11 +34,18 @@ export async function deleteRecords(
       `A request may have at most ${MAX_ENTRIES} entries. Split it into several requests.`,
     );
   }
+  let mayBeApplied = false;
   const outcomes = await callPartitionLeaders(parts, entries, timeToTry(context), {
     send: async (channel, part, options) => {
       const leader = channel.client(v1.LogServiceDefinition);
       const forCaller = { ...options, onBehalfOf: context.caller };
-      return (await leader.deleteRecords({ entries: part }, forCaller)).results;
+      const { results } = await leader.deleteRecords({ entries: part }, forCaller).catch((error: unknown) => {
+        mayBeApplied = true;
+        throw error;
+      });
+      // An attempt that failed may have deleted the records.
+      mayBeApplied ||= results.some(({ error }) => error !== undefined);
+      return mayBeApplied ? results.map(({ unchanged: _unchanged, ...result }) => result) : results;
     },
   });
   const results = outcomes.map((outcome, index) => {

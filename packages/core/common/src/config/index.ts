@@ -9,4 +9,5 @@ export * from './kafka-keys.js';
 export * from './layers.js';
 export * from './properties.js';
 export * from './types.js';
+export * from './user-list.js';
 export * from './yaml-limits.js';

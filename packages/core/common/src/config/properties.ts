@@ -33,7 +33,7 @@ export function parseProperties(text: string): readonly Property[] {
     const whole = earlier + part;
     const [, key = '', value = ''] =
       /^((?:\\.|[^\\=: \t\f])*)(?:[ \t\f]*[=:][ \t\f]*|[ \t\f]+|$)(.*)$/s.exec(whole) ?? [];
-    properties.push({ key: unescapeText(key), value: withoutQuotes(unescapeText(withoutTrailingBlanks(value))), line });
+    properties.push({ key: unescapeText(key), value: unescapeText(withoutQuotes(withoutTrailingBlanks(value))), line });
   }
   return properties;
 }
@@ -48,7 +48,7 @@ function withoutTrailingBlanks(value: string): string {
   return trimmed.length < value.length && isContinued(trimmed) ? value.slice(0, trimmed.length + 1) : trimmed;
 }
 
-/** Java keeps quotes around a value, but users add them out of habit from other formats, and no value needs them. */
+/** Java keeps quotes around a value, but users add them out of habit from other formats. Escaped quotes are kept. */
 function withoutQuotes(value: string): string {
   return /^"([^"]*)"$/.exec(value)?.[1] ?? value;
 }

@@ -9,6 +9,7 @@ import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { createServer } from 'node:tls';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
+import { closeOnCertificateExpiry, hasValidCertificate } from './client-certificate.js';
 import type { ConnectionGuard } from './connection-guard.js';
 
 export interface HttpTls {
@@ -49,6 +50,7 @@ export function secureHttp(
   const dispatch = (socket: Socket): void => {
     for (const listener of serveHttp) listener.call(server, socket);
   };
+  secure.on('secureConnection', (socket) => closeOnCertificateExpiry(socket, { isRequired: false }));
   secure.on('secureConnection', dispatch).on('tlsClientError', (_error, socket) => socket.destroy());
 
   const openSockets = new Set<Socket>();
@@ -80,15 +82,13 @@ export interface HttpRejection {
 
 /** Returns the reason to reject a request on this connection, or undefined if it may be served. */
 export function rejectionOf(tls: HttpTls, socket: Socket, isProbe: boolean): HttpRejection | undefined {
-  const { encrypted, authorized } = socket as Partial<TLSSocket>;
+  const { encrypted } = socket as Partial<TLSSocket>;
   if (encrypted !== true) {
     return tls.acceptsPlaintext
       ? undefined
       : { status: 400, message: 'This port requires HTTPS. Use an https:// URL.' };
   }
   if (tls.clientAuth !== 'required' || isProbe) return undefined;
-  // Node.js reports a resumed session as authorized even if it has no certificate.
-  const isKnown = authorized === true && (socket as TLSSocket).getPeerX509Certificate() !== undefined;
   const message = 'This port requires a trusted client certificate (ssl.client.auth is required)';
-  return isKnown ? undefined : { status: 403, message };
+  return hasValidCertificate(socket) ? undefined : { status: 403, message };
 }

@@ -10,14 +10,19 @@ import { formatTraceparent, parseTraceparent } from '../tracing.js';
 import type { Span, SpanOptions, TraceContext, Tracer } from '../tracing.js';
 import { systemClock, systemTimers } from './system.js';
 
+/** Options of an `OtlpTracer`. */
 export interface OtlpTracerOptions {
   /** The collector's base URL, such as `http://127.0.0.1:4318`. Spans are sent to its `/v1/traces`. */
   readonly endpoint: string;
+  /** The `service.name` of the exported spans. */
   readonly serviceName: string;
   /** The fraction of new traces to sample. Default 1. Traces started by a caller follow its sampling decision. */
   readonly sampleRatio?: number;
+  /** Receives export failures. */
   readonly logger?: Logger;
+  /** Replaces the system clock. */
   readonly clock?: Clock;
+  /** Replaces the system timers. */
   readonly timers?: Timers;
 }
 
@@ -44,6 +49,7 @@ interface WireSpan {
   readonly status?: { readonly code: number; readonly message: string };
 }
 
+/** Exports spans with OTLP over HTTP. Spans are dropped if the collector rejects them or the buffer is full. */
 export class OtlpTracer implements Tracer {
   readonly #options: OtlpTracerOptions;
   readonly #url: string;
@@ -55,6 +61,7 @@ export class OtlpTracer implements Tracer {
   #sending: Promise<void> = Promise.resolve();
   #isFailing = false;
 
+  /** Creates a tracer that exports to `options.endpoint`. */
   constructor(options: OtlpTracerOptions) {
     this.#options = options;
     this.#url = `${options.endpoint.replace(/\/$/, '')}/v1/traces`;
@@ -63,6 +70,7 @@ export class OtlpTracer implements Tracer {
     this.#logger = options.logger ?? silentLogger;
   }
 
+  /** Starts a span. Returns undefined if its trace is not sampled. */
   begin(options: SpanOptions): Span | undefined {
     const parent = options.parent === undefined ? undefined : parseTraceparent(options.parent);
     const isSampled = parent?.isSampled ?? Math.random() < (this.#options.sampleRatio ?? 1);

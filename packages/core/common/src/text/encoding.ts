@@ -13,12 +13,15 @@ import { TextDecoder } from 'node:util';
 
 /** The text is in an unknown encoding or does not match its declared one. The message gives the line and the remedy. */
 export class TextEncodingError extends Error {
+  /** The name of the error class. */
   override readonly name = 'TextEncodingError';
 }
 
 export type UnicodeEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
+/** The result of detecting a text's encoding. */
 export interface DetectedEncoding {
+  /** The detected Unicode encoding. */
   readonly encoding: UnicodeEncoding;
   /** Length of the byte order mark at the start; 0 without one. */
   readonly markBytes: number;

@@ -9,6 +9,7 @@ export const SHORT_DECOMPRESSED_BYTES = 8 * 1024 * 1024;
 
 /** Open the same batch again, with the function that `ready` resolves to. It never rejects. */
 export class DecompressionPostponed extends Error {
+  /** Creates the error for a batch that a worker thread is decompressing. */
   constructor(readonly ready: Promise<Decompress>) {
     super('The batch is being decompressed in a worker thread');
   }

@@ -8,3 +8,4 @@ export * from '../gen/barnabas/internal/v1/replication_service.js';
 export * from '../gen/barnabas/internal/v1/share_record.js';
 export * from '../gen/barnabas/internal/v1/transaction_record.js';
 export * from '../gen/barnabas/internal/v1/transaction_service.js';
+export * from '../gen/barnabas/internal/v1/login_service.js';

@@ -17,7 +17,9 @@ import { keptUntilMs } from './delayed-records.js';
 /** Kafka's default for max.message.bytes and for the producer's max.request.size. */
 export const DEFAULT_MAX_BATCH_BYTES = 1024 * 1024;
 
+/** Options of a `BatchBuilder`. */
 export interface BatchBuilderOptions {
+  /** The compression codec. Default `none`. */
   readonly compression?: CompressionType;
   /** The compression level, for gzip and zstd. */
   readonly compressionLevel?: number;
@@ -38,8 +40,11 @@ export interface BatchBuilderOptions {
   readonly grow?: (buffer: Buffer, neededBytes: number) => Buffer | undefined;
 }
 
+/** The header fields that are set when a batch is built. */
 export interface BatchFields extends ProducerState {
+  /** Whether the batch belongs to a transaction. */
   readonly isTransactional?: boolean;
+  /** Whether the batch holds a control record, such as a transaction marker. */
   readonly isControl?: boolean;
   /** Left at 0 by producers: the leader assigns it. */
   readonly baseOffset?: number;
@@ -84,6 +89,7 @@ export class BatchBuilder {
   #keptUntilMs = -1;
   #isBuilt = false;
 
+  /** Creates an empty batch. */
   constructor(options: BatchBuilderOptions) {
     const { compression = 'none', maxBytes, maxBatchBytes = DEFAULT_MAX_BATCH_BYTES } = options;
     // Validates the codec and level now, instead of failing when the batch is sent.
@@ -98,6 +104,7 @@ export class BatchBuilder {
     assert(this.#buffer.length >= layout.RECORDS_AT, 'the buffer has space for the batch header');
   }
 
+  /** The number of records appended so far. */
   get recordCount(): number {
     return this.#recordCount;
   }
@@ -156,10 +163,23 @@ export class BatchBuilder {
 
   /** Fills in the header and returns the batch. The builder cannot be used afterwards. */
   build(fields: BatchFields = NO_PRODUCER): Buffer {
+    return this.#build(fields, undefined);
+  }
+
+  /** Like `build`, with a function that compresses the records elsewhere, such as in a worker thread. */
+  async buildWith(
+    compressor: (type: CompressionType, data: Uint8Array) => Promise<Uint8Array>,
+    fields: BatchFields,
+  ): Promise<Buffer> {
+    const records = this.#buffer.subarray(layout.RECORDS_AT, this.#position);
+    return this.#build(fields, await compressor(this.#compression, records));
+  }
+
+  #build(fields: BatchFields, compressed: Uint8Array | undefined): Buffer {
     assert(!this.#isBuilt, 'a builder builds only one batch');
     assert(this.#recordCount > 0, 'a batch has records');
     this.#isBuilt = true;
-    const batch = this.#batchWithoutHeader();
+    const batch = this.#batchWithoutHeader(compressed);
     patchBatch(batch, 0, {
       baseOffset: fields.baseOffset ?? 0,
       partitionLeaderEpoch: fields.partitionLeaderEpoch ?? -1,
@@ -213,10 +233,10 @@ export class BatchBuilder {
     this.#position = position;
   }
 
-  #batchWithoutHeader(): Buffer {
+  #batchWithoutHeader(given: Uint8Array | undefined): Buffer {
     if (this.#compression === 'none') return this.#buffer.subarray(0, this.#position);
     const records = this.#buffer.subarray(layout.RECORDS_AT, this.#position);
-    const compressed = compress(this.#compression, records, this.#level);
+    const compressed = given ?? compress(this.#compression, records, this.#level);
     const batch = Buffer.allocUnsafeSlow(layout.RECORDS_AT + compressed.length);
     batch.set(compressed, layout.RECORDS_AT);
     return batch;

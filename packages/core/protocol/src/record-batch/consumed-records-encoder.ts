@@ -18,6 +18,7 @@ import type { BatchHeader, RecordHeader } from './types.js';
 import type { Decompress } from '../compression/index.js';
 import { DecompressionPostponed } from '../compression/index.js';
 
+/** The input of a `ConsumedRecordsEncoder`. */
 export interface EncodedSource {
   /** Complete batches, concatenated. */
   readonly batches: Buffer;
@@ -35,10 +36,13 @@ export interface EncodedSource {
 export interface EncodeFrame {
   /** The field's tag, `(number << 3) | 2`. Must be less than 128. */
   readonly tag: number;
+  /** The bytes to reserve before the field. */
   readonly headBytes: number;
+  /** The bytes to reserve after the field. */
   readonly tailBytes: number;
 }
 
+/** Limits on the records that are encoded into one message. */
 export interface EncodeLimits {
   /** The maximum number of records. At least 1. */
   readonly maxRecords: number;
@@ -46,11 +50,15 @@ export interface EncodeLimits {
   readonly maxBytes: number;
 }
 
+/** The output of a `ConsumedRecordsEncoder` for one message. */
 export interface EncodedRecords {
   /** Holds the field from `start` to `end`, with the requested space reserved on both sides. */
   readonly buffer: Buffer;
+  /** The position of the field's first byte in `buffer`. */
   readonly start: number;
+  /** The position after the field's last byte. */
   readonly end: number;
+  /** The number of encoded records. */
   readonly records: number;
   /** The total size of keys, values and headers. */
   readonly bytes: number;
@@ -75,6 +83,7 @@ const HEADER_TAG = (7 << 3) | 2;
 const HEADER_KEY_TAG = (1 << 3) | 2;
 const HEADER_VALUE_TAG = (2 << 3) | 2;
 
+/** Encodes fetched batches directly as a repeated Protobuf field of ConsumedRecord. */
 export class ConsumedRecordsEncoder {
   readonly #source: EncodedSource;
   readonly #span = newSpan();
@@ -92,6 +101,7 @@ export class ConsumedRecordsEncoder {
   /** The result for the postponed batch at the cursor. */
   #decompressed: Decompress | undefined;
 
+  /** Creates an encoder that starts at the offset `source.from`. */
   constructor(source: EncodedSource) {
     this.#source = source;
     this.#position = source.from;

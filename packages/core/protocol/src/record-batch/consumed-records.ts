@@ -21,7 +21,9 @@ const PLACEHOLDER_BYTES = 160;
 
 /** The partition and offset range to decode. */
 export interface WantedRecords {
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
   /** The first offset, inclusive. */
   readonly from: number;
@@ -29,6 +31,7 @@ export interface WantedRecords {
   readonly until: number;
 }
 
+/** Options for decoding fetched batches as ConsumedRecord messages. */
 export interface ConsumedRecordsOptions {
   /** Whether to verify CRCs. Disable it if the batches were verified when they were read. */
   readonly checkCrcs: boolean;
@@ -42,6 +45,7 @@ export interface ConsumedRecordsOptions {
 
 /** Records for one message. */
 export interface ConsumedChunk {
+  /** The decoded records, in offset order. */
   readonly records: v1.ConsumedRecord[];
   /** The size of the records in bytes. */
   readonly bytes: number;

@@ -12,6 +12,7 @@ import type { BatchBuilderOptions } from './builder.js';
 import { SMALLEST_RECORD_BYTES } from './layout.js';
 import type { Record } from './types.js';
 
+/** The way in which a transaction ended. */
 export type TransactionOutcome = 'abort' | 'commit';
 
 /** A parsed control record. `other` is unrelated to transactions, and readers skip it. */
@@ -19,13 +20,21 @@ export type ControlRecord =
   | { readonly kind: TransactionOutcome; readonly coordinatorEpoch: number }
   | { readonly kind: 'other'; readonly type: number };
 
+/** The contents of the control batch that ends a transaction in a partition. */
 export interface TransactionMarker {
+  /** Whether the transaction is committed or aborted. */
   readonly outcome: TransactionOutcome;
+  /** The epoch of the coordinator that decided the outcome. */
   readonly coordinatorEpoch: number;
+  /** The producer's id. */
   readonly producerId: number;
+  /** The producer's epoch. A higher epoch fences the lower ones. */
   readonly producerEpoch: number;
+  /** The marker's timestamp, in milliseconds since the Unix epoch. */
   readonly timestamp: number;
+  /** The first offset of the batch. */
   readonly baseOffset?: number;
+  /** The epoch of the leader that appends the batch. */
   readonly partitionLeaderEpoch?: number;
 }
 
@@ -38,6 +47,7 @@ const BATCH_BYTES = 61 + SMALLEST_RECORD_BYTES + KEY_BYTES + VALUE_BYTES;
 /** The builder options for a marker batch, which holds one record. */
 export const MARKER_BATCH: BatchBuilderOptions = { compression: 'none', maxBytes: BATCH_BYTES };
 
+/** Returns the control record that commits or aborts a transaction. */
 export function markerRecord({
   outcome,
   coordinatorEpoch,

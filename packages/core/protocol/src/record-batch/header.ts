@@ -15,6 +15,7 @@ import { BarnabasError } from '../errors.js';
 import * as layout from './layout.js';
 import type { BatchHeader, ProducerState } from './types.js';
 
+/** The limits that a batch is validated against. */
 export interface BatchLimits {
   /** The maximum batch size, including the header (max.message.bytes). */
   readonly maxBatchBytes?: number;
@@ -122,9 +123,11 @@ export function validateProducerBatch(header: BatchHeader, { mayCommit = false }
 
 /** One batch within a buffer of batches. `bytes` is a view. */
 export interface BatchSlice {
+  /** The batch's parsed header. */
   readonly header: BatchHeader;
   /** The position of the batch in the buffer. */
   readonly at: number;
+  /** The encoded batch, including its header. */
   readonly bytes: Buffer;
 }
 
@@ -264,7 +267,9 @@ const INT32_MAX = 0x7fff_ffff;
 
 /** The fields that the leader assigns. The CRC covers neither of them. */
 export interface LeaderAssignment {
+  /** The first offset of the batch. */
   readonly baseOffset: number;
+  /** The epoch of the leader that appends the batch. */
   readonly partitionLeaderEpoch: number;
 }
 

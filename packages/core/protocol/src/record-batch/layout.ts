@@ -18,6 +18,7 @@ export const PRODUCER_ID_AT = 43; // int64
 export const PRODUCER_EPOCH_AT = 51; // int16
 export const BASE_SEQUENCE_AT = 53; // int32
 export const RECORD_COUNT_AT = 57; // int32
+/** The size of a batch's header, and so the position of its first record. */
 export const RECORDS_AT = 61;
 
 /** The size of the base offset and batch length fields, which the batch length excludes. */

@@ -17,6 +17,7 @@ import { readBatchHeader } from './header.js';
 import { RECORDS_AT, SMALLEST_RECORD_BYTES } from './layout.js';
 import type { BatchHeader, RecordHeader, StoredRecord } from './types.js';
 
+/** Options for decoding the records of a batch. */
 export interface DecodeOptions {
   /** The maximum size of the records after decompression. */
   readonly maxDecompressedBytes?: number;
@@ -30,14 +31,19 @@ export interface DecodeOptions {
 
 /** The positions of a record's fields in a reader's `content`. One object can be reused for many records. */
 export interface RecordSpan {
+  /** The record's offset in its partition. */
   offset: number;
+  /** The record's timestamp, in milliseconds since the Unix epoch. */
   timestamp: number;
+  /** The position of the key's first byte. */
   keyAt: number;
   /** The key length, or -1 for a null key. */
   keyLength: number;
+  /** The position of the value's first byte. */
   valueAt: number;
   /** The value length, or -1 for a null value. */
   valueLength: number;
+  /** The record's headers. */
   headers: readonly RecordHeader[];
 }
 
@@ -73,6 +79,7 @@ export function* iterateRecords(
 
 /** Reads the records of one batch in order. */
 export class RecordReader {
+  /** The batch's parsed header. */
   readonly header: BatchHeader;
   readonly #bytes: Buffer;
   readonly #varints: VarintReader;
@@ -82,6 +89,7 @@ export class RecordReader {
   #remaining: number;
   #lastDelta = -1;
 
+  /** Opens the batch at position `at`, and decompresses it if necessary. */
   constructor(batch: Buffer, at = 0, options: DecodeOptions = {}) {
     const header = readBatchHeader(batch, at);
     const { compression, recordCount, sizeInBytes } = header;

@@ -12,6 +12,7 @@ import type { StreamEnd } from '../stream-base.js';
 import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcChannel } from './channel.js';
 import type { ClientTls } from './channel.js';
+import type { HandshakeTimes } from './dialer.js';
 
 export class GrpcChannelPool {
   readonly #first: GrpcChannel;
@@ -21,6 +22,7 @@ export class GrpcChannelPool {
     private readonly address: string,
     private readonly tls: ClientTls | ChannelTls | undefined,
     private readonly limits: ClientLimits,
+    private readonly handshakes: HandshakeTimes = {},
   ) {
     this.#first = this.#connection();
   }
@@ -60,6 +62,6 @@ export class GrpcChannelPool {
   }
 
   #connection(): GrpcChannel {
-    return new GrpcChannel(this.address, this.tls, this.limits, () => this.#closeSpare());
+    return new GrpcChannel(this.address, this.tls, this.limits, () => this.#closeSpare(), this.handshakes);
   }
 }

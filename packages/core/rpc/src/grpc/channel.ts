@@ -18,7 +18,9 @@ import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcClientStream } from './client-stream.js';
 import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
 import { Hedging } from './hedging.js';
-import { CONNECT_TIMEOUT_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
+import { Dialer } from './dialer.js';
+import type { HandshakeTimes } from './dialer.js';
+import { DIALER_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
 import './disable-grpc-logging.js';
 import { ServerProfile } from './learned-server-limits.js';
 
@@ -36,6 +38,7 @@ export interface ClientTls {
 
 export class GrpcChannel {
   readonly #client: Client;
+  readonly #dialer: Dialer;
   readonly #server = new ServerProfile(() => performance.now());
   readonly #hedging: Hedging | undefined;
   #openStreams = 0;
@@ -46,9 +49,11 @@ export class GrpcChannel {
     tls: ClientTls | ChannelTls | undefined,
     private readonly limits: ClientLimits,
     private readonly onStreamClosed: () => void = () => {},
+    handshakes: HandshakeTimes = {},
   ) {
+    this.#dialer = new Dialer(address, limits, handshakes);
     tuneClients();
-    this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls));
+    this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls, this.#dialer));
     if (limits.hedgingDelayMs === undefined) return;
     this.#hedging = new Hedging(limits.hedgingDelayMs, {
       timers: systemTimers,
@@ -65,6 +70,7 @@ export class GrpcChannel {
   close(): void {
     this.#isClosed = true;
     this.#client.close();
+    this.#dialer.close();
   }
 
   unary(call: OutgoingCall, request: unknown): Promise<unknown> {
@@ -196,7 +202,7 @@ function channelCredentials(tls: ClientTls | ChannelTls | undefined): ChannelCre
   return credentials.createSsl(tls.ca ?? null, tls.key ?? null, tls.cert ?? null);
 }
 
-function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | undefined): ClientOptions {
+function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | undefined, dialer: Dialer): ClientOptions {
   return {
     'grpc.max_receive_message_length': limits.maxMessageBytes,
     'grpc.max_send_message_length': -1,
@@ -205,7 +211,7 @@ function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | unde
     // connection.
     'grpc.keepalive_time_ms': 10_000,
     'grpc.keepalive_timeout_ms': 20_000,
-    [CONNECT_TIMEOUT_OPTION]: limits.connectTimeoutMs,
+    [DIALER_OPTION]: dialer,
     'grpc.initial_reconnect_backoff_ms': 100,
     'grpc.max_reconnect_backoff_ms': 1_000,
     // A replaced pod has a new address under its old name.

@@ -32,10 +32,10 @@ import type {
 import { Http2SubchannelConnector } from '@grpc/grpc-js/build/src/transport.js';
 import type { Http2Server, Http2Session, ServerHttp2Session, ServerHttp2Stream, ServerOptions } from 'node:http2';
 import { constants } from 'node:http2';
-import { connect } from 'node:net';
 import type { ListenOptions, Socket, TcpSocketConnectOpts } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { PeerFacts } from '../admission.js';
+import { Dialer } from './dialer.js';
 import { ConnectionLifetime } from './connection-lifetime.js';
 import type { ConnectionAge, ServerLimits } from '../limits.js';
 import { certificateFacts } from '../tls/connection-server.js';
@@ -195,7 +195,7 @@ export async function isHalfClosed(call: object): Promise<boolean> {
 }
 
 /** A custom channel option; see `tcpConnect` above. */
-export const CONNECT_TIMEOUT_OPTION = 'barnabas.connect_timeout_ms';
+export const DIALER_OPTION = 'barnabas.dialer';
 
 interface ConnectorInternals {
   tcpConnect(address: TcpSocketConnectOpts, options: Readonly<Record<string, unknown>>): Promise<Socket>;
@@ -207,7 +207,7 @@ interface ConnectorInternals {
 }
 
 /**
- * Gives channels with CONNECT_TIMEOUT_OPTION that timeout, and pings after a GOAWAY. Other channels of this process are
+ * Gives channels with DIALER_OPTION that dialer, and pings after a GOAWAY. Other channels of this process are
  * not affected. Idempotent.
  */
 export function tuneClients(): void {
@@ -222,39 +222,17 @@ export function tuneClients(): void {
     );
   }
   internals.tcpConnect = function tcpConnect(address, options) {
-    const timeoutMs = options[CONNECT_TIMEOUT_OPTION];
-    return typeof timeoutMs === 'number' ? connectWithin(timeoutMs, address) : original.call(this, address, options);
+    const dialer = options[DIALER_OPTION];
+    return dialer instanceof Dialer ? dialer.connect(address) : original.call(this, address, options);
   };
   internals.createSession = async function createSession(socket, address, options) {
     const transport = await create.call(this, socket, address, options);
-    if (CONNECT_TIMEOUT_OPTION in options) allowPingsWhileDraining(transport.session);
+    if (DIALER_OPTION in options) allowPingsWhileDraining(transport.session);
     return transport;
   };
 }
 
 let areClientsTuned = false;
-
-/**
- * The server must both connect and send data in time, because the kernel accepts connections even for a hung process.
- */
-function connectWithin(timeoutMs: number, address: TcpSocketConnectOpts): Promise<Socket> {
-  return new Promise((resolve, reject) => {
-    const socket = connect(address);
-    const timer = setTimeout(() => {
-      if (socket.bytesRead === 0) socket.destroy(new Error(`no response within ${timeoutMs} ms`));
-    }, timeoutMs);
-    timer.unref();
-    const onClose = () => reject(new Error('the connection closed while it was being established'));
-    socket.once('close', () => clearTimeout(timer));
-    socket.once('error', reject).once('close', onClose);
-    socket.once('connect', () => {
-      socket.off('error', reject).off('close', onClose);
-      // Until a session takes over, an error event without a listener would end the process.
-      socket.on('error', () => {});
-      resolve(socket);
-    });
-  });
-}
 
 /** Returns the transport's information about the peer of the call's connection. */
 export function peerFacts(call: object, peer: string): PeerFacts {

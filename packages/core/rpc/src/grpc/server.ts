@@ -5,6 +5,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
 import type {
   ConnectionInjector,
   Metadata,
@@ -15,6 +16,7 @@ import type {
   ServerWritableStream,
 } from '@grpc/grpc-js';
 import { systemTimers } from '@barnabas/common/system';
+import { closeOnCertificateExpiry } from '@barnabas/common/client-certificate';
 import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import { ListenerAdmission } from '../admission.js';
 import type { CallAdmission, ListenerIdentity } from '../admission.js';
@@ -106,6 +108,7 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
     http2Server.on('session', (session) =>
       connections.set(session, new MeteredConnection(session, budget, limits.streamWindowBytes)),
     );
+    if (tls !== undefined) http2Server.on('session', (session) => watchCertificate(session, tls));
     rejectKafkaClients(http2Server, logger, serveTls);
     const isGated = acceptsPlaintext && 'setSecureContext' in http2Server;
     if (connectionGate !== undefined && !isGated) gateConnections(http2Server, connectionGate, guard);
@@ -158,6 +161,16 @@ function bind(server: Server, listen: ServeOptions['listen'], credentials: Serve
         }),
       );
     });
+  });
+}
+
+function watchCertificate(session: Http2Session, tls: ServerTls | ListenerTls): void {
+  if (session.destroyed) return;
+  const isRequired = 'certificates' in tls ? tls.clientAuth === 'required' : tls.requireClientCertificate === true;
+  closeOnCertificateExpiry(session.socket as TLSSocket, {
+    isRequired,
+    connection: session,
+    drain: () => session.close(),
   });
 }
 

@@ -17,12 +17,16 @@ export interface ScramUsers {
   credentialsOf(user: string): readonly ScramCredential[];
   /** Returns the owner if `user` is a delegation token, and otherwise undefined. */
   ownerOf?(user: string): string | undefined;
+  /** Returns the groups that a delegation token carries. */
+  groupsOfToken?(user: string): readonly string[];
 }
 
 /** Returns the principal that a user's credentials in the metadata log authenticate. */
-export function authenticatedBy(users: ScramUsers, user: string): Pick<Identity, 'principal' | 'isByToken'> {
+export function authenticatedBy(users: ScramUsers, user: string): Pick<Identity, 'principal' | 'isByToken' | 'groups'> {
   const owner = users.ownerOf?.(user);
-  return owner === undefined ? { principal: `User:${user}` } : { principal: owner, isByToken: true };
+  if (owner === undefined) return { principal: `User:${user}` };
+  const groups = users.groupsOfToken?.(user) ?? [];
+  return { principal: owner, isByToken: true, ...(groups.length > 0 && { groups }) };
 }
 
 export class PlainMechanism {

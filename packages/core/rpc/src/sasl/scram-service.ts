@@ -10,11 +10,10 @@
  * signature, because the client's proof covers both messages, and the server's nonce includes the time of the first
  * step. It must not be signed with a key derived from the credential: anyone could then guess the password offline.
  *
- * Replays: a process accepts each exchange once, on all its listeners together. Processes share no memory, so another
- * one accepts it until it expires, but the token depends only on the exchange, so no new one can be obtained. The nonce
- * of a connection's exchange has no time, so that exchange cannot be replayed as a call.
+ * Replays: the server's nonce also names an arbiter, which records for the whole cluster whether the exchange has been
+ * completed. The nonce of a connection's exchange has no time, so that exchange cannot be replayed as a call.
  */
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Identity } from '../admission.js';
 import { service } from '../role.js';
@@ -38,7 +37,17 @@ export interface ScramDirectory extends ScramUsers {
   decoyKey?(): string;
 }
 
+/** The processes that record completed exchanges. */
+export interface ScramArbiters {
+  /** Names the arbiter of a new exchange, in letters, digits and hyphens. */
+  choose(): string;
+  /** Resolves with false if another process has completed the exchange. Rejects with BROKER_NOT_AVAILABLE. */
+  redeem(arbiter: string, digest: string, issuedAtMs: number): Promise<boolean>;
+}
+
 export interface ScramServiceOptions {
+  /** If absent, only this process rejects a replay. */
+  readonly arbiters?: ScramArbiters;
   readonly users: ScramDirectory;
   readonly mechanisms: readonly ScramMechanism[];
   /** Accepts Kerberos tickets, if GSSAPI is enabled. */
@@ -57,6 +66,8 @@ const PREFIX = 'scram.';
 
 /** The time of the first step, at the end of the nonce in the server-first-message. */
 const ISSUED_AT = /^r=[^,]*~(\d+),/;
+/** It precedes the time, unless a node of an earlier release has served the first step. */
+const ARBITER = /^r=[^,]*~@([\w-]+)@~\d+,/;
 
 const REPLAY_CACHE = new ScramReplayCache();
 const PROCESS_DECOY_KEY = randomBytes(32);
@@ -91,7 +102,8 @@ export class ScramService implements Mechanism {
     const registration = service(v1.AuthenticationServiceDefinition, {
       authenticate: (request, context) =>
         this.#authenticate(request).catch((error: unknown) => {
-          options.onRefused?.(this.#claimedUser(request), context.caller.address);
+          const isUnavailable = error instanceof BarnabasError && error.errorName === 'BROKER_NOT_AVAILABLE';
+          if (!isUnavailable) options.onRefused?.(this.#claimedUser(request), context.caller.address);
           throw error;
         }),
       describeUsers: async ({ names }) => ({ users: this.#describe(names) }),
@@ -159,7 +171,9 @@ export class ScramService implements Mechanism {
   #begin(mechanism: ScramMechanism, message: string, over: 'calls' | 'connection', knownUser?: string): Step {
     const client = readClientFirst(message, knownUser);
     const issuedAtMs = Math.floor(this.#now());
-    const nonce = randomBytes(18).toString('base64') + (over === 'calls' ? `~${issuedAtMs}` : '');
+    const nonce =
+      randomBytes(18).toString('base64') +
+      (over === 'calls' ? `~@${this.options.arbiters?.choose() ?? ''}@~${issuedAtMs}` : '');
     const response = serverFirst(
       client,
       this.#credential(client.user, mechanism) ?? this.#fakeCredential(client.user, mechanism),
@@ -191,17 +205,10 @@ export class ScramService implements Mechanism {
     return { message: step.serverFirst, state: write(state), token: '', lifetimeMs: 0 };
   }
 
-  #second(mechanism: ScramMechanism, message: string, state: string): v1.AuthenticateResponse {
+  async #second(mechanism: ScramMechanism, message: string, state: string): Promise<v1.AuthenticateResponse> {
     const step = { ...readState(state), mechanism };
     const { text: response, credential } = this.#finish(step, message);
-    if (
-      !REPLAY_CACHE.use(`${step.clientFirstBare},${step.serverFirst}`, step.issuedAtMs + STEP_TIMEOUT_MS, this.#now())
-    ) {
-      throw new BarnabasError(
-        'SASL_AUTHENTICATION_FAILED',
-        'This SCRAM exchange has already been completed. Start a new exchange with a new nonce.',
-      );
-    }
+    await this.#redeem(step);
     const token: Token = { user: step.user, mechanism, until: step.issuedAtMs + TOKEN_LIFETIME_MS };
     const text = write(token);
     return {
@@ -210,6 +217,21 @@ export class ScramService implements Mechanism {
       token: `${PREFIX}${text}.${sign(text, tokenKey(credential))}`,
       lifetimeMs: TOKEN_LIFETIME_MS,
     };
+  }
+
+  /** Rejects unless this is the first time that the exchange is completed. */
+  async #redeem(step: Step): Promise<void> {
+    const digest = createHash('sha256').update(`${step.clientFirstBare},${step.serverFirst}`).digest('base64');
+    const [, arbiter] = ARBITER.exec(step.serverFirst) ?? [];
+    const message = 'This SCRAM exchange has already been completed. Start a new exchange with a new nonce.';
+    if (arbiter !== undefined && !REPLAY_CACHE.has(digest)) {
+      const isFirst = (await this.options.arbiters?.redeem(arbiter, digest, step.issuedAtMs)) ?? true;
+      // Retriable, because a client that has lost one node's response repeats the call at another.
+      if (!isFirst) throw new BarnabasError('NETWORK_EXCEPTION', message);
+    }
+    if (!REPLAY_CACHE.use(digest, step.issuedAtMs + STEP_TIMEOUT_MS, this.#now())) {
+      throw new BarnabasError('SASL_AUTHENTICATION_FAILED', message);
+    }
   }
 
   #describe(names: readonly string[]): v1.User[] {

@@ -12,12 +12,14 @@ import type { Server as TlsServer, TLSSocket } from 'node:tls';
 import type { Logger } from '@barnabas/common';
 import { hostToListenOn } from '@barnabas/common/hosts';
 import { BarnabasError } from '@barnabas/protocol';
+import { closeOnCertificateExpiry, hasValidCertificate } from '@barnabas/common/client-certificate';
 import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import type { PeerFacts } from '../admission.js';
 import { gateConnections } from '../grpc/connection-gate.js';
 import type { ConnectionGate } from '../grpc/connection-gate.js';
 import { contextOptions } from './credentials.js';
 import type { ListenerTls } from './credentials.js';
+import { alternativeNames } from './alternative-names.js';
 import { distinguishedName } from './principal-mapper.js';
 
 export interface ConnectionServerOptions {
@@ -133,6 +135,7 @@ export class ConnectionServer {
     this.#stopRenewing = certificates.onChange(() => server.setSecureContext(contextOptions(tls)));
     server.on('secureConnection', (socket) => {
       this.#follow(socket);
+      closeOnCertificateExpiry(socket, { isRequired: clientAuth === 'required' });
       this.#handOff(socket);
     });
     server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
@@ -176,10 +179,11 @@ function peerOf(socket: Socket): PeerFacts {
   return { address, ...certificateFacts(socket) };
 }
 
-/** Returns the subject and trust status of the peer's certificate, if it has one. */
+/** Returns the names and trust status of the peer's certificate, if it has one. */
 export function certificateFacts(socket: object): Pick<PeerFacts, 'certificate'> {
-  const { encrypted, authorized } = socket as Partial<TLSSocket>;
+  const { encrypted } = socket as Partial<TLSSocket>;
   const certificate = encrypted === true ? (socket as TLSSocket).getPeerX509Certificate() : undefined;
   if (certificate === undefined) return {};
-  return { certificate: { subject: distinguishedName(certificate.subject), isTrusted: authorized === true } };
+  const [subject, names] = [distinguishedName(certificate.subject), alternativeNames(certificate.subjectAltName)];
+  return { certificate: { subject, names, isTrusted: hasValidCertificate(socket) } };
 }

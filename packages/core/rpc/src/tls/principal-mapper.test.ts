@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
+import { alternativeNames } from './alternative-names.js';
 import { certificateFacts } from './connection-server.js';
-import { PrincipalMapper } from './principal-mapper.js';
+import { GroupMapper, PrincipalMapper } from './principal-mapper.js';
 
 /** Its only name is the URI spiffe://example.org/billing. */
 const WITHOUT_SUBJECT = `-----BEGIN CERTIFICATE-----
@@ -19,9 +20,29 @@ test('a certificate without a subject identifies no user, unless a mapping rule 
     authorized: true,
     getPeerX509Certificate: () => new X509Certificate(WITHOUT_SUBJECT),
   };
-  expect(certificateFacts(socket)).toEqual({ certificate: { subject: '', isTrusted: true } });
+  const names = [{ type: 'URI', value: 'spiffe://example.org/billing' }];
+  expect(certificateFacts(socket)).toMatchObject({ certificate: { subject: '', names } });
   for (const rules of ['DEFAULT', 'RULE:(.*)/$1/', 'RULE:CN=(.*)/$1/']) {
     expect(() => new PrincipalMapper(rules).principalOf('')).toThrow('has no subject');
   }
   expect(new PrincipalMapper('RULE:^$/workload/,DEFAULT').principalOf('')).toBe('User:workload');
+});
+
+const NAMES = alternativeNames('DNS:Web.Shop.svc, IP Address:10.0.0.1, DNS:web.bank.svc, URI:spiffe://org/ns/shop');
+
+test.each([
+  ['DEFAULT,URI', 'CN=web'],
+  ['RULE:spiffe.*/other/,DEFAULT', 'CN=web'],
+  ['URI,DEFAULT', 'spiffe://org/ns/shop'],
+  ['DNS', 'web.shop.svc'],
+  ['DNS:web\\.(bank)\\.svc/$1/U', 'BANK'],
+  ['URI:shop/part/,URI:.*//,URI:spiffe:\\/\\/org\\/ns\\/(.*)/$1/', 'shop'],
+])('the rules %s give the user %s', (rules, user) => {
+  expect(new PrincipalMapper(rules).principalOf('CN=web', NAMES)).toBe(`User:${user}`);
+});
+
+test('every match of a group rule adds a group', () => {
+  const mapper = new GroupMapper('DNS:web\\.(.*)\\.svc/$1/,RULE:.*,O=(.*)/$1/,URI:none/x/');
+  expect(mapper.groupsOf('CN=web,O=acme', NAMES)).toEqual(['acme', 'bank', 'shop']);
+  expect(() => new GroupMapper('URI:spiffe://org/x/')).toThrow('barnabas.ssl.groups.mapping.rules');
 });

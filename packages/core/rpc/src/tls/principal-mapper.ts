@@ -1,75 +1,116 @@
 /**
- * Maps a client certificate to a principal by applying Kafka's ssl.principal.mapping.rules (KIP-371) to its RFC 2253
- * subject. Rules are `RULE:pattern/replacement/[LU]` or `DEFAULT`, separated by commas. The first rule whose pattern
- * matches the whole subject, in our spelling or Kafka's, applies.
+ * Maps a client certificate to a principal and to groups. Rules are separated by commas, and a pattern must match a
+ * whole name:
+ *
+ *   RULE:pattern/replacement/[LU], DEFAULT   the RFC 2253 subject, in our spelling or Kafka's (KIP-371)
+ *   URI:pattern/replacement/[LU], URI        the URIs among the alternative names, such as a SPIFFE id
+ *   DNS:pattern/replacement/[LU], DNS        the DNS names
  */
 import { JavaPattern } from '@barnabas/common/java-regex';
 import { toKafkaSpelling } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
+import { encodeGroups, MAX_GROUPS_BYTES } from '../caller.js';
+import type { AlternativeName } from './alternative-names.js';
 
 interface Rule {
-  /** Undefined for DEFAULT, which accepts every subject unchanged. */
+  readonly source: 'subject' | AlternativeName['type'];
+  /** Undefined for a rule that accepts every name unchanged. */
   readonly pattern: JavaPattern | undefined;
   readonly replacement: string;
   readonly letterCase: '' | 'L' | 'U';
 }
 
-const RULE = /\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))\s*(?:,|$)/y;
+const RULE = /\s*(?:(DEFAULT|URI|DNS)|(RULE|URI|DNS):((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))\s*(?:,|$)/y;
+const GROUPS_KEY = 'barnabas.ssl.groups.mapping.rules';
 
 export class PrincipalMapper {
   readonly #rules: readonly Rule[];
 
   /** Throws INVALID_CONFIG for rules that do not parse. */
   constructor(private readonly text = 'DEFAULT') {
-    this.#rules = parseRules(text);
+    this.#rules = parseRules(text, 'ssl.principal.mapping.rules');
   }
 
-  /** Returns `User:name` for a certificate's subject. Throws SASL_AUTHENTICATION_FAILED if no rule matches. */
-  principalOf(subject: string): string {
-    for (const { pattern, replacement, letterCase } of this.#rules) {
-      const match = pattern?.exec(subject) ?? pattern?.exec(toKafkaSpelling(subject));
-      if (pattern !== undefined && match === null) continue;
-      const name = match === null || match === undefined ? subject : expand(replacement, match);
+  /** Returns `User:name` by the first rule that matches. Throws SASL_AUTHENTICATION_FAILED if none does. */
+  principalOf(subject: string, names: readonly AlternativeName[] = []): string {
+    for (const rule of this.#rules) {
       // Otherwise unrelated clients would share the principal `User:`.
-      if (subject === '' && name === '') continue;
-      if (letterCase === 'L') return `User:${name.toLowerCase()}`;
-      return `User:${letterCase === 'U' ? name.toUpperCase() : name}`;
+      const mayBeEmpty = rule.source === 'subject' && subject !== '';
+      const name = resultsOf(rule, subject, names).find((result) => result !== '' || mayBeEmpty);
+      if (name !== undefined) return `User:${name}`;
     }
+    const listed = names.map(({ type, value }) => `${type}:${value}`).join(', ');
     throw new BarnabasError(
       'SASL_AUTHENTICATION_FAILED',
       subject === ''
-        ? 'The client certificate has no subject, so it identifies no user. Use a certificate with a subject, such as CN=NAME.'
-        : `No rule in ssl.principal.mapping.rules (${this.text}) matches the certificate subject ${subject}`,
+        ? `The client certificate has no subject, and no rule matches its alternative names (${listed || 'none'}). Add a URI or DNS rule to ssl.principal.mapping.rules, or use a certificate with a subject.`
+        : `No rule in ssl.principal.mapping.rules (${this.text}) matches the certificate subject ${subject}${listed && ` or its alternative names (${listed})`}`,
     );
   }
 }
 
-function parseRules(text: string): readonly Rule[] {
+export class GroupMapper {
+  readonly #rules: readonly Rule[];
+
+  /** Throws INVALID_CONFIG for rules that do not parse. */
+  constructor(text: string) {
+    this.#rules = parseRules(text, GROUPS_KEY);
+  }
+
+  /** Returns a group for each match of each rule. Throws SASL_AUTHENTICATION_FAILED if they are too many. */
+  groupsOf(subject: string, names: readonly AlternativeName[] = []): readonly string[] {
+    const results = this.#rules.flatMap((rule) => resultsOf(rule, subject, names));
+    const groups = [...new Set(results)].filter((group) => group !== '').sort();
+    if (encodeGroups(groups).length <= MAX_GROUPS_BYTES) return groups;
+    throw new BarnabasError(
+      'SASL_AUTHENTICATION_FAILED',
+      `The ${groups.length} groups of the client certificate exceed the limit of ${MAX_GROUPS_BYTES} bytes. Narrow ${GROUPS_KEY}.`,
+    );
+  }
+}
+
+/** The result for each name that the rule matches, in the certificate's order. */
+function resultsOf(rule: Rule, subject: string, names: readonly AlternativeName[]): readonly string[] {
+  const { source, pattern, replacement, letterCase } = rule;
+  const values =
+    source === 'subject' ? [subject] : names.filter(({ type }) => type === source).map(({ value }) => value);
+  if (pattern === undefined) return values;
+  return values.flatMap((value) => {
+    const match = pattern.exec(value) ?? (source === 'subject' ? pattern.exec(toKafkaSpelling(value)) : null);
+    if (match === null) return [];
+    const name = expand(replacement, match);
+    if (letterCase === '') return [name];
+    return [letterCase === 'L' ? name.toLowerCase() : name.toUpperCase()];
+  });
+}
+
+function parseRules(text: string, key: string): readonly Rule[] {
   const rules: Rule[] = [];
   RULE.lastIndex = 0;
   while (RULE.lastIndex < text.length) {
     const position = RULE.lastIndex;
     const match = RULE.exec(text);
-    if (match === null) throw malformedError(text.slice(position));
-    const [, isDefault, pattern = '', replacement = '', letters = ''] = match;
+    if (match === null) throw malformedError(key, text.slice(position));
+    const [, bare, kind = bare, pattern = '', replacement = '', letters = ''] = match;
     try {
       rules.push({
-        pattern: isDefault === undefined ? new JavaPattern(pattern) : undefined,
+        source: kind === 'URI' || kind === 'DNS' ? kind : 'subject',
+        pattern: bare === undefined ? new JavaPattern(pattern) : undefined,
         replacement,
         letterCase: letters as Rule['letterCase'],
       });
     } catch (error) {
-      throw malformedError(text.slice(position), error);
+      throw malformedError(key, text.slice(position), error);
     }
   }
-  if (rules.length === 0) throw malformedError(text);
+  if (rules.length === 0) throw malformedError(key, text);
   return rules;
 }
 
-function malformedError(part: string, cause?: unknown): BarnabasError {
+function malformedError(key: string, part: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
-    `Invalid rule "${part}" in ssl.principal.mapping.rules: expected a comma-separated list of DEFAULT or RULE:pattern/replacement/[LU]${cause instanceof Error ? `. ${cause.message}` : ''}`,
+    `Invalid rule "${part}" in ${key}: expected a comma-separated list of DEFAULT or RULE:pattern/replacement/[LU], with URI or DNS in place of either word for alternative names, and \\/ for a slash${cause instanceof Error ? `. ${cause.message}` : ''}`,
   );
 }
 

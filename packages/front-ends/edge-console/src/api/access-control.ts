@@ -1,5 +1,5 @@
-/** Console API for users (including passwords), ACLs and quotas. */
-import { ruleKey } from '@barnabas/metadata/acls';
+/** Console API for users (including passwords), their groups, ACLs and quotas. */
+import { ruleKey, USER_GROUPS } from '@barnabas/metadata/acls';
 import { v1 } from '@barnabas/protocol';
 import { formatScramCredential, makeScramCredential, SCRAM_MECHANISMS } from '@barnabas/rpc';
 import { typedValues } from '@barnabas/common/text';
@@ -38,6 +38,15 @@ const rule = z.strictObject({
 });
 /** Null selects the default for entities that have no quota of their own. */
 const name = text.nullable().optional();
+const memberChange = z.strictObject({
+  group: z
+    .string()
+    .trim()
+    .min(1)
+    .regex(/^[^,]*$/, 'must not contain a comma'),
+  add: z.array(text).default([]),
+  remove: z.array(text).default([]),
+});
 
 export const changes: Readonly<Record<string, Change>> = {
   /** The password is hashed here and is not forwarded. */
@@ -57,6 +66,7 @@ export const changes: Readonly<Record<string, Change>> = {
     }));
     await client.admin().incrementalAlterConfigs([{ resource: { type: 'user', name: user }, ops }]);
   }),
+  'group-members': change(memberChange, ({ client }, input) => changeMembers(client, input)),
   'add-rule': change(z.strictObject({ rule, allow: z.boolean() }), ({ client }, input) =>
     changeRules(client, [{ key: ruleKey(input.rule), value: input.allow ? 'ALLOW' : 'DENY' }]),
   ),
@@ -80,6 +90,20 @@ function changeRules(
   ops: readonly { readonly key: string; readonly value?: string; readonly op?: 'delete' }[],
 ) {
   return client.admin().incrementalAlterConfigs([{ resource: { type: 'acl', name: '' }, ops }]);
+}
+
+/** Membership is stored with each user. One call changes all of them, so the audit log has one event. */
+async function changeMembers(client: Client, { group, add, remove }: z.infer<typeof memberChange>): Promise<void> {
+  const current = new Map((await usersOf(client, [])).map((user) => [user.name, user.groups]));
+  const added = new Set(add);
+  const resources = [...new Set([...add, ...remove])].flatMap((user) => {
+    const before = current.get(user) ?? [];
+    if (before.includes(group) === added.has(user)) return [];
+    const after = added.has(user) ? [...before, group] : before.filter((other) => other !== group);
+    const op = after.length === 0 ? { op: 'delete' as const } : { value: after.join(',') };
+    return [{ resource: { type: 'user' as const, name: user }, ops: [{ key: USER_GROUPS, ...op }] }];
+  });
+  if (resources.length > 0) await client.admin().incrementalAlterConfigs(resources);
 }
 
 function usersOf(client: Client, names: readonly string[]) {

@@ -1,15 +1,25 @@
 /** Console API for the cluster, its brokers and controllers, and its links to other clusters. */
-import { listOfflinePartitions } from '@barnabas/client';
 import type { Admin, TopicDescription } from '@barnabas/client';
+import { checkTokenAudience, clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
 import { supportTopicsAmong } from '@barnabas/client/internals';
+import { isUnderReplicated } from '@barnabas/common';
+import { CLUSTER_NAME } from '@barnabas/protocol';
 import { z } from 'zod';
+import type { CallerView } from '../gateway-access.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
+import { forbiddenOnCluster } from '../permissions.js';
 import { configChange, configsOf } from './configs.js';
 
 export const pages: Readonly<Record<string, Page>> = {
-  me: async ({ principal, isSignedIn, connect }) => ({ principal, isSignedIn, connect: connect.isDefault !== true }),
-  overview: ({ client }) => overview(client.admin()),
+  me: async (view) => ({
+    principal: view.principal,
+    isSignedIn: view.isSignedIn,
+    expiresInMs: view.expiresInMs,
+    connect: view.connect.isDefault !== true,
+    forbidden: forbiddenOnCluster(view),
+  }),
+  overview: async (view) => ({ ...(await overview(view.client.admin())), warnings: await securityWarnings(view) }),
   broker: async ({ client }, parameters) => configsOf(client.admin(), 'broker', String(parameters.integer('id'))),
   'all-brokers': async ({ client }) => configsOf(client.admin(), 'broker', ''),
   mirrors: ({ client }) => mirrors(client.admin()),
@@ -41,15 +51,24 @@ export const changes: Readonly<Record<string, Change>> = {
   ),
 };
 
+async function securityWarnings({ permits, security }: CallerView): Promise<readonly string[]> {
+  if (!permits({ operation: 'DESCRIBE', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) return [];
+  const settings = await part(security.describeSecurity({}));
+  const findings = 'value' in settings ? checkTokenAudience(settings.value) : [];
+  return findings.map(({ text, advice }) => `${text}. To fix this, ${advice}.`);
+}
+
 async function overview(admin: Admin) {
-  const [cluster, quorum, healing, nodes, topics, offline] = await Promise.all([
+  const [cluster, quorum, healing, nodes, facts] = await Promise.all([
     admin.describeCluster(),
     part(admin.describeQuorum()),
     part(admin.describeHealing()),
     part(admin.describeNodes()),
-    admin.listTopics({ internal: true }),
-    offlineOf(admin),
+    clusterFacts(admin),
   ]);
+  const { topics, offline = [] } = facts;
+  // The banner explains a missing permission, which is normal for a console user.
+  const findings = diagnose(facts).filter(({ check }) => check !== 'unauthorized');
   const partitions = topics.flatMap((topic) => topic.partitions);
   const support = await supportTopicsAmong(
     admin,
@@ -79,25 +98,19 @@ async function overview(admin: Admin) {
     partitions: partitions.length,
     ownPartitions: userTopics.reduce((sum, item) => sum + item.partitions.length, 0),
     notPreferred: partitions.filter(({ leader, replicas }) => leader >= 0 && leader !== replicas[0]).length,
-    ...health(topics, offline),
+    ...health(topics, new Set(offline.map(({ topic, partition }) => nameOf(topic, partition)))),
+    verdict: healthStatusOf(findings),
+    findings: findings.map(({ check, text, advice }) => ({ check, text, advice })),
   };
-}
-
-/** The partitions that their leaders report as offline. Empty if the caller is not authorized to query them. */
-export async function offlineOf(admin: Admin): Promise<ReadonlySet<string>> {
-  const offlinePartitions = await part(listOfflinePartitions(admin));
-  return new Set(
-    'value' in offlinePartitions ? offlinePartitions.value.map(({ topic, partition }) => nameOf(topic, partition)) : [],
-  );
 }
 
 /** Counts the problems by kind. */
 export function health(topics: readonly TopicDescription[], offline: ReadonlySet<string>) {
   const counts = { offline: 0, underReplicated: 0 };
   for (const { name, partitions } of topics) {
-    for (const { partition, leader, isr, replicas } of partitions) {
+    for (const { partition, leader, ...lists } of partitions) {
       if (leader < 0 || offline.has(nameOf(name, partition))) counts.offline += 1;
-      else if (isr.length < replicas.length) counts.underReplicated += 1;
+      else if (isUnderReplicated(lists)) counts.underReplicated += 1;
     }
   }
   return counts;

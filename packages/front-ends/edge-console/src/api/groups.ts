@@ -9,6 +9,7 @@ import { growthOf, historyOf } from '../metric-history.js';
 import type { Values } from '../metric-history.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
+import { forbiddenOnGroup, forbiddenOnOffsets } from '../permissions.js';
 import { groupRates, RATE_WINDOW_MS, progressIn } from './activity.js';
 
 const MAX_LAGS = 200;
@@ -86,11 +87,12 @@ async function group(view: CallerView, id: string) {
     memberId: member?.memberId,
     clientId: member?.clientId,
     error: error?.message,
+    forbidden: forbiddenOnOffsets(view, id, item.topic),
   }));
   const lag = sumOf(partitions);
   const rates = 'value' in history ? history.value.pace : undefined;
   const why = explainLag(found, { lag, read: rates?.read, written: rates?.written });
-  return { ...found, now, history, lag, partitions, why };
+  return { ...found, now, history, lag, partitions, why, forbidden: forbiddenOnGroup(view, id) };
 }
 
 /** Lists the groups, each with figures for the last few minutes if the brokers have sampled it. */

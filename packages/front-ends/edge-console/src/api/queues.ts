@@ -5,6 +5,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { z } from 'zod';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
+import { forbiddenOnQueue } from '../permissions.js';
 
 /** The maximum number of groups described in one call. */
 const MAX_DESCRIBED = 1_000;
@@ -20,7 +21,10 @@ export const pages: Readonly<Record<string, Page>> = {
     );
     return listed.map((item) => ({ ...item, ...depthOf(groupsById.get(item.groupId)) }));
   },
-  queue: ({ client }, parameters) => queue(client.admin(), parameters.text('group')),
+  queue: async (view, parameters) => {
+    const found = await queue(view.client.admin(), parameters.text('group'));
+    return { ...found, forbidden: forbiddenOnQueue(view, found) };
+  },
 };
 
 const group = z.string().min(1);

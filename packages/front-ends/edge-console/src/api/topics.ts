@@ -3,11 +3,13 @@ import { listEachOffset, offlineReason } from '@barnabas/client';
 import type { Admin, BarnabasClient, PartitionReplicas, TopicDescription } from '@barnabas/client';
 import { countRecordsFrom, supportTopicsAmong } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
+import { isUnderReplicated } from '@barnabas/common';
 import { z } from 'zod';
 import type { CallerView } from '../gateway-access.js';
 import { historyOf } from '../metric-history.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
+import { forbiddenInTopicList, forbiddenOnTopic } from '../permissions.js';
 import { topicRates, trafficRates } from './activity.js';
 import { health } from './cluster.js';
 import { configChange, configsOf, typedConfigValues } from './configs.js';
@@ -24,7 +26,10 @@ export const pages: Readonly<Record<string, Page>> = {
     });
     return Object.fromEntries(results);
   },
-  topic: ({ client }, parameters) => topic(client.admin(), parameters.text('topic')),
+  topic: async (view, parameters) => {
+    const found = await topic(view.client.admin(), parameters.text('topic'));
+    return { ...found, forbidden: forbiddenOnTopic(view, found.name) };
+  },
   'topic-traffic': async (view, parameters) => {
     const now = view.client.router.environment.clock.now();
     return { now, traffic: await part(topicTraffic(view, parameters.text('topic'), now)) };
@@ -109,7 +114,13 @@ async function topics(view: CallerView) {
     const offline = new Set(states.filter(isOffline).map(({ partition: at }) => `${item.name}-${at}`));
     const pace = 'value' in rates ? (rates.value.get(item.name) ?? { records: 0, bytes: 0 }) : undefined;
     const sizes = states.length === item.partitions.length ? sizesOf(states, recordsOf) : {};
-    return { ...summary(item, offline), internal: item.internal || support.has(item.name), ...sizes, pace };
+    return {
+      ...summary(item, offline),
+      internal: item.internal || support.has(item.name),
+      ...sizes,
+      pace,
+      forbidden: forbiddenInTopicList(view, item.name),
+    };
   });
 }
 
@@ -175,7 +186,7 @@ async function topic(admin: Admin, topicName: string) {
   const partitionIds = unknown.map((item) => item.partition);
   const ends = partitionIds.length === 0 ? undefined : await part(endsOf(admin, topicName, partitionIds));
   const states = ends === undefined || before.size === 0 ? before : await replicasOf(admin, topicName);
-  const partitions = positions.map(({ partition: at, leader, leaderEpoch, isr, replicas }) => {
+  const partitions = positions.map(({ partition: at, leader, leaderEpoch, isr, replicas, addingReplicas }) => {
     const state = states.get(at);
     const known = ends !== undefined && 'value' in ends ? ends.value.get(at) : undefined;
     return {
@@ -190,6 +201,7 @@ async function topic(admin: Admin, topicName: string) {
       sizeBytes: state?.sizeBytes,
       lags: (state?.replicas ?? []).map(({ brokerId, lag }) => ({ brokerId, lag })),
       error: (state?.error ?? state?.writeError)?.message,
+      isUnderReplicated: isUnderReplicated({ isr, replicas, addingReplicas }),
       isOffline: leader < 0 || (state !== undefined && offlineReason(state) !== undefined),
     };
   });

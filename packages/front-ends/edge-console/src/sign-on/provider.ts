@@ -3,7 +3,7 @@
  * provider's metadata are loaded for the first sign-in, so a gateway starts while its provider is down.
  */
 import type * as OpenId from 'openid-client' with { 'resolution-mode': 'import' };
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, UNKNOWN_GROUPS } from '@barnabas/protocol';
 import { claimedGroups } from '@barnabas/rpc';
 
 export interface ProviderSettings {
@@ -30,6 +30,8 @@ export interface VerifiedUser {
   readonly expiresAtMs: number;
 }
 
+/** About 1,700 group ids. */
+const MAX_GROUPS_BYTES = 64 * 1024;
 const TIMEOUT_SECONDS = 10;
 const library = (): Promise<typeof OpenId> => import('openid-client');
 
@@ -62,18 +64,24 @@ export class Provider {
   async finish(query: string, { state, nonce, verifier }: SignInAttempt): Promise<VerifiedUser> {
     const [openId, configuration] = await Promise.all([library(), this.#discoverOnce()]);
     const { redirectUrl, userClaim, groupsClaim } = this.settings;
+    let groups: readonly string[];
     let claims: Readonly<Record<string, unknown>>;
     try {
       const checks = { expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier, idTokenExpected: true };
       const tokens = await openId.authorizationCodeGrant(configuration, new URL(`${redirectUrl}?${query}`), checks);
       const inToken = tokens.claims() as OpenId.IDToken;
       // Many providers return the claims of scopes only at the UserInfo endpoint.
-      const isComplete = userClaim in inToken && claimedGroups(inToken, groupsClaim).length > 0;
-      const needsUserInfo = !isComplete && configuration.serverMetadata().userinfo_endpoint !== undefined;
-      claims = {
-        ...(needsUserInfo && (await openId.fetchUserInfo(configuration, tokens.access_token, inToken.sub))),
-        ...inToken,
-      };
+      groups = claimedGroups(inToken, groupsClaim, MAX_GROUPS_BYTES);
+      const hasGroups = groups.some((group) => group !== UNKNOWN_GROUPS);
+      const needsUserInfo =
+        !(userClaim in inToken && hasGroups) && configuration.serverMetadata().userinfo_endpoint !== undefined;
+      const userInfo: Readonly<Record<string, unknown>> = needsUserInfo
+        ? await openId.fetchUserInfo(configuration, tokens.access_token, inToken.sub)
+        : {};
+      // Read separately, because an empty claim in the token would hide these.
+      const listed = hasGroups ? [] : claimedGroups(userInfo, groupsClaim, MAX_GROUPS_BYTES);
+      if (listed.length > 0) groups = listed;
+      claims = { ...userInfo, ...inToken };
     } catch (error) {
       throw error instanceof BarnabasError
         ? error
@@ -90,7 +98,7 @@ export class Provider {
     }
     return {
       principal: `User:${name}`,
-      groups: claimedGroups(claims, groupsClaim),
+      groups,
       expiresAtMs: Number(claims['exp']) * 1_000,
     };
   }

@@ -1,5 +1,5 @@
 /**
- * Stores values in the browser, encrypted and authenticated, so that gateways need no shared state. A large value is
+ * Stores values in the browser, encrypted and authenticated. A large value is
  * split over several cookies.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
@@ -37,7 +37,7 @@ export class SealedCookies {
     if (text.length > PARTS.length * PART_LENGTH) {
       throw new BarnabasError(
         'SASL_AUTHENTICATION_FAILED',
-        "The user's groups do not fit in a session cookie. Configure the provider to include only the groups that ACLs use.",
+        'The user\'s groups do not fit in a session cookie. Run "barnabas features upgrade", or configure the provider to include only the groups that ACLs use.',
       );
     }
     this.#write(response, name, text, lifetimeMs);
@@ -61,13 +61,25 @@ export class SealedCookies {
   }
 
   clear(response: ServerResponse, name: string): void {
-    this.#write(response, name, '', 0);
+    const sent = PARTS.filter((part) => response.req.headers.cookie?.includes(`${name}.${part}=`));
+    this.#write(response, name, '', 0, sent);
+  }
+
+  /** Deletes the oldest values with this prefix until the others fit in `maxLength`. Browsers send the oldest first. */
+  trim(response: ServerResponse, prefix: string, maxLength: number): void {
+    const cookies = (response.req.headers.cookie ?? '').split(';').map((cookie) => cookie.trim());
+    let length = 0;
+    for (const cookie of cookies.filter((item) => item.startsWith(prefix)).reverse()) {
+      length += cookie.length;
+      const [, name] = /^([\w-]+)\.0=/.exec(cookie) ?? [];
+      if (length > maxLength && name !== undefined) this.clear(response, name);
+    }
   }
 
   /** Deletes the parts that the text does not need. */
-  #write(response: ServerResponse, name: string, text: string, lifetimeMs: number): void {
+  #write(response: ServerResponse, name: string, text: string, lifetimeMs: number, parts = PARTS): void {
     const { path, isSecure } = this.settings;
-    for (const part of PARTS) {
+    for (const part of parts) {
       const value = text.slice(part * PART_LENGTH, (part + 1) * PART_LENGTH);
       const maxAge = value === '' ? 0 : Math.ceil(lifetimeMs / 1_000);
       // Lax, because the provider returns the browser with a cross-site navigation.

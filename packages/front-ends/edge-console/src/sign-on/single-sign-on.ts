@@ -4,29 +4,24 @@
  *   GET /console/oidc/login?page=…   redirects to the provider
  *   GET /console/oidc/callback       verifies the provider's response, and sets the session cookie
  *
- * A session is a sealed cookie with the principal, its groups and an expiry. It holds no token of the provider. Signing
- * out deletes the cookie, and this gateway also rejects copies of it. Cross-site requests never reach a session,
- * because the site checks their origin first.
+ * Each sign-in in progress has its own cookie, so several tabs can sign in at once. Cross-site requests never reach a
+ * session (sessions.ts), because the site checks their origin first.
  */
-import { randomBytes, randomUUID } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Clock } from '@barnabas/common';
 import { send, statusOf } from '@barnabas/edge/http';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { Identity } from '@barnabas/rpc';
 import { CALLBACK_PATH } from '../config.js';
 import type { ConsoleConfig } from '../config.js';
 import { Provider } from './provider.js';
-import type { SignInAttempt, VerifiedUser } from './provider.js';
+import type { SignInAttempt } from './provider.js';
 import { SealedCookies } from './sealed-cookies.js';
+import { Sessions } from './sessions.js';
+import type { SessionParts } from './sessions.js';
 
-export interface SignOnOptions {
-  readonly clock: Clock;
+export interface SignOnOptions extends SessionParts {
   readonly onFailedLogin: (request: IncomingMessage) => void;
-}
-
-interface Session extends VerifiedUser {
-  readonly id: string;
 }
 
 interface Pending extends SignInAttempt {
@@ -35,22 +30,26 @@ interface Pending extends SignInAttempt {
   readonly expiresAtMs: number;
 }
 
-const [SESSION, PENDING, SIGNED_OUT] = ['barnabas-session', 'barnabas-sign-in', 'barnabas-signed-out'];
+const [PENDING, SIGNED_OUT] = ['barnabas-sign-in', 'barnabas-signed-out'];
 const SIGN_IN_MS = 600_000;
 const SIGNED_OUT_MS = 30 * 86_400_000;
-const MAX_PAGE_LENGTH = 2_000;
+/** These keep the headers within the default limits of nginx. About ten sign-ins can be in progress. */
+const MAX_PAGE_LENGTH = 1_500;
+const MAX_PENDING_LENGTH = 3_000;
+
+const pendingCookie = (state: string): string =>
+  `${PENDING}-${createHash('sha256').update(state).digest('hex').slice(0, 12)}`;
 
 export class SingleSignOn {
   readonly #provider: Provider;
   readonly #cookies: SealedCookies;
   /** The console's page, as browsers reach it. */
   readonly #homeUrl: URL;
-  /** The expiry of each session that was ended here, by id. */
-  readonly #ended = new Map<string, number>();
+  readonly #sessions: Sessions;
 
   private constructor(
     issuerUrl: string,
-    private readonly config: ConsoleConfig,
+    config: ConsoleConfig,
     private readonly parts: SignOnOptions,
   ) {
     const [clientId, redirectUrl] = [config['console.oidc.client.id'] ?? '', config['console.oidc.redirect.url'] ?? ''];
@@ -59,7 +58,8 @@ export class SingleSignOn {
       issuerUrl,
       clientId,
       redirectUrl,
-      clientSecret: config['console.oidc.client.secret'] ?? undefined,
+      // A Secret that is created from a file ends with a line break.
+      clientSecret: config['console.oidc.client.secret']?.replace(/[\r\n]+$/, ''),
       scopes: config['console.oidc.scopes'],
       userClaim: config['console.oidc.sub.claim.name'],
       groupsClaim: config['console.oidc.groups.claim.name'],
@@ -70,6 +70,7 @@ export class SingleSignOn {
       path: this.#homeUrl.pathname,
       isSecure: this.#homeUrl.protocol === 'https:',
     });
+    this.#sessions = new Sessions(this.#cookies, config['console.oidc.session.max.ms'], parts);
   }
 
   /** Undefined if single sign-on is not configured. */
@@ -99,27 +100,24 @@ export class SingleSignOn {
   }
 
   /** Undefined if the request has no session, or its session has ended. */
-  identityOf(request: Pick<IncomingMessage, 'headers'>): Identity | undefined {
-    const session = this.#cookies.get(request, SESSION) as Session | undefined;
-    if (session === undefined) return undefined;
-    const { id, principal, groups, expiresAtMs } = session;
-    const isValid = (): boolean => this.parts.clock.now() < expiresAtMs && !this.#ended.has(id);
-    return isValid() ? { principal, groups, expiresAtMs, isValid } : undefined;
+  identityOf(request: Pick<IncomingMessage, 'headers'>): Promise<Identity | undefined> {
+    return this.#sessions.identityOf(request);
   }
 
   /** Ends the session. The browser's next sign-in asks for credentials, even if the provider still has a session. */
-  signOut(response: ServerResponse): void {
-    const session = this.#cookies.get(response.req, SESSION) as Session | undefined;
-    if (session === undefined) return;
-    const now = this.parts.clock.now();
-    for (const [id, expiresAtMs] of this.#ended) if (expiresAtMs <= now) this.#ended.delete(id);
-    this.#ended.set(session.id, session.expiresAtMs);
-    this.#cookies.clear(response, SESSION);
+  async signOut(response: ServerResponse): Promise<void> {
+    if (!this.#sessions.hasCookie(response.req)) return;
     this.#cookies.set(response, SIGNED_OUT, {}, SIGNED_OUT_MS);
+    await this.#sessions.end(response);
+  }
+
+  close(): void {
+    this.#sessions.close();
   }
 
   async #login(query: string, response: ServerResponse): Promise<string> {
     const input = new URLSearchParams(query);
+    if (input.toString().length > MAX_PAGE_LENGTH) input.delete('page');
     // The cookie must be set for the host that the provider returns to. A proxy may rewrite the Host header.
     if (response.req.headers.host !== this.#homeUrl.host && !input.has('moved')) {
       input.set('moved', '1');
@@ -128,14 +126,21 @@ export class SingleSignOn {
     const { url, attempt } = await this.#provider.begin(this.#cookies.get(response.req, SIGNED_OUT) !== undefined);
     const page = input.get('page') ?? '';
     const expiresAtMs = this.parts.clock.now() + SIGN_IN_MS;
-    const pending: Pending = { ...attempt, page: page.length > MAX_PAGE_LENGTH ? '' : page, expiresAtMs };
-    this.#cookies.set(response, PENDING, pending, SIGN_IN_MS);
+    const pending: Pending = { ...attempt, page, expiresAtMs };
+    this.#cookies.trim(response, `${PENDING}-`, MAX_PENDING_LENGTH);
+    this.#cookies.set(response, pendingCookie(attempt.state), pending, SIGN_IN_MS);
+    // During an upgrade, the callback may reach a gateway that knows only this name.
+    if (!this.parts.store.isSupported()) this.#cookies.set(response, PENDING, { ...pending, page: '' }, SIGN_IN_MS);
     return url.href;
   }
 
   async #callback(query: string, response: ServerResponse): Promise<string> {
     const { clock } = this.parts;
-    const pending = this.#cookies.get(response.req, PENDING) as Pending | undefined;
+    const name = pendingCookie(new URLSearchParams(query).get('state') ?? '');
+    const pending = (this.#cookies.get(response.req, name) ?? this.#cookies.get(response.req, PENDING)) as
+      | Pending
+      | undefined;
+    this.#cookies.clear(response, name);
     this.#cookies.clear(response, PENDING);
     if (pending === undefined || pending.expiresAtMs <= clock.now()) {
       throw new BarnabasError(
@@ -143,10 +148,7 @@ export class SingleSignOn {
         'This browser has not started a sign-in in the last 10 minutes. If several gateways share this address, they need the same console.oidc.session.secret.',
       );
     }
-    const user = await this.#provider.finish(query, pending);
-    const expiresAtMs = Math.min(user.expiresAtMs, clock.now() + this.config['console.oidc.session.max.ms']);
-    const session: Session = { ...user, expiresAtMs, id: randomUUID() };
-    this.#cookies.set(response, SESSION, session, expiresAtMs - clock.now());
+    await this.#sessions.begin(response, await this.#provider.finish(query, pending));
     this.#cookies.clear(response, SIGNED_OUT);
     // Only the fragment comes from the browser, so the redirect cannot leave the console.
     const homeUrl = new URL(this.#homeUrl);

@@ -27,6 +27,8 @@ export interface LoginOptions {
 export interface AuthenticatedUser {
   readonly principal: string;
   readonly identity: Identity | undefined;
+  /** The groups of a client that its certificate identifies. */
+  readonly groups?: readonly string[] | undefined;
 }
 
 const MECHANISM = 'SCRAM-SHA-256';
@@ -39,7 +41,7 @@ export async function login(user: string, parts: LoginOptions): Promise<Authenti
   const { access, peer, isSecure, timers } = parts;
   let rejection: unknown;
   try {
-    return { principal: access.principalOf(peer), identity: undefined };
+    return { principal: access.principalOf(peer), groups: access.groupsOf?.(peer), identity: undefined };
   } catch (error) {
     rejection = error;
   }

@@ -98,8 +98,8 @@ export class PostgresListener {
       key,
       secure: () => this.#server.secure(socket),
       cancel: (requested) => this.#served.get(requested.toString('hex'))?.connection.cancel(),
-      openSql: ({ principal, identity }, applicationName) =>
-        sql.open({ principal, identity, address: peer.address, clientId: applicationName || 'postgres' }),
+      openSql: (user, applicationName) =>
+        sql.open({ ...user, address: peer.address, clientId: applicationName || 'postgres' }),
     });
     const name = key.toString('hex');
     this.#served.set(name, { connection, since: clock.monotonic() });

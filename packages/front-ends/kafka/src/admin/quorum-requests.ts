@@ -59,7 +59,9 @@ export const unregisterController: RequestHandler<typeof KEYS.unregisterControll
   ports,
   { controllerId },
 ) => {
-  if (!ports.permits({ operation: 'ALTER', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) {
+  if (
+    !ports.permits({ operation: 'ALTER', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME }, 'UnregisterController')
+  ) {
     return errorFields({
       code: v1.ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
       message: 'This operation requires the ALTER permission on the cluster',

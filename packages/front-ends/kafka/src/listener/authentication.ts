@@ -47,6 +47,8 @@ export class KafkaAuthentication {
   #admitted: KafkaAdmitted | undefined;
   /** The identity from the latest authentication. */
   #identity: Identity | undefined;
+  /** The groups with which the client was admitted. */
+  #groups: readonly string[] | undefined;
   /** Monotonic. */
   #sessionEndsAt = Infinity;
   #exchange: SaslExchange | undefined;
@@ -110,7 +112,8 @@ export class KafkaAuthentication {
   admitted(clientId: string): KafkaAdmitted {
     if (this.#admitted === undefined) {
       if (typeof this.#principalWithoutSasl !== 'string') throw this.#principalWithoutSasl;
-      this.#admitted = this.#open({ identity: undefined, principal: this.#principalWithoutSasl }, clientId);
+      const groups = this.parts.access.groupsOf?.(this.parts.peer);
+      this.#admitted = this.#open({ identity: undefined, principal: this.#principalWithoutSasl }, clientId, groups);
     }
     if (this.hasExpired || this.parts.clock.monotonic() > this.#sessionEndsAt) {
       throw new BarnabasError(
@@ -177,7 +180,7 @@ export class KafkaAuthentication {
       );
     }
     // Open streams hold the previous groups, so the session starts over.
-    if (this.#identity !== undefined && JSON.stringify(this.#identity.groups) !== JSON.stringify(identity?.groups)) {
+    if (JSON.stringify(this.#groups) !== JSON.stringify(identity?.groups)) {
       this.#admitted.close();
       this.#admitted = this.#open({ identity, principal }, clientId);
     }
@@ -189,9 +192,14 @@ export class KafkaAuthentication {
     return lifetimeMs === Infinity ? 0 : Math.max(0, Math.floor(lifetimeMs));
   }
 
-  #open(identity: Pick<Admitted, 'identity' | 'principal'>, clientId: string): KafkaAdmitted {
+  #open(
+    identity: Pick<Admitted, 'identity' | 'principal'>,
+    clientId: string,
+    groups = identity.identity?.groups,
+  ): KafkaAdmitted {
+    this.#groups = groups;
     const { localServer, ownServer, peer } = this.parts;
-    const caller = { ...identity, address: peer.address, clientId: clientId === '' ? 'kafka' : clientId };
+    const caller = { ...identity, groups, address: peer.address, clientId: clientId === '' ? 'kafka' : clientId };
     const [all, own] = [localServer.open(caller), ownServer?.open(caller)];
     return {
       principal: identity.principal,

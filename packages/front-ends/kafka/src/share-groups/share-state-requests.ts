@@ -67,7 +67,12 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
   const client = channel.client(v1.ShareServiceDefinition);
   let pendingRead: Promise<v1.ShareGroupState> | undefined;
   const read = async (): Promise<v1.ShareGroupState> => {
-    if (!permits({ operation: 'CLUSTER_ACTION', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) {
+    if (
+      !permits(
+        { operation: 'CLUSTER_ACTION', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME },
+        'ReadShareGroupState',
+      )
+    ) {
       throw new BarnabasError(
         'CLUSTER_AUTHORIZATION_FAILED',
         'Access to share group state requires the CLUSTER_ACTION permission',

@@ -2,7 +2,7 @@
 import { toCallerError } from '../errors.js';
 import type { ParsedStatement, Statement } from '../language/ast.js';
 import type { Answer } from './statement-result.js';
-import type { Caller } from './caller.js';
+import type { Caller, StatementEffect } from './caller.js';
 import { ReservedName } from './ownership.js';
 
 /** The action and the name. Undefined if the statement changes no definition. */
@@ -29,14 +29,19 @@ function changeOf(statement: Statement): readonly [action: string, name: string]
 export function audited(
   { statement }: ParsedStatement,
   caller: Caller,
-  responses: AsyncGenerator<Answer, void>,
+  run: (effect: StatementEffect) => AsyncGenerator<Answer, void>,
 ): AsyncGenerator<Answer, void> {
+  const effect: StatementEffect = { isChanged: false };
+  const responses = run(effect);
   const change = changeOf(statement);
-  return change === undefined || caller.audit === undefined ? responses : withAuditEvent(change, caller, responses);
+  return change === undefined || caller.audit === undefined
+    ? responses
+    : withAuditEvent(change, effect, caller, responses);
 }
 
 async function* withAuditEvent(
   change: readonly [action: string, name: string],
+  effect: StatementEffect,
   caller: Caller,
   responses: AsyncGenerator<Answer, void>,
 ): AsyncGenerator<Answer, void> {
@@ -46,10 +51,12 @@ async function* withAuditEvent(
     const isRecorded =
       !(error instanceof ReservedName) &&
       (knownError as { errorName?: string }).errorName?.endsWith('_AUTHORIZATION_FAILED');
-    if (isRecorded !== true) caller.audit?.(...change, knownError);
+    // DROP ... DELETE TOPIC may fail after the drop. The deletion of the topic has its own record.
+    if (effect.isChanged) caller.audit?.(...change, undefined, effect);
+    else if (isRecorded !== true) caller.audit?.(...change, knownError);
     throw error;
   });
-  caller.audit?.(...change);
+  caller.audit?.(...change, undefined, effect);
   if (first.done === true) return;
   yield first.value;
   yield* responses;

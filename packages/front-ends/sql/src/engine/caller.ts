@@ -5,6 +5,13 @@ import type { ServiceClient } from '@barnabas/rpc';
 import type { Creator } from './ownership.js';
 import type { CallerMemory } from './query-memory.js';
 
+/** The effect of a statement on the definitions. */
+export interface StatementEffect {
+  isChanged: boolean;
+  /** The topic of the stream, table or query. A persistent query writes to it. */
+  topic?: string | undefined;
+}
+
 export interface Caller {
   readonly principal: string;
   /** The caller's address and the groups in its token. Absent if ACLs are disabled. */
@@ -18,7 +25,7 @@ export interface Caller {
    */
   require(operation: 'READ' | 'WRITE', topic: string): void;
   /** Records a change of a definition in the audit log, or with `error` its failure. */
-  audit?(action: string, name: string, error?: unknown): void;
+  audit?(action: string, name: string, error?: unknown, effect?: StatementEffect): void;
   /** The budget that the caller's queries draw on. */
   readonly memory?: CallerMemory | undefined;
   /** Aborted when the caller stops waiting. */

@@ -4,7 +4,7 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SharedState } from '@barnabas/client';
-import type { ClusterRouter } from '@barnabas/client';
+import type { ClusterRouter, StateDecision } from '@barnabas/client';
 import { runSliced } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -30,7 +30,7 @@ import type { NamedType } from '../values/types.js';
 import { message, tableOf } from './statement-result.js';
 import type { Answer } from './statement-result.js';
 import { audited } from './audit.js';
-import type { Caller } from './caller.js';
+import type { Caller, StatementEffect } from './caller.js';
 import { catalogOf } from './catalog.js';
 import { Definitions, keyOf, textOfQuery } from './definitions.js';
 import type { Definition } from './definitions.js';
@@ -129,7 +129,7 @@ export class SqlEngine {
         );
       for (const statement of statements) {
         if (statement !== statements[0]) await this.#parts.timers.slicer?.pause();
-        yield* audited(statement, caller, this.#run(statement, caller, options));
+        yield* audited(statement, caller, (effect) => this.#run(statement, caller, options, effect));
         yield* statement.notices.map((notice) => message(notice));
         if (isPersistent(statement.statement) && options.connection?.settings.zone !== undefined)
           yield message(
@@ -199,6 +199,7 @@ export class SqlEngine {
     { statement, text }: ParsedStatement,
     caller: Caller,
     options: ExecuteOptions,
+    effect: StatementEffect = { isChanged: false },
   ): AsyncGenerator<Answer, void> {
     const schemas = schemaDecoder(caller.client);
     const definitions = await this.#visible(caller);
@@ -209,7 +210,7 @@ export class SqlEngine {
       schemas,
       ownership: this.#parts.ownership,
       newId: this.#parts.newId,
-      change: (decide) => this.#state.change(decide),
+      change: (decide) => this.#change(decide, effect),
     };
     switch (statement.kind) {
       case 'select': {
@@ -270,6 +271,19 @@ export class SqlEngine {
       default:
         yield* this.#show(statement, definitions, caller, schemas);
     }
+  }
+
+  /** Changes the definitions, and notes in `effect` whether anything was written. */
+  async #change<T>(decide: (state: Definitions) => StateDecision<T>, effect: StatementEffect): Promise<T> {
+    const { answer, records, state } = await this.#state.change((state) => {
+      const decision = decide(state);
+      return { records: decision.records, answer: { ...decision, state } };
+    });
+    for (const { key } of records) {
+      effect.isChanged = true;
+      effect.topic = state.named(String(key))?.relation.topic;
+    }
+    return answer;
   }
 
   /**

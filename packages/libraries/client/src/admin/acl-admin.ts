@@ -4,7 +4,9 @@ import type { AccessRule, AccessRuleFilter, Operation, PatternType, ResourceType
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { mapResults } from './partial-failure.js';
 
+/** An ACL to create. */
 export interface NewAcl {
+  /** The type of resource that the ACL applies to. */
   readonly resourceType: ResourceType;
   /** The resource name. It may be omitted for CLUSTER, which has only one resource. */
   readonly resourceName?: string;
@@ -12,6 +14,7 @@ export interface NewAcl {
   readonly patternType?: PatternType;
   /** `User:name`, `Group:name`, or `User:*` for everyone. */
   readonly principal: string;
+  /** The operation that is allowed or denied. */
   readonly operation: Operation;
   /** The client's address. Default `*`. */
   readonly host?: string;
@@ -25,6 +28,7 @@ export interface AclFilter extends Partial<Omit<NewAcl, 'patternType'>> {
   readonly patternType?: PatternType | 'MATCH';
 }
 
+/** An existing ACL, with all defaults filled in. */
 export type AclDescription = Required<NewAcl>;
 
 /** Administers ACLs. Obtain it from `Admin.acls`. */
@@ -32,6 +36,7 @@ export class AclAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
 
+  /** Use `Admin.acls` to obtain an instance. */
   constructor(router: ClusterRouter, timeoutMs: number) {
     this.#router = router;
     this.#timeoutMs = timeoutMs;

@@ -4,7 +4,9 @@ import type { TopicPartition } from '../records.js';
 
 export type { QuotaEntity } from '@barnabas/protocol';
 
+/** A topic to create. */
 export interface NewTopic {
+  /** The topic name. */
   readonly name: string;
   /** Defaults to the cluster's num.partitions. */
   readonly partitions?: number;
@@ -18,20 +20,29 @@ export interface NewTopic {
   readonly configs?: Readonly<Record<string, string>>;
 }
 
+/** A created topic, with the cluster's defaults applied. */
 export interface CreatedTopic {
+  /** The topic name. */
   readonly name: string;
   /** Empty with validateOnly. */
   readonly topicId: string;
+  /** The number of partitions. */
   readonly partitions: number;
+  /** The number of replicas of each partition. */
   readonly replicationFactor: number;
 }
 
+/** A topic that was deleted. */
 export interface DeletedTopic {
+  /** The topic name. */
   readonly name: string;
+  /** The topic's unique id, which changes if the topic is recreated. */
   readonly topicId: string;
 }
 
+/** A request to add partitions to a topic. */
 export interface NewPartitions {
+  /** The topic name. */
   readonly name: string;
   /** The new partition count, which must be greater than the current one. */
   readonly totalCount: number;
@@ -39,6 +50,7 @@ export interface NewPartitions {
   readonly assignments?: readonly (readonly number[])[];
 }
 
+/** A resource that has a configuration, such as a topic, broker or group. */
 export type ConfigResource =
   | { readonly type: 'topic'; readonly name: string }
   /** A node id, or '' for the cluster-wide broker default. */
@@ -60,18 +72,23 @@ export type ConfigResource =
 
 /** A tenant (a team with its own share of the cluster) and its usage. */
 export interface TenantDescription {
+  /** The tenant's name. */
   readonly name: string;
   /** The name prefix of the tenant's topics, groups and transactional ids. */
   readonly prefix: string;
+  /** The users that belong to the tenant. */
   readonly users: readonly string[];
   /** The configured values, by key. */
   readonly configs: Readonly<Record<string, string>>;
+  /** The number of the tenant's topics. */
   readonly topics: number;
   /** The partition count. Neither it nor `storedBytes` counts additional replicas. */
   readonly partitions: number;
+  /** The size of the tenant's partitions, counting one replica of each. */
   readonly storedBytes: number;
   /** Bytes per second over the last 30 seconds. */
   readonly writeRate: number;
+  /** Bytes read per second over the last 30 seconds. */
   readonly readRate: number;
 }
 
@@ -86,22 +103,33 @@ export type ConfigSource =
   | 'DEFAULT_CONFIG'
   | 'UNKNOWN';
 
+/** A configuration key and its effective value. */
 export interface ConfigEntry {
+  /** The configuration key, such as `retention.ms`. */
   readonly key: string;
   /** Empty if the entry is sensitive. */
   readonly value: string;
+  /** Where the value was set. */
   readonly source: ConfigSource;
+  /** Whether the key can be set only at startup. */
   readonly readOnly: boolean;
+  /** Whether the value is a secret, and therefore not returned. */
   readonly sensitive: boolean;
+  /** The description of the key. */
   readonly documentation: string;
 }
 
+/** The configuration of one resource. */
 export interface DescribedConfig {
+  /** The resource that the configuration belongs to. */
   readonly resource: ConfigResource;
+  /** The keys and their effective values. */
   readonly entries: readonly ConfigEntry[];
 }
 
+/** A change to one configuration key. */
 export interface AlterConfigOp {
+  /** The configuration key to change. */
   readonly key: string;
   /** Defaults to `set`. `append` and `subtract` apply to lists. */
   readonly op?: 'set' | 'delete' | 'append' | 'subtract';
@@ -109,13 +137,17 @@ export interface AlterConfigOp {
   readonly value?: string;
 }
 
+/** Changes to the configuration of one resource. */
 export interface AlterConfigs {
+  /** The resource that the configuration belongs to. */
   readonly resource: ConfigResource;
+  /** The changes. Other keys keep their values. */
   readonly ops: readonly AlterConfigOp[];
 }
 
 /** The quotas of a user, a client id, a combination of both, or an IP address. */
 export interface ClientQuota {
+  /** The user, client id or address that the quotas apply to. */
   readonly entity: QuotaEntity;
   /**
    * Values by Kafka's quota names: producer_byte_rate, consumer_byte_rate, request_percentage,
@@ -124,7 +156,9 @@ export interface ClientQuota {
   readonly quotas: Readonly<Record<string, number>>;
 }
 
+/** Changes to the quotas of one entity. */
 export interface ClientQuotaAlteration {
+  /** The user, client id or address that the quotas apply to. */
   readonly entity: QuotaEntity;
   /** A null value removes the quota. */
   readonly quotas: Readonly<Record<string, number | null>>;
@@ -132,16 +166,21 @@ export interface ClientQuotaAlteration {
 
 /** Selects quota entities. Each field matches a name (string), the default entity (null), or any entity (true). */
 export interface ClientQuotaFilter {
+  /** The user to match. */
   readonly user?: string | null | true;
+  /** The client id to match. */
   readonly clientId?: string | null | true;
+  /** The IP address to match. */
   readonly ip?: string | null | true;
 }
 
+/** A request to delete a partition's records before an offset. */
 export interface DeleteRecords extends TopicPartition {
   /** Records below this offset are deleted; -1 deletes all records. */
   readonly beforeOffset: number;
 }
 
+/** The result of deleting records from a partition. */
 export interface DeletedRecords extends TopicPartition {
   /** The new log start offset. */
   readonly logStartOffset: number;
@@ -151,6 +190,7 @@ export interface DeletedRecords extends TopicPartition {
   readonly waitingRecords?: number;
 }
 
+/** Options that admin calls share. */
 export interface AdminCallOptions {
   /** Timeout for the call in milliseconds, including retries. Defaults to default.api.timeout.ms. */
   readonly timeoutMs?: number;
@@ -162,6 +202,7 @@ export interface QuotaOptions {
   readonly retryOnQuotaViolation?: boolean;
 }
 
+/** Options of admin calls that support a dry run. */
 export interface ValidateOptions extends AdminCallOptions {
   /** Validate the request without changing anything. */
   readonly validateOnly?: boolean;

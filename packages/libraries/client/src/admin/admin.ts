@@ -146,6 +146,7 @@ export class Admin {
     return new DelegationTokenAdmin(this.#router, this.#timeoutMs(options));
   }
 
+  /** Creates topics. Rejects with TOPIC_ALREADY_EXISTS if a name is taken. */
   async createTopics(
     topics: readonly NewTopic[],
     options: ValidateOptions & QuotaOptions = {},
@@ -214,6 +215,7 @@ export class Admin {
     );
   }
 
+  /** Returns the cluster's id, brokers and controllers. */
   async describeCluster(options: AdminCallOptions = {}): Promise<ClusterDescription> {
     const response = await this.#metadata((stub, call) => stub.describeCluster({}, call), options);
     return {
@@ -479,8 +481,16 @@ export class Admin {
 
   /** Reports what self-healing is doing, and why. */
   async describeHealing(options: AdminCallOptions = {}): Promise<HealingDescription> {
-    const { mode, ...rest } = await this.#admin((stub, call) => stub.describeHealing({}, call), options);
-    return { mode: mode === v1.HealingMode.ON ? 'on' : mode === v1.HealingMode.PAUSED ? 'paused' : 'off', ...rest };
+    const {
+      mode,
+      underReplicatedInternalTopics: topics,
+      ...rest
+    } = await this.#admin((stub, call) => stub.describeHealing({}, call), options);
+    return {
+      mode: mode === v1.HealingMode.ON ? 'on' : mode === v1.HealingMode.PAUSED ? 'paused' : 'off',
+      ...rest,
+      ...(topics && { underReplicatedInternalTopics: topics.names }),
+    };
   }
 
   /** Pauses or resumes self-healing, or lets it move the partitions of topics that were placed by hand. */

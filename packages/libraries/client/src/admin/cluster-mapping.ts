@@ -68,9 +68,18 @@ const NODE_ROLES = new Map<v1.NodeRole, NodeDescription['role']>([
 
 /** Omits roles that this client does not know. */
 export function fromWireNodes({ nodes }: v1.DescribeNodesResponse): NodeDescription[] {
-  return nodes.flatMap(({ hungDisks, ...node }) => {
+  return nodes.flatMap(({ hungDisks, auditFailures, ...node }) => {
     const role = NODE_ROLES.get(node.role);
-    return role === undefined ? [] : [{ ...node, role, ...(hungDisks && { hungDisks: hungDisks.disks }) }];
+    return role === undefined
+      ? []
+      : [
+          {
+            ...node,
+            role,
+            ...(hungDisks && { hungDisks: hungDisks.disks }),
+            ...(auditFailures && { auditFailures: auditFailures.failures }),
+          },
+        ];
   });
 }
 

@@ -3,6 +3,7 @@ import { v1 } from '@barnabas/protocol';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 
+/** Options of `DelegationTokenAdmin.create`. */
 export interface NewDelegationToken {
   /** `User:name`. Defaults to the caller. */
   readonly owner?: string;
@@ -16,14 +17,21 @@ export interface NewDelegationToken {
 export interface DelegationTokenDescription {
   /** The `sasl.username` of a client that authenticates with the token. */
   readonly tokenId: string;
+  /** The principal that the token authenticates as. */
   readonly owner: string;
+  /** The principal that created the token. */
   readonly requester: string;
+  /** The principals that may renew and expire the token, besides its owner. */
   readonly renewers: readonly string[];
+  /** When the token was created. */
   readonly issueTimestampMs: number;
+  /** When the token expires unless it is renewed. */
   readonly expiryTimestampMs: number;
+  /** The time beyond which the token cannot be renewed. */
   readonly maxTimestampMs: number;
 }
 
+/** A new delegation token, with its secret. */
 export interface CreatedDelegationToken extends DelegationTokenDescription {
   /** The `sasl.password` for the token. The cluster does not store it. */
   readonly hmac: string;
@@ -36,11 +44,13 @@ export class DelegationTokenAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
 
+  /** Use `Admin.delegationTokens` to obtain an instance. */
   constructor(router: ClusterRouter, timeoutMs: number) {
     this.#router = router;
     this.#timeoutMs = timeoutMs;
   }
 
+  /** Creates a token, and returns it with its secret. */
   async create({
     owner = '',
     renewers = [],

@@ -4,17 +4,21 @@
  */
 import type { GroupLag, GroupMemberDescription, PartitionLag } from './group-admin-types.js';
 
+/** A group's lag, and the rates at which its topics are read and written. */
 export interface GroupPace {
   /** The number of unconsumed records. */
   readonly lag: number;
   /** Records per second over the last few minutes; undefined if unknown. */
   readonly read: number | undefined;
+  /** Records written per second over the last few minutes; undefined if unknown. */
   readonly written: number | undefined;
 }
 
+/** An assessment of a group's lag. */
 export interface GroupVerdict {
   /** `bad` means that action is required. */
   readonly kind: 'good' | 'info' | 'warn' | 'bad';
+  /** The explanation to show to an operator. */
   readonly text: string;
 }
 

@@ -5,9 +5,13 @@ import type { GroupSubscription, GroupTopicPartition } from '../group/group-type
 /** Kafka's group states. `Unknown` is a state that this version does not recognize. */
 export type GroupState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead' | 'Unknown';
 
+/** A summary of a consumer group. */
 export interface GroupListing {
+  /** The group id. */
   readonly groupId: string;
+  /** The group's current state. */
   readonly state: GroupState;
+  /** The number of members. */
   readonly members: number;
   /** Broker id of the coordinator. */
   readonly coordinatorId: number;
@@ -18,14 +22,19 @@ export interface GroupListing {
   readonly protocolType: string;
 }
 
+/** A member of a consumer group and its partitions. */
 export interface GroupMemberDescription {
+  /** The member's id in its group. */
   readonly memberId: string;
   /** Empty unless the member is static. */
   readonly instanceId: string;
+  /** The member's `client.rack`; empty if it has none. */
   readonly rackId: string;
+  /** The client's `client.id`. */
   readonly clientId: string;
   /** The member's host. */
   readonly clientHost: string;
+  /** The topics or pattern that the member subscribes to. */
   readonly subscription: GroupSubscription;
   /** The member epoch. */
   readonly epoch: number;
@@ -38,8 +47,11 @@ export interface GroupMemberDescription {
 /** Identifies a member by its id, or a static member by its group.instance.id. */
 export type GroupMemberName = { readonly memberId: string } | { readonly instanceId: string };
 
+/** A consumer group and its members. */
 export interface GroupDescription {
+  /** The group id. */
   readonly groupId: string;
+  /** The group's current state. */
   readonly state: GroupState;
   /** The group epoch, which increases when the members or their subscriptions change. */
   readonly epoch: number;
@@ -51,6 +63,7 @@ export interface GroupDescription {
   readonly assignor: string;
   /** As in GroupListing. */
   readonly protocolType: string;
+  /** Broker id of the coordinator. */
   readonly coordinatorId: number;
   /** Sorted by member id. */
   readonly members: readonly GroupMemberDescription[];
@@ -60,6 +73,7 @@ export interface GroupDescription {
 export interface PartitionLag extends GroupTopicPartition {
   /** The next offset to read; undefined if nothing is committed. */
   readonly committedOffset: number | undefined;
+  /** The application's text that was committed with the offset; empty if there is none. */
   readonly metadata: string;
   /** The high watermark; undefined if the leader could not be queried. */
   readonly logEndOffset: number | undefined;
@@ -76,6 +90,7 @@ export interface PartitionLag extends GroupTopicPartition {
   readonly error: BarnabasError | undefined;
 }
 
+/** A group's lag in each of its partitions. */
 export interface GroupLag extends GroupDescription {
   /** Sorted by topic and partition. */
   readonly partitions: readonly PartitionLag[];

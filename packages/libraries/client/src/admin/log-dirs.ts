@@ -4,25 +4,39 @@ import type { BarnabasError, v1 } from '@barnabas/protocol';
 
 /** The log directories of a broker. */
 export interface BrokerLogDirs {
+  /** The broker's `node.id`. */
   readonly brokerId: number;
+  /** The broker's directories and their contents. */
   readonly logDirs: readonly LogDir[];
   /** The error if the broker did not respond. */
   readonly error: BarnabasError | undefined;
   /** Present only with the option `cleanupOnly`. */
-  readonly cleanup?: { readonly stalled: readonly StalledCleanup[] } | undefined;
+  readonly cleanup?:
+    | {
+        readonly stalled: readonly StalledCleanup[];
+        /** The number of unused logs that are kept until an operator removes them. */
+        readonly setAsideLogs?: number | undefined;
+        /** How many of those belong to partitions that are not assigned to the broker. */
+        readonly strayLogs?: number | undefined;
+      }
+    | undefined;
 }
 
 /** A replica for which a background task makes no progress. */
 export interface StalledCleanup {
   /** `retention`, `compaction` or `tiering`. */
   readonly task: string;
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
+  /** Milliseconds without progress, counted at most from the start of the broker. */
   readonly stalledMs: number;
   /** The last error, or what the task is waiting for. */
   readonly reason: string;
 }
 
+/** One of a broker's log directories. */
 export interface LogDir {
   /** The path on the broker. */
   readonly path: string;
@@ -30,13 +44,17 @@ export interface LogDir {
   readonly totalBytes?: number | undefined;
   /** The free space available to the broker. */
   readonly usableBytes?: number | undefined;
+  /** The replicas stored in the directory. */
   readonly replicas: readonly LogDirReplica[];
   /** Whether the directory is excluded from receiving new logs (cordoned.log.dirs). */
   readonly isCordoned: boolean;
 }
 
+/** A replica's log in a log directory. */
 export interface LogDirReplica {
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
   /** The log's size on disk. */
   readonly sizeBytes: number;
@@ -46,8 +64,11 @@ export interface LogDirReplica {
 
 /** The target log directory of a replica. */
 export interface ReplicaLogDir {
+  /** The topic name. */
   readonly topic: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
+  /** The broker's `node.id`. */
   readonly brokerId: number;
   /** One of the broker's log.dirs. */
   readonly logDir: string;

@@ -6,11 +6,15 @@ import type { BarnabasError, v1 } from '@barnabas/protocol';
 export interface ProcessMemory {
   /** Undefined for a gateway. */
   readonly brokerId: number | undefined;
+  /** The host that runs the process. */
   readonly host: string;
+  /** The operating system's process id. */
   readonly pid: number;
+  /** The size of the budget. */
   readonly limitBytes: number;
   /** The used bytes that shrinking caches cannot free. */
   readonly pinnedBytes: number;
+  /** The used bytes, by purpose. */
   readonly uses: readonly { readonly use: string; readonly bytes: number }[];
   /** Heaviest first. */
   readonly clients: readonly ClientMemory[];
@@ -20,14 +24,21 @@ export interface ProcessMemory {
 
 /** The memory of all connections with the same protocol, address, principal and client id. */
 export interface ClientMemory {
+  /** The protocol of the connections. */
   readonly protocol: string;
+  /** The client's network address. */
   readonly address: string;
+  /** The client's principal. */
   readonly principal: string;
+  /** The client's `client.id`. */
   readonly clientId: string;
+  /** The number of connections. */
   readonly connections: number;
   /** Includes requests and responses. */
   readonly bytes: number;
+  /** The bytes of requests in flight, or of the state of queries. */
   readonly requestBytes: number;
+  /** The bytes of responses that the client has not read. */
   readonly responseBytes: number;
   /** The bytes that the client is waiting for. */
   readonly waitingBytes: number;

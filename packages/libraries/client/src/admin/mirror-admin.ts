@@ -7,9 +7,12 @@ import type { BarnabasError } from '@barnabas/protocol';
  * the records that the mirror never had.
  */
 export type MirrorAction = 'promote' | 'pause' | 'resume' | 'follow';
+/** The replication state of a mirror topic. A promoted topic no longer follows its source. */
 export type MirrorState = 'mirroring' | 'paused' | 'promoted' | 'unknown';
 
+/** A link to a source cluster and its health. */
 export interface MirrorLinkDescription {
+  /** The link's name. */
   readonly name: string;
   /** The link's configuration, as it was set. */
   readonly configs: Readonly<Record<string, string>>;
@@ -26,10 +29,15 @@ export interface MirrorLinkDescription {
   readonly commitsAgeMs: number | undefined;
 }
 
+/** A mirror topic and its source. */
 export interface MirrorTopicDescription {
+  /** The topic name. */
   readonly topic: string;
+  /** The topic's unique id, which changes if the topic is recreated. */
   readonly topicId: string;
+  /** Whether the topic is mirroring, paused or promoted. */
   readonly state: MirrorState;
+  /** The name of the link that copies the topic. */
   readonly link: string;
   /** The topic's name in the source cluster. */
   readonly sourceTopic: string;
@@ -41,6 +49,7 @@ export interface MirrorTopicDescription {
   readonly partitions: readonly MirrorPartitionDescription[];
 }
 
+/** One partition of a mirror topic. */
 export interface MirrorPartitionDescription {
   /** The source's leader epochs and their start offsets. */
   readonly sourceEpochs: readonly { readonly leaderEpoch: number; readonly startOffset: number }[];
@@ -57,13 +66,17 @@ export interface MirrorPartitionDescription {
     | undefined;
 }
 
+/** The cluster's mirror links and mirror topics. */
 export interface MirrorsDescription {
+  /** The links to source clusters. */
   readonly links: readonly MirrorLinkDescription[];
+  /** The mirror topics. */
   readonly topics: readonly MirrorTopicDescription[];
 }
 
 /** The progress of a mirror partition. Unknown values are -1. */
 export interface MirrorProgress {
+  /** The source's last known high watermark. */
   readonly sourceEndOffset: number;
   /** The mirror's log end offset, if the leader reports it. */
   readonly endOffset?: number | undefined;
@@ -71,9 +84,11 @@ export interface MirrorProgress {
   readonly lag: number;
   /** Milliseconds since the mirror was last caught up. */
   readonly lagMs: number;
+  /** The error that prevents copying, if any. */
   readonly error: BarnabasError | undefined;
 }
 
+/** The gRPC enum value of each mirror action. */
 export const MIRROR_ACTIONS: Readonly<Record<MirrorAction, v1.MirrorAction>> = {
   promote: v1.MirrorAction.PROMOTE,
   pause: v1.MirrorAction.PAUSE,
@@ -87,6 +102,7 @@ const STATES: ReadonlyMap<v1.MirrorState, MirrorState> = new Map([
   [v1.MirrorState.PROMOTED, 'promoted'],
 ]);
 
+/** Converts a DescribeMirrors response to the client's types. */
 export function fromWireMirrors({ links, topics }: v1.DescribeMirrorsResponse): MirrorsDescription {
   return { links: links.map(fromWireLink), topics: topics.map(fromWireTopic) };
 }
@@ -115,6 +131,7 @@ function fromWireTopic({ topic, topicId, source, state, partitions }: v1.MirrorT
   };
 }
 
+/** Converts a mirror partition's progress from its gRPC form. */
 export function fromWireProgress({ error, ...numbers }: v1.MirrorProgress): MirrorProgress {
   return { ...numbers, error: error && errorFromProto(error) };
 }

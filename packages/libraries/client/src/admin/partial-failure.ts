@@ -5,10 +5,12 @@
 import { BarnabasError, errorFromProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 
+/** The error of a call for several items of which some failed. `results` has the outcome of each. */
 export class PartialFailureError<T> extends BarnabasError {
   /** The result or error for each item, in request order. */
   readonly results: readonly (T | BarnabasError)[];
 
+  /** Creates the error from the first failure and the outcomes of all items. */
   constructor(first: BarnabasError, results: readonly (T | BarnabasError)[]) {
     const failures = results.filter((result) => result instanceof BarnabasError);
     super(first.errorName, `${failures.length} of ${results.length} failed. ${textOf(failures)}`, first.facts);

@@ -3,40 +3,58 @@ import { v1 } from '@barnabas/protocol';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 
+/** A schema language. `JSON` is JSON Schema. */
 export type SchemaType = 'AVRO' | 'JSON' | 'PROTOBUF';
 
+/** A reference to another registered schema. */
 export interface SchemaReference {
   /** The name by which the schema refers to it: a fully qualified type name, a URI or an import path. */
   readonly name: string;
+  /** The subject under which the schema is registered. */
   readonly subject: string;
+  /** The schema's version within its subject. */
   readonly version: number;
 }
 
+/** A schema to register or check. */
 export interface NewSchema {
+  /** The schema's source text. */
   readonly text: string;
   /** Default AVRO. */
   readonly type?: SchemaType;
+  /** The other schemas that this one refers to. */
   readonly references?: readonly SchemaReference[];
 }
 
+/** A schema in the registry. */
 export interface RegisteredSchema {
   /** The schema id that records carry. */
   readonly id: number;
+  /** The subject under which the schema is registered. */
   readonly subject: string;
+  /** The schema's version within its subject. */
   readonly version: number;
+  /** The schema language. */
   readonly type: SchemaType;
+  /** The schema's source text. */
   readonly text: string;
+  /** The other schemas that this one refers to. */
   readonly references: readonly SchemaReference[];
 }
 
+/** One version of a subject, without its text. */
 export interface SchemaVersion {
+  /** The schema id that records carry. */
   readonly id: number;
+  /** The subject under which the schema is registered. */
   readonly subject: string;
+  /** The schema's version within its subject. */
   readonly version: number;
   /** Whether the version is soft-deleted. Its records can still be read. */
   readonly deleted: boolean;
 }
 
+/** The compatibility level and mode of a subject or of the registry. */
 export interface SchemaSettings {
   /** BACKWARD, FORWARD, FULL, each also with _TRANSITIVE, or NONE. */
   readonly compatibility: string;
@@ -56,6 +74,7 @@ export class SchemaAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
 
+  /** Use `Admin.schemas` to obtain an instance. */
   constructor(router: ClusterRouter, timeoutMs: number) {
     this.#router = router;
     this.#timeoutMs = timeoutMs;

@@ -5,13 +5,17 @@ import type { ScramMechanism } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { mapResults } from './partial-failure.js';
 
+/** A user that is stored in the cluster. */
 export interface UserDescription {
+  /** The user name. */
   readonly name: string;
+  /** The SCRAM mechanism and iteration count of each password. */
   readonly credentials: readonly { readonly mechanism: string; readonly iterations: number }[];
   /** The groups assigned to the user. Absent if there are none. */
   readonly groups?: readonly string[];
 }
 
+/** Selects how a SCRAM password is hashed. */
 export interface PasswordOptions {
   /** Default SCRAM-SHA-512. A user may have one password per mechanism. */
   readonly mechanism?: ScramMechanism;
@@ -24,6 +28,7 @@ export class UserAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
 
+  /** Use `Admin.users` to obtain an instance. */
   constructor(router: ClusterRouter, timeoutMs: number) {
     this.#router = router;
     this.#timeoutMs = timeoutMs;

@@ -23,7 +23,9 @@ import type { NodePool } from './node-pool.js';
 
 /** The destination of requests for a broker's partitions. */
 export interface Endpoint {
+  /** The broker's `node.id`. */
   readonly brokerId: number;
+  /** The `host:port` to send requests to. */
   readonly address: string;
   /** False if the node at this address forwards requests to the broker. */
   readonly isDirect: boolean;

@@ -16,15 +16,21 @@ import type { ClusterView } from './cluster-view.js';
 import type { NodeCallOptions, NodePool } from './node-pool.js';
 import type { Waits } from './wait-warnings.js';
 
+/** The dependencies of a `ClusterRouter`. */
 export interface ClusterRouterParts {
+  /** The cluster metadata used for routing. */
   readonly view: ClusterView;
+  /** The pool for calls that any node can serve. */
   readonly pool: NodePool;
+  /** The clock, timers, randomness, logger and metrics in use. */
   readonly environment: Environment;
+  /** The connection timeouts, backoff and routing. */
   readonly options: ConnectionOptions;
 }
 
 /** The destination of a partition's requests, and the leader that it represents. */
 export interface LeaderEndpoint extends Endpoint {
+  /** The partition's leader epoch, which increases with each leader change. */
   readonly leaderEpoch: number;
 }
 
@@ -36,7 +42,9 @@ export function leaderName({ brokerId, leaderEpoch, isDirect }: LeaderEndpoint):
   return `${brokerId}/${leaderEpoch}/${isDirect ? 'direct' : 'through'}`;
 }
 
+/** Finds and calls the node that serves a partition. */
 export class ClusterRouter {
+  /** The cluster metadata used for routing. */
   readonly view: ClusterView;
   /** Logs warnings about long waits. */
   readonly waits?: Waits | undefined;
@@ -44,6 +52,7 @@ export class ClusterRouter {
   readonly #endpoints: BrokerEndpoints;
   #isClosed = false;
 
+  /** Creates a router. Applications use `BarnabasClient.router`. */
   constructor(parts: ClusterRouterParts) {
     this.view = parts.view;
     this.waits = parts.pool.waits;
@@ -51,10 +60,12 @@ export class ClusterRouter {
     this.#endpoints = new BrokerEndpoints(parts);
   }
 
+  /** The clock, timers, randomness, logger and metrics in use. */
   get environment(): Environment {
     return this.#parts.environment;
   }
 
+  /** The connection timeouts, backoff and routing. */
   get options(): ConnectionOptions {
     return this.#parts.options;
   }
@@ -82,6 +93,7 @@ export class ClusterRouter {
     return endpoint?.isDirect === true ? { ...endpoint, leaderEpoch } : undefined;
   }
 
+  /** Returns the shared channel to a `host:port` address. */
   channel(address: string): Channel {
     return this.#parts.pool.channel(address);
   }
@@ -135,6 +147,7 @@ export class ClusterRouter {
     return this.#isClosed;
   }
 
+  /** Stops routing. The view and the pool must be closed separately. */
   close(): void {
     this.#isClosed = true;
     this.#endpoints.close();

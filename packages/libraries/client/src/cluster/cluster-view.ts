@@ -6,28 +6,39 @@
 
 import type { BarnabasError, CurrentLeader } from '@barnabas/protocol';
 
+/** A broker in the cluster metadata. */
 export interface BrokerNode {
   /** The broker's node.id. */
   readonly id: number;
   /** The advertised `host:port`. */
   readonly address: string;
+  /** The broker's `broker.rack`; empty if it has none. */
   readonly rack: string;
   /** Registered but not serving. */
   readonly fenced: boolean;
 }
 
+/** A partition's leader and replicas. */
 export interface PartitionMetadata {
+  /** The partition number, starting at 0. */
   readonly partition: number;
   /** Broker id, or -1. */
   readonly leader: number;
+  /** The partition's leader epoch, which increases with each leader change. */
   readonly leaderEpoch: number;
+  /** Broker ids of all replicas, preferred leader first. */
   readonly replicas: readonly number[];
+  /** Broker ids of the in-sync replicas. */
   readonly isr: readonly number[];
 }
 
+/** A topic in the cluster metadata. */
 export interface TopicMetadata {
+  /** The topic name. */
   readonly name: string;
+  /** The topic's unique id, which changes if the topic is recreated. */
   readonly topicId: string;
+  /** Whether the cluster uses the topic for its own state. */
   readonly internal: boolean;
   /** Indexed by partition number. */
   readonly partitions: readonly PartitionMetadata[];
@@ -35,16 +46,21 @@ export interface TopicMetadata {
 
 /** The error that the cluster returned for a topic's metadata, and when, by the client's monotonic clock. */
 export interface TopicRefusal {
+  /** The error that the cluster returned. */
   readonly error: BarnabasError;
+  /** When the error arrived, in monotonic milliseconds. */
   readonly atMs: number;
 }
 
+/** A local view of the cluster's brokers, topics and leaders. */
 export interface ClusterView {
   /** Returns cached metadata; undefined if the topic does not exist or has not been requested. */
   topic(name: string): TopicMetadata | undefined;
   /** Returns the topic's latest metadata error if it is non-retriable, such as a missing permission. */
   refusal?(name: string): TopicRefusal | undefined;
+  /** Returns the broker with this id, or undefined if it is unknown. */
   broker(id: number): BrokerNode | undefined;
+  /** The known brokers, by id. */
   readonly brokers: ReadonlyMap<number, BrokerNode>;
   /** The cluster's level of a feature. Only nodes know it, from the metadata log. */
   featureLevel?(name: string): number;
@@ -90,7 +106,9 @@ export function withoutLearned(
   return { ...topic, partitions: topic.partitions.with(partition, before) };
 }
 
+/** Options of `ClusterView.ensureTopic`. */
 export interface EnsureTopicOptions {
+  /** The total time to wait, including retries, in milliseconds. */
   readonly timeoutMs: number;
   /** Create the topic if it does not exist and the cluster allows it. */
   readonly allowAutoTopicCreation: boolean;

@@ -20,7 +20,9 @@ interface EntryResult {
   readonly error?: v1.Error | undefined;
 }
 
+/** A request that is split among the leaders of its partitions. */
 export interface LeaderCall<Entry extends TopicPartition, Result extends EntryResult> {
+  /** The request's items, each of which names a partition. */
   readonly entries: readonly Entry[];
   /**
    * Must return results in the order of the entries. `leaderEpochs` holds each partition's expected leader epoch, for
@@ -32,6 +34,7 @@ export interface LeaderCall<Entry extends TopicPartition, Result extends EntryRe
     options: CallOptions,
     leaderEpochs: readonly number[],
   ) => Promise<readonly Result[]>;
+  /** The total time to wait, including retries, in milliseconds. */
   readonly timeoutMs: number;
 }
 

@@ -24,9 +24,13 @@ import { noSuchTopic, waitsOf } from './wait-warnings.js';
 import type { WaitNotice } from './wait-warnings.js';
 import { fromWireBroker } from './broker-conversion.js';
 
+/** The dependencies of a `MetadataCache`. */
 export interface MetadataCacheParts {
+  /** The pool for calls that any node can serve. */
   readonly pool: NodePool;
+  /** The clock, timers, randomness, logger and metrics in use. */
   readonly environment: Environment;
+  /** The connection timeouts, backoff and routing. */
   readonly options: ConnectionOptions;
   /** `all` watches every topic; `asked` watches those passed to ensureTopic. */
   readonly topics: 'all' | 'asked';
@@ -37,6 +41,7 @@ type Watch = MessageStream<v1.WatchMetadataResponse, never>;
 /** Newly requested topics accumulate for this long before the watch is reopened to include them. */
 const WIDEN_WATCH_AFTER_MS = 50;
 
+/** Caches cluster metadata, and keeps it current through a watch. */
 export class MetadataCache implements ClusterView {
   readonly #parts: MetadataCacheParts;
   readonly #topics = new Map<string, TopicMetadata>();
@@ -61,14 +66,17 @@ export class MetadataCache implements ClusterView {
   #lastRefreshMs = Number.NEGATIVE_INFINITY;
   #closed = false;
 
+  /** Creates an empty cache. Call `start` to begin watching. */
   constructor(parts: MetadataCacheParts) {
     this.#parts = parts;
   }
 
+  /** The cluster's id; empty until the first response. */
   get clusterId(): string {
     return this.#clusterId;
   }
 
+  /** The known brokers, by id. */
   get brokers(): ReadonlyMap<number, BrokerNode> {
     return this.#brokers;
   }
@@ -78,18 +86,22 @@ export class MetadataCache implements ClusterView {
     return this.#topics;
   }
 
+  /** Returns a topic's cached metadata, or undefined if there is none. */
   topic(name: string): TopicMetadata | undefined {
     return this.#topics.get(name);
   }
 
+  /** Returns the topic's latest non-retriable metadata error, if any. */
   refusal(name: string): TopicRefusal | undefined {
     return this.#topicErrors.get(name);
   }
 
+  /** Returns the broker with this id, or undefined if it is unknown. */
   broker(id: number): BrokerNode | undefined {
     return this.#brokers.get(id);
   }
 
+  /** Calls the listener after each change. Returns a function that removes it. */
   onChange(listener: () => void): () => void {
     return this.#changed.add(listener);
   }
@@ -101,6 +113,7 @@ export class MetadataCache implements ClusterView {
     this.#openWatch();
   }
 
+  /** Cancels the watch and all scheduled refreshes. */
   close(): void {
     this.#closed = true;
     this.#watchTimer?.cancel();
@@ -110,6 +123,7 @@ export class MetadataCache implements ClusterView {
     this.#watch = undefined;
   }
 
+  /** Requests the topic's metadata until it is known. Rejects on a timeout or a permanent error. */
   async ensureTopic(name: string, { timeoutMs, allowAutoTopicCreation }: EnsureTopicOptions): Promise<TopicMetadata> {
     const { environment, options } = this.#parts;
     this.#requestTopicOnce(name);
@@ -141,6 +155,7 @@ export class MetadataCache implements ClusterView {
     }
   }
 
+  /** Records a newer leader that a node has reported (KIP-951). */
   learnLeader(topic: string, partition: number, leader: CurrentLeader): void {
     const existingTopic = this.#topics.get(topic);
     if (existingTopic === undefined || !this.#brokers.has(leader.leaderId)) return;
@@ -150,6 +165,7 @@ export class MetadataCache implements ClusterView {
     this.#changed.call();
   }
 
+  /** Discards what `learnLeader` recorded for the partition. */
   doubtLeader(topic: string, partition: number): void {
     const existingTopic = this.#topics.get(topic);
     const fetched = existingTopic && withoutLearned(existingTopic, this.#fetchedTopics.get(topic), partition);
@@ -158,6 +174,7 @@ export class MetadataCache implements ClusterView {
     this.#changed.call();
   }
 
+  /** Schedules a refresh, unless one is already pending. */
   requestRefresh(): void {
     if (this.#closed || this.#refreshing !== undefined || this.#refreshTimer !== undefined) return;
     const { timers } = this.#parts.environment;

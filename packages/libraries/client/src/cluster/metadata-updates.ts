@@ -13,8 +13,11 @@ export async function waitForMetadataUpdate(router: ClusterRouter, delayMs: numb
   stop();
 }
 
+/** Limits the wait for a partition to appear in the metadata. */
 export interface PartitionWait {
+  /** The total time to wait, including retries, in milliseconds. */
   readonly timeoutMs: number;
+  /** Ends the wait by returning false. */
   readonly isWanted: () => boolean;
 }
 

@@ -12,16 +12,21 @@ import { backoffMs, sleep } from './backoff.js';
 import { waitsOf } from './wait-warnings.js';
 import type { WaitNotice, Waits } from './wait-warnings.js';
 
+/** The dependencies of a `NodePool`. */
 export interface NodePoolParts {
   /** `host:port` addresses. Empty for a gateway, which learns brokers from the metadata log and so has no detours. */
   readonly bootstrap: readonly string[];
+  /** Opens the channels to nodes. */
   readonly connector: Connector;
+  /** The clock, timers, randomness, logger and metrics in use. */
   readonly environment: Environment;
+  /** The connection timeouts, backoff and routing. */
   readonly options: ConnectionOptions;
   /** Logs warnings about long waits. By default none are logged. */
   readonly waits?: Waits;
 }
 
+/** Options of a call that any node can serve. */
 export interface NodeCallOptions {
   /** Includes retries. Defaults to default.api.timeout.ms. */
   readonly timeoutMs?: number;
@@ -30,7 +35,9 @@ export interface NodeCallOptions {
 /** Shorter than the check interval of Waits. */
 const PROBE_MS = 2_500;
 
+/** Makes the calls that any node can serve, and fails over when a node does not respond. */
 export class NodePool {
+  /** The configured `host:port` bootstrap addresses. */
   readonly bootstrap: readonly string[];
   /** Logs warnings about long waits. */
   readonly waits?: Waits | undefined;
@@ -42,6 +49,7 @@ export class NodePool {
   /** The error from probing a node that has never responded. */
   #probeError: BarnabasError | undefined;
 
+  /** Creates a pool, without connecting. */
   constructor(parts: NodePoolParts) {
     this.#parts = parts;
     this.bootstrap = parts.bootstrap;
@@ -73,6 +81,7 @@ export class NodePool {
     this.#others = addresses.filter((address) => !this.bootstrap.includes(address));
   }
 
+  /** Returns the shared channel to a `host:port` address. */
   channel(address: string): Channel {
     return this.#parts.connector.channel(address);
   }
@@ -166,6 +175,7 @@ export class NodePool {
     }
   }
 
+  /** Stops further attempts. The connector must be closed separately. */
   close(): void {
     this.#closed = true;
   }

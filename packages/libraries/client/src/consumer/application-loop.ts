@@ -6,17 +6,18 @@
  *   AL1  only one loop, poll or run is active at a time
  *   AL2  requesting more records marks the previous ones as processed, even if the request is woken without any
  *   AL3  a poll yields to the event loop before returning empty, because only then can connections deliver records
- *   AL4  a loop cannot tell `break` from `throw`, so with auto-commit the next read repeats its last item
+ *   AL4  a loop cannot tell `break` from `throw`, so with a group id the next read repeats its last item
  * Reading owns the available data. RecordDelivery and HandlerRun track which records are processed.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
-import { sleep } from '../cluster/backoff.js';
+import { LoopBody, waitForApplication } from '../loop-body.js';
 import type { ConsumerRecord } from '../records.js';
 import { beginProcessSpan, isTracing } from '../trace-context.js';
 import type { TracedRecord } from '../trace-context.js';
 import { BatchCollector } from './batch-collector.js';
 import type { RecordBatchOptions } from './batch-collector.js';
+import type { Holder } from './commit-rule.js';
 import { ConsumerIterator } from './consumer-iterator.js';
 import { HandlerRun } from './handler-dispatcher.js';
 import type { Activity } from './poll-timer.js';
@@ -26,6 +27,8 @@ import type { ResolvedRunOptions } from './run-options.js';
 export interface ApplicationLoopParts {
   readonly environment: Environment;
   readonly reading: Reading;
+  /** Whether the consumer can commit offsets. */
+  readonly hasGroup: boolean;
   /** Whether processed records are committed automatically. */
   readonly commitsAutomatically: boolean;
   /** Called when the application starts consuming. */
@@ -43,6 +46,8 @@ interface Iteration<T> {
   readonly waitMs: () => number | undefined;
   /** Whether the item in hand at the end of the loop is delivered again by the next read. */
   readonly putsBack: boolean;
+  /** The holder of that item until then. */
+  readonly lastHolder: Holder;
 }
 
 export class ApplicationLoop {
@@ -55,6 +60,8 @@ export class ApplicationLoop {
   #isWoken = false;
   #isClosed = false;
   #mustPutBack = false;
+  #holder: Holder = 'none';
+  #body: LoopBody | undefined;
 
   constructor(parts: ApplicationLoopParts) {
     this.#parts = parts;
@@ -65,9 +72,8 @@ export class ApplicationLoop {
     return this.#run?.activity ?? { turn: this.#pollCount, isWaiting: this.#isWaiting };
   }
 
-  /** Whether records go to handlers, which track their own completion. */
-  get hasHandlers(): boolean {
-    return this.#run !== undefined;
+  get holder(): Holder {
+    return this.#holder;
   }
 
   get isClosed(): boolean {
@@ -76,13 +82,19 @@ export class ApplicationLoop {
 
   /** Returns an async iterator over the results of `take`. `recordsOf` is for tracing. */
   iterate<T>(take: () => T | undefined, recordsOf: (item: T) => readonly TracedRecord[]): ConsumerIterator<T> {
-    const { reading, commitsAutomatically } = this.#parts;
+    const { reading, hasGroup, commitsAutomatically } = this.#parts;
     const takeUnlessWoken = (): T | undefined => {
       if (!this.#isWoken) return take();
       reading.delivery.settle();
       return undefined;
     };
-    return this.#iterate({ take: takeUnlessWoken, recordsOf, waitMs: () => undefined, putsBack: commitsAutomatically });
+    return this.#iterate({
+      take: takeUnlessWoken,
+      recordsOf,
+      waitMs: () => undefined,
+      putsBack: hasGroup,
+      lastHolder: commitsAutomatically ? 'after-loop' : 'abandoned',
+    });
   }
 
   /** Returns an async iterator over batches that are bounded by count and time. */
@@ -94,20 +106,32 @@ export class ApplicationLoop {
       recordsOf: (records) => records,
       waitMs: () => collector.leftMs,
       putsBack: true,
+      lastHolder: 'abandoned',
     });
   }
 
-  #iterate<T>({ take, recordsOf, waitMs, putsBack }: Iteration<T>): ConsumerIterator<T> {
+  #iterate<T>({ take, recordsOf, waitMs, putsBack, lastHolder }: Iteration<T>): ConsumerIterator<T> {
     this.#begin();
     const { reading } = this.#parts;
     let endSpan: (() => void) | undefined;
+    const body = new LoopBody();
+    this.#body = body;
     return new ConsumerIterator({
+      body,
       take: () => {
         endSpan?.();
         endSpan = undefined;
+        // The body has finished its item. An open batch, in contrast, was never delivered.
+        if (this.#isClosed && this.#holder === 'loop-body') reading.delivery.settle();
+        this.#holder = 'none';
+        body.leave();
+        if (this.#isClosed) return undefined;
         this.#resumePolling();
-        const item = this.#isClosed ? undefined : take();
-        if (item !== undefined && isTracing()) endSpan = beginProcessSpan(recordsOf(item));
+        const item = take();
+        if (item === undefined) return undefined;
+        this.#holder = 'loop-body';
+        body.enter();
+        if (isTracing()) endSpan = beginProcessSpan(recordsOf(item));
         return item;
       },
       waitForRecords: async () => {
@@ -121,6 +145,9 @@ export class ApplicationLoop {
         endSpan?.();
         this.#end();
         this.#mustPutBack = putsBack;
+        if (this.#holder === 'loop-body') this.#holder = lastHolder;
+        this.#body = undefined;
+        body.leave();
         reading.delivery.stopWorking();
       },
     });
@@ -135,6 +162,7 @@ export class ApplicationLoop {
       );
     }
     this.#begin();
+    this.#holder = 'poll';
     try {
       return await this.#poll(timeoutMs, maxRecords);
     } finally {
@@ -164,8 +192,9 @@ export class ApplicationLoop {
   /** Passes records to handlers until stopped. Rejects with the first handler error. */
   async run(options: ResolvedRunOptions): Promise<void> {
     this.#begin();
-    const { reading, onPoll, onNoRecords } = this.#parts;
-    const run = new HandlerRun({ reading, options, onPoll, onNoRecords });
+    this.#holder = 'none';
+    const { environment, reading, onPoll, onNoRecords } = this.#parts;
+    const run = new HandlerRun({ reading, options, logger: environment.logger, onPoll, onNoRecords });
     this.#run = run;
     if (this.#isWoken) run.stop();
     try {
@@ -184,16 +213,15 @@ export class ApplicationLoop {
     this.#parts.reading.signal();
   }
 
-  /** Stops delivering records. Resolves when the handlers have finished or the timeout expires. */
+  /** Stops delivering records. Resolves when the handlers or the loop body have finished or the timeout expires. */
   async close(timeoutMs: number): Promise<void> {
     const { environment, reading } = this.#parts;
     this.#isClosed = true;
     const run = this.#run;
     run?.stop();
     reading.signal();
-    if (run === undefined) return;
-    const completion = run.run().catch(() => undefined);
-    await Promise.race([completion, sleep(environment.timers, timeoutMs)]);
+    const finished = run?.run().catch(() => undefined) ?? this.#body?.finished();
+    if (finished !== undefined) await waitForApplication(environment, finished, timeoutMs);
   }
 
   /** Stops waiting for handlers that are still running. */

@@ -28,6 +28,8 @@ export class AssignedPartition implements TopicPartition {
   position: number;
   /** The leader epoch of the record before the position, if that record was delivered; otherwise -1. */
   positionEpoch = -1;
+  /** The offset after the last record that passed the filter; -1 if none has. Tracked only with manual commits. */
+  matchedUntil = -1;
   /** The partition's commit state in the group. */
   readonly progress = new PartitionProgress();
   /** The start position or last transactional commit. An aborted transaction rewinds to it. */
@@ -120,6 +122,16 @@ export class AssignedPartition implements TopicPartition {
   get done(): PartitionPosition {
     if (this.#unprocessedOffset >= 0) return { offset: this.#unprocessedOffset, leaderEpoch: this.#unprocessedEpoch };
     return { offset: this.position, leaderEpoch: this.positionEpoch };
+  }
+
+  /** The offset of the start, the last seek or the last transactional commit. */
+  get startOffset(): number {
+    return this.#rewindPosition.offset;
+  }
+
+  /** A transaction with an unknown outcome includes the partition's offset. */
+  get isInTransaction(): boolean {
+    return this.#pendingTxnPosition !== undefined;
   }
 
   /** Aborted when the consumer no longer owns the partition. */

@@ -10,6 +10,7 @@ import type { OptionTable } from '../options/option-table.js';
 import type { ConsumerRecord } from '../records.js';
 import type { RecordDelivery } from './record-delivery.js';
 
+/** Options of `Consumer.recordBatches`. */
 export interface RecordBatchOptions {
   /** Maximum number of records in a batch. Default 500. */
   readonly maxRecords?: number;

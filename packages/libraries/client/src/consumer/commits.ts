@@ -1,6 +1,6 @@
 /**
  * A consumer's offset commits: automatic commits of processed records every auto.commit.interval.ms, and explicit
- * commits by the application.
+ * commits by the application. commit-rule.ts decides how far they reach.
  *
  * Invariants:
  *   CO1  an automatic commit covers only processed records: those whose reader has requested the next record, or whose
@@ -20,9 +20,11 @@ import type { CommitOutcome, OffsetAndMetadata, OffsetToCommit } from '../group/
 import type { ResolvedConsumerOptions } from '../options/consumer-options.js';
 import { partitionName } from '../records.js';
 import type { TopicPartition } from '../records.js';
-import type { AssignedPartition, PartitionPosition } from './assigned-partition.js';
+import type { AssignedPartition } from './assigned-partition.js';
 import { CommitQueue, toOffsetOfMember } from './commit-queue.js';
 import type { CommitEntry, Committer, CommitTarget } from './commit-queue.js';
+import { processedPosition, requestedPosition, skippedPosition } from './commit-rule.js';
+import type { Holder } from './commit-rule.js';
 import { InterceptorChain } from './interceptor-chain.js';
 
 /** Receives the outcome of an asynchronous commit. The error is undefined on success. */
@@ -38,8 +40,9 @@ export interface CommitsPorts {
   partitions(): readonly AssignedPartition[];
   /** The partitions that the application is processing, which may since have been taken away. */
   inProgress(): readonly AssignedPartition[];
-  /** The partition's position for a commit without explicit offsets. */
-  position(assigned: AssignedPartition): PartitionPosition;
+  holder(): Holder;
+  /** Whether the caller is a rebalance listener. */
+  isInListener(): boolean;
 }
 
 /** The offsets that a transaction commits for a consumer. */
@@ -78,9 +81,14 @@ export class Commits {
     return this.#options.enableAutoCommit && this.#options.groupId !== '';
   }
 
-  /** Starts automatic commits, if enabled. */
+  get #commitsInBackground(): boolean {
+    const { enableAutoCommit, filter, groupId } = this.#options;
+    return groupId !== '' && (enableAutoCommit || filter !== undefined);
+  }
+
+  /** Starts the periodic commits of processed or filtered records, if there are to be any. */
   start(): void {
-    if (!this.isAutomatic || this.#timer !== undefined) return;
+    if (!this.#commitsInBackground || this.#timer !== undefined) return;
     this.#timer = this.#router.environment.timers.after(this.#options.autoCommitIntervalMs, () => {
       this.#timer = undefined;
       this.start();
@@ -165,12 +173,17 @@ export class Commits {
   }
 
   /**
-   * Commits the processed offsets of these partitions if auto-commit is enabled. Errors are only logged, because the
-   * caller must proceed regardless.
+   * Commits the processed offsets of these partitions if auto-commit is enabled, and otherwise only filtered records.
+   * Errors are only logged, because the caller must proceed regardless.
    */
   async commitDone(partitions: readonly AssignedPartition[], timeoutMs?: number, committer?: Committer): Promise<void> {
-    if (!this.isAutomatic) return;
-    const entries = partitions.map((assigned) => entryOf(assigned, processedPositionOf(assigned))).filter(needsCommit);
+    if (!this.#commitsInBackground) return;
+    const entries = partitions
+      .flatMap((assigned) => {
+        const position = this.isAutomatic ? processedPosition(assigned) : skippedPosition(assigned);
+        return position === undefined ? [] : [entryOf(assigned, position)];
+      })
+      .filter(needsCommit);
     try {
       await this.#commit(entries, timeoutMs, committer);
     } catch (error) {
@@ -207,7 +220,20 @@ export class Commits {
   #positions(): Entry[] {
     const known = this.#ports.partitions().filter(({ position }) => position >= 0);
     known.push(...this.#ports.inProgress().filter(({ isUnassigned }) => isUnassigned));
-    return known.map((assigned) => entryOf(assigned, { ...this.#ports.position(assigned), metadata: '' }));
+    const holder = this.#ports.holder();
+    const isInListener = this.#ports.isInListener();
+    const entries = known.map((assigned) => entryOf(assigned, requestedPosition(assigned, holder, isInListener)));
+    if (
+      holder === 'abandoned' &&
+      !isInListener &&
+      entries.some(({ position }, index) => position.offset !== known[index]?.position)
+    ) {
+      this.#router.environment.logger.warn('The commit omits the last record or batch of a loop that ended early', {
+        group: this.#options.groupId,
+        action: 'if it was processed, commit before the break; otherwise no action is needed, and it is redelivered',
+      });
+    }
+    return entries;
   }
 
   #explicitEntry(given: OffsetToCommit): Entry {
@@ -263,11 +289,6 @@ export class Commits {
 
 function entryOf(assigned: AssignedPartition, position: Position): Entry {
   return { target: assigned, position, isUnassigned: assigned.isUnassigned };
-}
-
-/** Keeps the metadata of an existing commit at the same offset. */
-function processedPositionOf({ done, progress: { committed } }: AssignedPartition): Position {
-  return { ...done, metadata: committed?.offset === done.offset ? committed.metadata : '' };
 }
 
 function withTopicId<T extends TopicPartition>(one: T, topicId: string | undefined): T & { readonly topicId?: string } {

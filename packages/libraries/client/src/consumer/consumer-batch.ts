@@ -24,14 +24,17 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
   readonly #parts: ConsumerBatchParts;
   #records: readonly BatchRecord[] | undefined;
 
+  /** Use `Consumer.batches` to obtain batches. */
   constructor(parts: ConsumerBatchParts) {
     this.#parts = parts;
   }
 
+  /** The topic name. */
   get topic(): string {
     return this.#parts.topic;
   }
 
+  /** The partition number, starting at 0. */
   get partition(): number {
     return this.#parts.partition;
   }
@@ -41,6 +44,7 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     return this.#parts.header.baseOffset;
   }
 
+  /** The last offset of the batch. Compaction or a filter may have removed its record. */
   get lastOffset(): number {
     return this.#parts.header.lastOffset;
   }
@@ -50,10 +54,12 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     return this.#parts.header.lastOffset + 1;
   }
 
+  /** The compression codec of the batch. */
   get compression(): CompressionType {
     return this.#parts.header.compression;
   }
 
+  /** Whether the timestamps come from the producer or from the broker. */
   get timestampType(): TimestampType {
     return this.#parts.header.timestampType;
   }
@@ -63,6 +69,7 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     return this.#parts.header.maxTimestamp;
   }
 
+  /** The epoch of the leader that appended the batch. */
   get leaderEpoch(): number {
     return this.#parts.header.partitionLeaderEpoch;
   }
@@ -86,6 +93,7 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     return this.#records;
   }
 
+  /** Iterates over `records`. */
   [Symbol.iterator](): Iterator<BatchRecord> {
     return this.records[Symbol.iterator]();
   }

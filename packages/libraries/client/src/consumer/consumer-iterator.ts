@@ -2,8 +2,10 @@
  * An async iterator over a source whose items may be available immediately or later. It is implemented manually because
  * an async generator costs several times as much per record.
  */
+import type { LoopBody } from '../loop-body.js';
 
 export interface IterationSource<T> {
+  readonly body: LoopBody;
   /** Returns the next item, or undefined if none is available. An exception fails the iteration. */
   take(): T | undefined;
   /** Resolves when `take` may have an item, or with false if it never will again. */
@@ -16,6 +18,7 @@ export interface IterationSource<T> {
 
 export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
   readonly #source: IterationSource<T>;
+  #isStarted = false;
   #isEnded = false;
   #isWaiting = false;
 
@@ -28,6 +31,10 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
   }
 
   next(): Promise<IteratorResult<T, undefined>> {
+    if (!this.#isStarted) {
+      this.#isStarted = true;
+      return this.next().then((result) => this.#source.body.identify(result));
+    }
     if (this.#isEnded || this.#isWaiting || this.#source.shouldYield()) return this.#nextAsync();
     try {
       const value = this.#source.take();

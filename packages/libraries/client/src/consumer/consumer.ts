@@ -10,6 +10,7 @@ import type { PartitionMetadata } from '../cluster/cluster-view.js';
 import { GroupCalls } from '../group/group-calls.js';
 import type { OffsetAndMetadata, OffsetToCommit } from '../group/group-types.js';
 import { MemberOffsets, NOBODYS_MEMBER } from '../group/member-offsets.js';
+import { CLOSE_TIMEOUT_MS } from '../loop-body.js';
 import { resolveConsumerOptions } from '../options/consumer-options.js';
 import type { ConsumerOptions, ResolvedConsumerOptions } from '../options/consumer-options.js';
 import { partitionName } from '../records.js';
@@ -35,11 +36,13 @@ import type { RebalanceListener, SubscribedTopics } from './subscription.js';
 
 /** The consumer's identity in its group. */
 export interface ConsumerGroupMetadata {
+  /** The group id. */
   readonly groupId: string;
   /** Empty while the consumer is not a member. */
   readonly memberId: string;
   /** Kafka's generation id; -1 while the consumer is not a member. */
   readonly memberEpoch: number;
+  /** The static member's instance id; empty for other members. */
   readonly groupInstanceId: string;
   /** The member's incarnation number, which increases each time it starts over. */
   readonly incarnation?: number;
@@ -49,6 +52,7 @@ export interface ConsumerGroupMetadata {
 export interface ConsumerMetrics {
   /** Total size of the batches delivered to the application, as fetched. */
   readonly bytesConsumedTotal: number;
+  /** The number of currently assigned partitions. */
   readonly assignedPartitions: number;
   /** The highest `currentLag` among the assigned partitions; undefined until one is known. */
   readonly recordsLagMax: number | undefined;
@@ -58,9 +62,6 @@ export interface ConsumerParts {
   readonly clientId?: string;
   readonly onClosed?: () => void;
 }
-
-/** Kafka's default close timeout. */
-const CLOSE_TIMEOUT_MS = 30_000;
 
 /**
  * Reads records from partitions that are assigned manually (`assign`) or by a consumer group (`subscribe`). Records are
@@ -100,8 +101,8 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
       find: (partition) => reading.find(partition),
       partitions: () => reading.partitions,
       inProgress: () => reading.delivery.inProgress,
-      position: (assigned) =>
-        this.#loop.hasHandlers ? assigned.done : { offset: assigned.position, leaderEpoch: assigned.positionEpoch },
+      holder: () => this.#loop.holder,
+      isInListener: () => this.#group.isInListener,
     });
     const activity = () => this.#loop.activity;
     this.#group = new GroupConsumer({ router, options, clientId, reading, commits: this.#commits, activity });
@@ -109,6 +110,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
       environment: router.environment,
       reading,
       commitsAutomatically: this.#commits.isAutomatic,
+      hasGroup: options.groupId !== '',
       onBegin: () => {
         this.#group.onPoll();
         this.#commits.start();
@@ -268,6 +270,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     this.#reading.changed();
   }
 
+  /** Resumes fetching and delivering records from paused partitions. Throws if one is not assigned. */
   resume(partitions: readonly TopicPartition[]): void {
     for (const assigned of partitions.map((partition) => this.#find(partition))) assigned.resume();
     this.#reading.changed();
@@ -325,8 +328,9 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   // --- commits ---
 
   /**
-   * Commits the given offsets, each of which is the next offset to read. Without offsets, commits the positions of all
-   * assigned partitions (Kafka's commitSync) or, during `run`, the records that its handlers have finished. Retries
+   * Commits the given offsets, each of which is the next offset to read. Without offsets, commits the processed records,
+   * and those that a running loop body holds or the last `poll` returned. After a loop has ended with `break` or an
+   * exception, its last item is covered only with auto-commit, and never with `recordBatches`. Retries
    * until it succeeds, fails permanently or default.api.timeout.ms expires. UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH and
    * STALE_MEMBER_EPOCH mean that the partitions belong to another member, which resumes from the last commit.
    */
@@ -379,7 +383,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   /**
    * Yields records indefinitely, in order within each partition. A record counts as processed, and may be
    * auto-committed, when the loop requests the next one. After a break or an exception, a new loop resumes at the same
-   * position; with auto-commit, it first repeats the last record, unless the application has committed it. The loop ends
+   * position; with a group id, it first repeats the last record, unless the application has committed it. The loop ends
    * when the consumer is closed. Only one loop or run may be active at a time.
    *
    * The loop throws on errors that the consumer cannot recover from, and can be restarted after a seek. These include a
@@ -443,9 +447,10 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   }
 
   /**
-   * Ends loops and runs, waits for handlers, commits processed records if auto-commit is enabled, and leaves the group,
-   * all within `timeoutMs`. Handlers that take longer are abandoned, and their records count as unprocessed. Do not
-   * await this from a handler of `run`, because it waits for that handler.
+   * Ends loops and runs, waits for running handlers and loop bodies, commits processed records if auto-commit is
+   * enabled, and leaves the group, all within `timeoutMs` (default 30,000). Work that takes longer is abandoned with a
+   * warning, and its records count as unprocessed. Do not await this from a handler of `run`, because it waits for
+   * that handler.
    */
   close(timeoutMs: number = CLOSE_TIMEOUT_MS): Promise<void> {
     this.#closing ??= this.#close(timeoutMs);

@@ -15,6 +15,7 @@
  *   GC5  an error thrown by a callback fails the application's next read and nothing else: partitions are started and
  *        committed as if the callback had succeeded
  */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { sleep } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -64,6 +65,8 @@ export class GroupConsumer {
   /** Resolves when the last queued callback has finished. */
   #callbacks: Promise<void> = Promise.resolve();
   #leaving: Promise<void> = Promise.resolve();
+  /** Enabled only while a listener runs, because it slows down every promise of the process. */
+  readonly #listenerScope = new AsyncLocalStorage<boolean>();
 
   constructor(parts: GroupConsumerParts) {
     this.#parts = parts;
@@ -79,6 +82,11 @@ export class GroupConsumer {
 
   get subscription(): Subscription {
     return this.#subscription;
+  }
+
+  /** Whether the calling code was started by a rebalance listener that is still running. */
+  get isInListener(): boolean {
+    return this.#listenerScope.getStore() === true;
   }
 
   get isSubscribed(): boolean {
@@ -292,7 +300,7 @@ export class GroupConsumer {
   ): Promise<void> {
     if (partitions.length === 0) return;
     try {
-      await callback?.call(listener, partitions.map(toGiven));
+      await (callback && this.#listenerScope.run(true, () => callback.call(listener, partitions.map(toGiven))));
     } catch (thrown) {
       const error = listenerError(thrown);
       // The listener used a partition that was lost in the meantime. That is not its fault, and it is notified next.
@@ -300,6 +308,8 @@ export class GroupConsumer {
       if (isLate)
         this.#parts.router.environment.logger.debug('Rebalance finished before its listener returned', { error });
       else this.#parts.reading.fail(error);
+    } finally {
+      this.#listenerScope.disable();
     }
   }
 

@@ -4,30 +4,31 @@
  *
  * Invariants:
  *   HR1  at most `concurrency` handlers run, and at most one per queue
- *   HR2  a partition's next batch is taken only when few of its tasks are queued, which bounds memory and keeps a slow
- *        partition from blocking the others
+ *   HR2  a partition's next batch is taken only when a handler is free and the partition's queues are not full. This
+ *        bounds memory, and keeps a slow partition or key from blocking the others
  *   HR3  no task of a partition starts after the partition is revoked or lost
  *   HR4  after a run, each partition resumes at its first unfinished task
  *   HR5  a run with capacity for another handler counts as polling (max.poll.interval.ms): once its partition is gone,
  *        a handler that never finishes blocks only its own slot
  */
-import { toBarnabasError } from '@barnabas/protocol';
+import type { Logger } from '@barnabas/common';
 import type { ConsumerRecord } from '../records.js';
 import { checkHandlerResult } from '../handler-result.js';
 import { inProcessSpan } from '../trace-context.js';
 import type { AssignedPartition } from './assigned-partition.js';
-import { unreadableBatchError } from './batch-reader.js';
-import type { BatchRecord, ConsumerBatch } from './consumer-batch.js';
+import type { BatchRecord } from './consumer-batch.js';
+import { decodeBatch } from './record-delivery.js';
 import type { AssignedBatch } from './record-delivery.js';
 import { PartitionWork, WHOLE_PARTITION } from './partition-task-queues.js';
-import type { Queue } from './partition-task-queues.js';
+import type { Queue, Task } from './partition-task-queues.js';
 import type { Activity } from './poll-timer.js';
 import type { Reading } from './partition-reading.js';
-import type { ResolvedRunOptions } from './run-options.js';
+import type { RecordHandler, ResolvedRunOptions } from './run-options.js';
 
 export interface HandlerRunParts {
   readonly reading: Reading;
   readonly options: ResolvedRunOptions;
+  readonly logger: Logger;
   /** Called when there is capacity for more records. */
   readonly onPoll: () => void;
   /** Called when no records are available. Throws if none ever will be. */
@@ -129,7 +130,7 @@ export class HandlerRun {
     if (work === undefined) return true;
     if (work.isStale) return work.running === 0;
     if (this.#parts.options.orderBy === 'partition') return work.queued + work.running === 0;
-    return work.queued < this.#parts.options.concurrency;
+    return !work.isFull;
   }
 
   #add({ assigned, batch }: AssignedBatch): void {
@@ -142,11 +143,14 @@ export class HandlerRun {
       this.#push(work.add(start, WHOLE_PARTITION, handle));
     } else {
       let position = start;
-      for (const record of recordsOf(assigned, batch)) {
+      for (const record of decodeBatch(assigned, batch)) {
         const { topic, partition } = assigned;
-        const fullRecord: ConsumerRecord = { topic, partition, ...record };
-        const handle = () => inProcessSpan([fullRecord], () => eachRecord(fullRecord, { signal: assigned.signal }));
-        this.#push(work.add(position, this.#queueName(record), handle));
+        const name = this.#queueName(record);
+        const mustWait = work.isBusy(name);
+        const fullRecord: ConsumerRecord = { topic, partition, ...(mustWait ? copyOf(record) : record) };
+        this.#push(
+          work.add(position, name, recordTask(eachRecord, fullRecord, assigned), mustWait ? sizeOf(record) : 0),
+        );
         position = { offset: record.offset + 1, leaderEpoch: batch.leaderEpoch };
       }
     }
@@ -203,13 +207,24 @@ export class HandlerRun {
       checkHandlerResult(await task.handle());
       isDone = true;
     } catch (error) {
-      // Ignore a handler's error if its partition has moved to another member.
-      if (!work.assigned.isUnassigned) this.#fail(error);
+      // A run rejects with only one error, and continues if the partition has moved to another member.
+      if (work.assigned.isUnassigned || this.#hasFailed || this.#isAbandoned) this.#logFailure(task, error);
+      else this.#fail(error);
     }
     this.#running.delete(id);
     work.end(task, isDone);
     if (queue.tasks.length > 0) this.#ready.push(queue);
     this.#parts.reading.signal();
+  }
+
+  #logFailure({ queue, tracked }: Task, error: unknown): void {
+    const { topic, partition } = queue.work.assigned;
+    this.#parts.logger.warn(`A handler failed for topic ${topic}`, {
+      partition,
+      offset: tracked.start.offset,
+      error,
+      action: 'check the handler; the record is not committed and will be redelivered',
+    });
   }
 
   #fail(error: unknown): void {
@@ -227,10 +242,19 @@ export class HandlerRun {
   }
 }
 
-function recordsOf(assigned: AssignedPartition, batch: ConsumerBatch): readonly BatchRecord[] {
-  try {
-    return batch.records;
-  } catch (error) {
-    throw unreadableBatchError(assigned, toBarnabasError(error));
-  }
+/** A separate function, so that the closure does not retain the record's batch. */
+function recordTask(handler: RecordHandler, record: ConsumerRecord, assigned: AssignedPartition): Task['handle'] {
+  return () => inProcessSpan([record], () => handler(record, { signal: assigned.signal }));
+}
+
+/** A record's bytes are views, which would retain a whole fetch response for as long as the record waits. */
+function copyOf(record: BatchRecord): BatchRecord {
+  const copy = (bytes: Uint8Array | null): Buffer | null => (bytes instanceof Uint8Array ? Buffer.from(bytes) : bytes);
+  const headers = record.headers.map(({ key, value }) => ({ key, value: copy(value) }));
+  return { ...record, key: copy(record.key), value: copy(record.value), headers };
+}
+
+function sizeOf({ key, value, headers }: BatchRecord): number {
+  const headerBytes = headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), 0);
+  return (key?.length ?? 0) + (value?.length ?? 0) + headerBytes;
 }

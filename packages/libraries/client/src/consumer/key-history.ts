@@ -6,6 +6,7 @@ import { callLeaders } from '../cluster/leader-calls.js';
 import { partitionForKey } from '../producer/murmur2.js';
 import type { ConsumerRecord, RecordBytes } from '../records.js';
 
+/** Options of `BarnabasClient.history`. */
 export interface HistoryOptions {
   /** The partition to read. Defaults to the key's partition under Kafka's default partitioner. */
   readonly partition?: number;

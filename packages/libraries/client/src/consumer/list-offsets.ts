@@ -24,9 +24,11 @@ export type OffsetSpec =
   | { readonly timestamp: number }
   | { readonly atOffset: number };
 
+/** An offset to look up in a partition. */
 export interface OffsetQuery extends TopicPartition {
   /** The id of the intended topic. If omitted, the topic is identified by name. */
   readonly topicId?: string | undefined;
+  /** The offset to find, such as the earliest, the latest or the first at a timestamp. */
   readonly spec: OffsetSpec;
   /** With `latest`: a consumer's next offset, for which the result reports `lag`. With `atOffset`: skips aborted records. */
   readonly lagFrom?: number | undefined;
@@ -42,8 +44,11 @@ export interface FoundOffset extends TopicPartition, OffsetAndTimestamp {
   readonly lag?: number;
 }
 
+/** Options of an offset lookup. */
 export interface ListOffsetsOptions {
+  /** Whether reading is limited to committed transactions. */
   readonly isolationLevel: v1.IsolationLevel;
+  /** The total time to wait, including retries, in milliseconds. */
   readonly timeoutMs: number;
 }
 

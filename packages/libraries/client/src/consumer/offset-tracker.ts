@@ -1,36 +1,39 @@
 /**
- * Tracks the low watermark of a partition's delivered work, which may finish out of order. Invariant: no entry at or
- * above `low` counts as processed until all entries below it are.
+ * Tracks the low watermark of a partition's delivered work, which may finish out of order. Only unfinished work is
+ * kept, in a linked list, so memory does not grow with the records that overtake a slow one.
  */
 import type { PartitionPosition } from './assigned-partition.js';
 
 /** A delivered unit of work and its start position. */
 export interface TrackedWork {
   readonly start: PartitionPosition;
-  isDone: boolean;
+  previous: TrackedWork | undefined;
+  next: TrackedWork | undefined;
 }
 
 export class OffsetTracker {
-  #entries: TrackedWork[] = [];
-  #head = 0;
+  #first: TrackedWork | undefined;
+  #last: TrackedWork | undefined;
 
   /** Entries must be added in offset order. */
   add(start: PartitionPosition): TrackedWork {
-    const entry = { start, isDone: false };
-    this.#entries.push(entry);
+    const entry: TrackedWork = { start, previous: this.#last, next: undefined };
+    if (this.#last === undefined) this.#first = entry;
+    else this.#last.next = entry;
+    this.#last = entry;
     return entry;
   }
 
-  finish(entry: TrackedWork): void {
-    entry.isDone = true;
-    while (this.#entries[this.#head]?.isDone === true) this.#head++;
-    if (this.#head < 64 || this.#head * 2 < this.#entries.length) return;
-    this.#entries = this.#entries.slice(this.#head);
-    this.#head = 0;
+  /** Must be called at most once per entry. */
+  finish({ previous, next }: TrackedWork): void {
+    if (previous === undefined) this.#first = next;
+    else previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
   }
 
   /** The position below which everything is processed; undefined if everything is. */
   get low(): PartitionPosition | undefined {
-    return this.#entries[this.#head]?.start;
+    return this.#first?.start;
   }
 }

@@ -17,7 +17,7 @@ import type { AssignedPartition } from './assigned-partition.js';
 import { BatchReader, unreadableBatchError } from './batch-reader.js';
 import type { NextItem } from './batch-reader.js';
 import { ConsumerLag } from './consumer-lag.js';
-import { RecordDelivery } from './record-delivery.js';
+import { RecordDelivery, decodeBatch } from './record-delivery.js';
 import type { AssignedBatch } from './record-delivery.js';
 import { toWireFilter } from './record-filter.js';
 import { InterceptorChain } from './interceptor-chain.js';
@@ -144,8 +144,21 @@ export class Reading {
 
   /** Fails the application's next read with an error that affects all partitions. */
   fail(error: BarnabasError): void {
+    this.#logUnreadFailure();
     this.#failure = error;
+    if (this.#isClosed) this.#logUnreadFailure();
     this.signal();
+  }
+
+  /** Logs a failure that no read will throw. */
+  #logUnreadFailure(): void {
+    if (this.#failure === undefined) return;
+    this.#router.environment.logger.warn('A consumer error occurred after the last read', {
+      group: this.#options.groupId,
+      error: this.#failure,
+      action: 'fix the cause; uncommitted records are redelivered',
+    });
+    this.#failure = undefined;
   }
 
   /** Reports that the partition cannot be read from its position. */
@@ -157,6 +170,7 @@ export class Reading {
 
   close(): void {
     this.#isClosed = true;
+    this.#logUnreadFailure();
     this.#unreadable.stop();
     this.#session.close();
     this.signal();
@@ -198,10 +212,20 @@ export class Reading {
     }
     if (!this.canDeliver()) return undefined;
     for (let item = this.#next(isReady); item !== undefined; item = this.#next(isReady)) {
-      if (item.kind === 'batch') return item;
+      if (item.kind === 'batch') {
+        this.#trackMatches(item);
+        return item;
+      }
       this.#onEnd(item.assigned, item.error);
     }
     return undefined;
+  }
+
+  /** A filtered batch keeps its offset range, so only its records show where the matches end. */
+  #trackMatches({ assigned, batch }: AssignedBatch): void {
+    if (this.#options.filter === undefined || this.#options.enableAutoCommit) return;
+    const last = decodeBatch(assigned, batch).at(-1);
+    if (last !== undefined) assigned.matchedUntil = last.offset + 1;
   }
 
   /** A corrupt batch is refetched a few times, in case it was corrupted in transit. */

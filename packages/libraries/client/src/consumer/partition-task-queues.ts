@@ -9,6 +9,8 @@ import type { TrackedWork } from './offset-tracker.js';
 export interface Task {
   readonly queue: Queue;
   readonly tracked: TrackedWork;
+  /** The size of the task's record, if it was copied to wait for a busy key; otherwise 0. */
+  readonly bytes: number;
   readonly handle: () => void | Promise<void>;
 }
 
@@ -22,11 +24,16 @@ export interface Queue {
 /** The name of the single queue of a partition that is processed in order. */
 export const WHOLE_PARTITION = '';
 
+/** Limits on a partition's records that wait for a busy key. Each may be exceeded by one batch. */
+const MAX_QUEUED_RECORDS = 10_000;
+const MAX_QUEUED_BYTES = 16 * 1024 * 1024;
+
 export class PartitionWork {
   readonly ownershipEpoch: number;
   readonly #queues = new Map<string, Queue>();
   readonly #tracker = new OffsetTracker();
   #unnamed = 0;
+  #queuedBytes = 0;
   /** The number of tasks not yet started. */
   queued = 0;
   running = 0;
@@ -45,10 +52,20 @@ export class PartitionWork {
     return this.#tracker.low;
   }
 
+  get isFull(): boolean {
+    return this.queued >= MAX_QUEUED_RECORDS || this.#queuedBytes >= MAX_QUEUED_BYTES;
+  }
+
+  /** Whether a task of this queue is running. */
+  isBusy(name: string | undefined): boolean {
+    return name !== undefined && this.#queues.get(name)?.isRunning === true;
+  }
+
   /** Adds a task that begins at `start`, and returns its queue. A task without a queue name gets its own queue. */
-  add(start: PartitionPosition, name: string | undefined, handle: Task['handle']): Queue {
+  add(start: PartitionPosition, name: string | undefined, handle: Task['handle'], bytes = 0): Queue {
     const queue = this.#queue(name ?? `#${this.#unnamed++}`);
-    queue.tasks.push({ queue, tracked: this.#tracker.add(start), handle });
+    queue.tasks.push({ queue, tracked: this.#tracker.add(start), bytes, handle });
+    this.#queuedBytes += bytes;
     this.queued++;
     this.#hold();
     return queue;
@@ -59,6 +76,7 @@ export class PartitionWork {
     const task = queue.tasks.shift();
     if (task === undefined) return undefined;
     this.queued--;
+    this.#queuedBytes -= task.bytes;
     this.running++;
     queue.isRunning = true;
     this.assigned.begin();

@@ -8,7 +8,9 @@ export const MAX_UNCOUNTED_OFFSETS = 50_000_000;
 
 /** Offsets whose records are to be counted. */
 export interface CountedRange extends TopicPartition {
+  /** The id of the intended topic. If omitted, the topic is identified by name. */
   readonly topicId?: string | undefined;
+  /** The first offset, inclusive. */
   readonly offset: number;
   /** Exclusive. Default: the end of the partition. */
   readonly to?: number | undefined;

@@ -187,13 +187,14 @@ export class RecordDelivery {
   }
 
   #markDelivered(assigned: AssignedPartition): void {
+    // Also for a partition that is already in progress: a seek during an open batch clears the mark.
+    assigned.markNextUnprocessed();
     if (this.#inProgress !== undefined) {
       if (this.#inProgress === assigned || this.#otherInProgress.includes(assigned)) return;
       this.#otherInProgress.push(this.#inProgress);
     }
     this.#inProgress = assigned;
     this.#isWorking = true;
-    assigned.markNextUnprocessed();
     assigned.begin();
   }
 
@@ -218,7 +219,8 @@ export class RecordDelivery {
   }
 }
 
-function decodeBatch(assigned: AssignedPartition, batch: ConsumerBatch): readonly BatchRecord[] {
+/** Returns the batch's records, or throws an error that names the partition and position. */
+export function decodeBatch(assigned: AssignedPartition, batch: ConsumerBatch): readonly BatchRecord[] {
   try {
     return batch.records;
   } catch (error) {

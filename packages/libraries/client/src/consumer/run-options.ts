@@ -5,6 +5,7 @@ import type { OptionTable } from '../options/option-table.js';
 import type { ConsumerRecord } from '../records.js';
 import type { ConsumerBatch } from './consumer-batch.js';
 
+/** The second argument of a `Consumer.run` handler. */
 export interface HandlerContext {
   /**
    * Aborted when the consumer no longer owns the partition. Any work that the handler does afterwards may be repeated.
@@ -12,9 +13,12 @@ export interface HandlerContext {
   readonly signal: AbortSignal;
 }
 
+/** Processes one record for `Consumer.run`. An error ends the run and leaves the record unprocessed. */
 export type RecordHandler = (record: ConsumerRecord, context: HandlerContext) => void | Promise<void>;
+/** Processes one batch for `Consumer.run`. An error ends the run and leaves the batch unprocessed. */
 export type BatchHandler = (batch: ConsumerBatch, context: HandlerContext) => void | Promise<void>;
 
+/** The handler and options of `Consumer.run`. */
 export interface RunOptions {
   /**
    * Handler for each record. The record counts as processed when the handler resolves. Set either this or eachBatch.

@@ -19,6 +19,7 @@ import { LeaderFetchStream } from './leader-fetch-stream.js';
 import { PartitionFetcher } from './partition-fetcher.js';
 import type { FetchLimits, FetchListener, FetchPosition, PartitionToRead } from './partition-fetcher.js';
 
+/** Options of a `FetchSession`. */
 export interface FetchSessionOptions extends FetchLimits {
   /** The limit on unreleased bytes plus unused credit. Each node may exceed it by one message. */
   readonly windowBytes: number;
@@ -65,6 +66,7 @@ interface Attached {
   readonly parked: Set<() => void>;
 }
 
+/** Reads partitions within one byte window, and resumes after leader changes and broken streams. */
 export class FetchSession {
   readonly #router: ClusterRouter;
   readonly #options: FetchSessionOptions;
@@ -80,6 +82,7 @@ export class FetchSession {
   #wakeTimer: Timer | undefined;
   #wakeAtMs = Number.POSITIVE_INFINITY;
 
+  /** Creates a session without subscriptions. */
   constructor(router: ClusterRouter, options: FetchSessionOptions) {
     this.#router = router;
     this.#options = options;
@@ -119,6 +122,7 @@ export class FetchSession {
     };
   }
 
+  /** Cancels all streams and subscriptions. */
   close(): void {
     this.#isClosed = true;
     this.#stopListening();

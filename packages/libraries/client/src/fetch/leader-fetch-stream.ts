@@ -9,7 +9,9 @@
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Caller, Channel, MessageStream } from '@barnabas/rpc';
 
+/** Receives the events of one subscription on a `LeaderFetchStream`. */
 export interface StreamSubscriber {
+  /** Called for each response of the subscription. */
   onData(response: v1.FetchResponse): void;
   /** The subscription ended with this error. */
   onEnd(error: BarnabasError): void;
@@ -17,7 +19,9 @@ export interface StreamSubscriber {
   onNearer(brokerId: number): void;
 }
 
+/** The channel and callbacks of a stream to a leader. */
 export interface LeaderFetchStreamParts {
+  /** The channel on which the stream is opened. */
   readonly channel: Channel;
   /** The caller on whose behalf a node reads. */
   readonly onBehalfOf?: Caller | undefined;
@@ -27,7 +31,9 @@ export interface LeaderFetchStreamParts {
   readonly onClosed: (error: BarnabasError) => void;
 }
 
+/** One Fetch stream to one node, with its subscriptions and credit. */
 export class LeaderFetchStream {
+  /** The node's `host:port`. */
   readonly address: string;
   /** Whether a subscription has been parked, so that the credit may never be spent. */
   hasParked = false;
@@ -38,6 +44,7 @@ export class LeaderFetchStream {
   #outstanding = 0;
   #isClosed = false;
 
+  /** Opens the stream on `parts.channel`. */
   constructor(parts: LeaderFetchStreamParts) {
     this.address = parts.channel.address;
     this.#parts = parts;
@@ -56,10 +63,12 @@ export class LeaderFetchStream {
     return this.#outstanding;
   }
 
+  /** The number of open subscriptions. */
   get subscriptions(): number {
     return this.#subscribers.size;
   }
 
+  /** Subscribes to a partition, and returns the subscription id. */
   subscribe(request: Omit<v1.FetchSubscribe, 'subscriptionId'>, subscriber: StreamSubscriber): number {
     const subscriptionId = this.#nextId++;
     this.#subscribers.set(subscriptionId, subscriber);
@@ -73,6 +82,7 @@ export class LeaderFetchStream {
     this.#stream.write({ request: { $case: 'unsubscribe', unsubscribe: { subscriptionId } } });
   }
 
+  /** Allows the node to send this many more bytes. */
   grant(bytes: number): void {
     this.#outstanding += bytes;
     this.#stream.write({ request: { $case: 'credit', credit: { bytes, acceptsMore: true } } });

@@ -23,10 +23,15 @@ export interface FetchedData {
    * before the requested offset.
    */
   readonly batches: Buffer;
+  /** The offset at which reading continues. */
   readonly nextOffset: number;
+  /** The offset after the last fully replicated record. */
   readonly highWatermark: number;
+  /** The first offset that the log retains. */
   readonly logStartOffset: number;
+  /** The offset below which all transactions are complete. */
   readonly lastStableOffset: number;
+  /** The partition's leader epoch, which increases with each leader change. */
   readonly leaderEpoch: number;
   /** Whether the subscription's filter has been applied to the batches. */
   readonly isFiltered?: boolean;
@@ -34,7 +39,9 @@ export interface FetchedData {
   release(): void;
 }
 
+/** Receives a partition's data from a `FetchSession`. */
 export interface FetchListener {
+  /** Called in offset order. Call `data.release` to return the credit. */
   onData(data: FetchedData): void;
   /** The subscription ended with an error that the session cannot recover from. */
   onError(error: BarnabasError): void;
@@ -44,8 +51,11 @@ export interface FetchListener {
 export interface FetchLimits {
   /** Maximum message size. A message always holds at least one batch. */
   readonly maxBytes: number;
+  /** The number of bytes that the node waits for before it responds. */
   readonly minBytes: number;
+  /** The longest wait for `minBytes`, in milliseconds. */
   readonly maxWaitMs: number;
+  /** Whether reading is limited to committed transactions. */
   readonly isolationLevel: v1.IsolationLevel;
   /** The reader's rack, if any. Leaders may redirect the reader to a replica in it. */
   readonly rack?: string;
@@ -72,6 +82,7 @@ export type TopicMatch =
 
 /** The position at which to resume. */
 export interface FetchPosition {
+  /** The first offset to read. */
   readonly offset: number;
   /** The leader epoch of the preceding record, if it was read; otherwise -1 or absent. */
   readonly lastEpoch?: number;

@@ -13,10 +13,13 @@ import type { TopicPartition } from '../records.js';
 export interface ReplicaPosition extends TopicPartition {
   /** The id of the intended topic. If omitted, the topic is identified by name. */
   readonly topicId?: string | undefined;
+  /** The broker's `node.id`. */
   readonly brokerId: number;
+  /** The first offset to read. */
   readonly offset: number;
 }
 
+/** Options for reading from a specific replica. */
 export interface ReplicaReadOptions {
   /** Reading ends when the replica has sent nothing for this long. Default 5,000. */
   readonly idleMs?: number;
@@ -26,10 +29,13 @@ export interface ReplicaReadOptions {
 
 /** Complete batches and the replica's offsets. The first message has no batches. */
 export interface ReplicaBatches {
+  /** Complete record batches, concatenated. */
   readonly batches: Buffer;
+  /** The offset at which reading continues. */
   readonly nextOffset: number;
   /** The high watermark known to the replica. Nothing at or above it is sent. */
   readonly highWatermark: number;
+  /** The first offset that the log retains. */
   readonly logStartOffset: number;
 }
 

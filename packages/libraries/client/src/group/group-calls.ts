@@ -22,6 +22,7 @@ import { waitsOf } from '../cluster/wait-warnings.js';
 import type { WaitNotice } from '../cluster/wait-warnings.js';
 import type { TopicPartition } from '../records.js';
 
+/** A client for all methods of GroupService. */
 export type WholeGroupClient = ServiceClient<typeof v1.GroupServiceDefinition>;
 
 /**
@@ -35,6 +36,7 @@ interface GroupResponse {
   readonly error?: v1.Error | undefined;
 }
 
+/** Options of a call to a group's coordinator. */
 export interface GroupCallOptions {
   /** Includes retries. Defaults to default.api.timeout.ms. */
   readonly timeoutMs?: number;
@@ -46,10 +48,13 @@ export interface GroupCallOptions {
   readonly onBehalfOf?: Caller | undefined;
 }
 
+/** Finds and calls a group's coordinator. */
 export class GroupCalls {
+  /** The group id. */
   readonly groupId: string;
   readonly #router: ClusterRouter;
 
+  /** Creates a caller for one group. */
   constructor(router: ClusterRouter, groupId: string) {
     this.#router = router;
     this.groupId = groupId;

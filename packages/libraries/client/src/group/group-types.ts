@@ -4,11 +4,13 @@ import type { TopicPartition } from '../records.js';
 
 /** A partition in a group. The topic id distinguishes a recreated topic from the deleted one. */
 export interface GroupTopicPartition extends TopicPartition {
+  /** The topic's unique id, which changes if the topic is recreated. */
   readonly topicId: string;
 }
 
 /** Topic names, an RE2 pattern that must match the whole name, or both. */
 export interface GroupSubscription {
+  /** The names of the subscribed topics. */
   readonly topics: readonly string[];
   /** Empty if there is no pattern. */
   readonly pattern: string;
@@ -16,6 +18,7 @@ export interface GroupSubscription {
 
 /** The member's current identity. */
 export interface MemberIdentity {
+  /** The member's id in its group. */
   readonly memberId: string;
   /** 0 until the member has joined. */
   readonly memberEpoch: number;
@@ -50,6 +53,7 @@ export interface OffsetAndMetadata extends TopicPartition {
   readonly offset: number;
   /** The leader epoch of the preceding record; -1 if unknown. */
   readonly leaderEpoch: number;
+  /** The application's text that was committed with the offset; empty if there is none. */
   readonly metadata: string;
 }
 
@@ -63,6 +67,7 @@ export interface OffsetOfMember extends OffsetToCommit {
   readonly rewinds?: number | undefined;
 }
 
+/** The result of committing one partition's offset. */
 export interface CommitOutcome extends TopicPartition {
   /** Undefined if the offset was committed. */
   readonly error: BarnabasError | undefined;
@@ -74,6 +79,7 @@ export interface FetchedOffset extends GroupTopicPartition {
   readonly offset: number;
   /** -1 if unknown. */
   readonly leaderEpoch: number;
+  /** The application's text that was committed with the offset; empty if there is none. */
   readonly metadata: string;
   /** Milliseconds since the Unix epoch; -1 if nothing was ever committed. */
   readonly commitTimestampMs: number;

@@ -19,6 +19,7 @@ import type { GroupCalls } from './group-calls.js';
 import type { CommitOutcome, FetchedOffset, MemberIdentity, OffsetOfMember } from './group-types.js';
 import { commitRequest, fetchRequest, fromOutcome, fromWireOffset } from './group-wire.js';
 
+/** Options of an offset commit. */
 export interface CommitOptions {
   /** Includes retries. Defaults to default.api.timeout.ms. */
   readonly timeoutMs?: number;
@@ -26,8 +27,10 @@ export interface CommitOptions {
   readonly transaction?: v1.OffsetTransaction | undefined;
 }
 
+/** A partition whose committed offset is requested. */
 export type PartitionToFetch = TopicPartition & { readonly topicId?: string };
 
+/** Gives `MemberOffsets` access to the member that commits. */
 export interface MemberPorts {
   /** Returns undefined while there is no member that could commit. */
   identity(): MemberIdentity | undefined;
@@ -37,17 +40,20 @@ export interface MemberPorts {
 
 /** The identity of a consumer that is not a member. */
 const NO_ID: MemberIdentity = { memberId: '', memberEpoch: -1, incarnation: 0, instanceId: '', sessionTimeoutMs: 0 };
+/** The `MemberPorts` of a consumer that commits without joining the group. */
 export const NOBODYS_MEMBER: MemberPorts = { identity: () => NO_ID, ask: () => undefined };
 
 /** Delay before rechecking an epoch that was rejected as stale. */
 const RETRY_MS = 100;
 
+/** Commits and fetches a group's offsets, with one commit in flight at a time. */
 export class MemberOffsets {
   readonly #router: ClusterRouter;
   readonly #calls: GroupCalls;
   readonly #ports: MemberPorts;
   #last: Promise<unknown> = Promise.resolve();
 
+  /** Creates an instance that commits with the identity that `ports` provides. */
   constructor(router: ClusterRouter, calls: GroupCalls, ports: MemberPorts) {
     this.#router = router;
     this.#calls = calls;

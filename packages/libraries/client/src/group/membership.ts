@@ -30,14 +30,19 @@ import { newMemberId } from './member-id.js';
 import { MemberOffsets } from './member-offsets.js';
 import type { CommitOptions, PartitionToFetch } from './member-offsets.js';
 
+/** Options of a `Membership`. */
 export interface MembershipOptions {
+  /** The group id. */
   readonly groupId: string;
+  /** The names of the subscribed topics. */
   readonly topics: readonly string[];
   /** An RE2 pattern that must match the whole name; empty for none. */
   readonly pattern: string;
   /** group.instance.id; empty unless the member is static. */
   readonly instanceId: string;
+  /** The member's `client.rack`; empty if it has none. */
   readonly rackId: string;
+  /** The client's `client.id`. */
   readonly clientId: string;
   /** The client's host, if a node acts on its behalf. If absent, the coordinator uses the caller's address. */
   readonly clientHost?: string;
@@ -49,6 +54,7 @@ export interface MembershipOptions {
   readonly rebalanceTimeoutMs: number;
   /** Whether another node may take over the member id. Set by nodes that act for a client. Default false. */
   readonly isResumable?: boolean;
+  /** An interrupted membership to continue, instead of joining as a new member. */
   readonly resume?: ResumedMember | undefined;
   /** The identity to join with, if the client chose one. Not used with `resume`. */
   readonly joinAs?: Pick<ResumedMember, 'memberId' | 'incarnation'> | undefined;
@@ -59,6 +65,7 @@ export interface MembershipOptions {
   readonly isThere?: () => Promise<void>;
 }
 
+/** Receives the assignment changes and errors of a `Membership`. */
 export interface MembershipListener {
   /** Called on joining, including on rejoining after the membership was lost. */
   onJoined(identity: MemberIdentity): void;
@@ -85,6 +92,7 @@ export interface MembershipListener {
   onFatal(error: BarnabasError): void;
 }
 
+/** One group membership: sends heartbeats, reports assignment changes and commits offsets. */
 export class Membership {
   readonly #router: ClusterRouter;
   readonly #options: MembershipOptions;
@@ -101,6 +109,7 @@ export class Membership {
   /** The in-flight leave request of a fenced member id. */
   #leaveRequest: Promise<void> | undefined;
 
+  /** Creates a membership. Call `start` to join. */
   constructor(router: ClusterRouter, options: MembershipOptions, listener: MembershipListener) {
     this.#router = router;
     this.#options = options;
@@ -127,6 +136,7 @@ export class Membership {
     });
   }
 
+  /** The member's current id, epoch and incarnation. */
   get identity(): MemberIdentity {
     return this.#member.identity;
   }
@@ -156,6 +166,7 @@ export class Membership {
     this.#step(() => this.#member.start(this.#now()));
   }
 
+  /** Replaces the subscription. An empty pattern means none. */
   subscribe(topics: readonly string[], pattern: string): void {
     this.#step(() => this.#member.subscribe({ topics, pattern }, this.#now()));
   }

@@ -6,6 +6,7 @@ import type { ConnectionOptions } from './connection-options.js';
 import { flag, illegalOption, listOfObjects, optional, resolveOptions, customType, text } from './option-table.js';
 import type { OptionTable } from './option-table.js';
 
+/** Options of a `BarnabasClient`. */
 export interface ClientOptions extends Partial<ConnectionOptions> {
   /**
    * The `host:port` addresses of gateways or brokers, as an array or a comma-separated string. Default 127.0.0.1:7600

@@ -13,6 +13,7 @@ import type { OptionTable } from './option-table.js';
  */
 export type Route = 'leaders' | 'bootstrap';
 
+/** The timeouts, backoff and routing that all of a client's connections share. */
 export interface ConnectionOptions {
   /**
    * With `leaders`, requests go directly to partition leaders. With `bootstrap`, all requests go to the bootstrap
@@ -45,6 +46,7 @@ export interface ConnectionOptions {
   readonly metadataMaxAgeMs: number;
 }
 
+/** The type and default of each connection option. */
 export const CONNECTION_OPTIONS: OptionTable<ConnectionOptions> = {
   route: { type: oneOf('leaders', 'bootstrap'), default: 'leaders' },
   requestTimeoutMs: { kafka: 'request.timeout.ms', type: integer(1), default: 30_000 },

@@ -20,6 +20,7 @@ import {
 } from './option-table.js';
 import type { OptionTable, OptionType } from './option-table.js';
 
+/** Options of `BarnabasClient.consumer`. */
 export interface ConsumerOptions {
   /**
    * The consumer group to join and commit offsets for. Required for `subscribe` and for commits. Default none
@@ -116,6 +117,7 @@ function id(allowed: string): OptionType<string> {
   return customType(allowed, (value) => typeof value === 'string' && value.length <= MAX_ID_LENGTH);
 }
 
+/** The type and default of each consumer option. */
 export const CONSUMER_OPTIONS: OptionTable<Required<ConsumerOptions>> = {
   groupId: { kafka: 'group.id', type: id('a string of at most 255 characters'), default: '' },
   groupInstanceId: { kafka: 'group.instance.id', type: id('a string of at most 255 characters'), default: '' },

@@ -25,6 +25,7 @@ import type { OptionTable } from './option-table.js';
  */
 export type Acks = 'all' | 1 | 0;
 
+/** Options of `BarnabasClient.producer`. */
 export interface ProducerOptions {
   /**
    * The replicas that must have a record before it is acknowledged: `all` in-sync replicas, 1 for the leader, 0 for
@@ -125,6 +126,7 @@ export type ResolvedProducerOptions = Readonly<Omit<Resolved, 'enableIdempotence
 /** A leader remembers a producer's last five batches, so it could not detect duplicates with more in flight. */
 export const MAX_IN_FLIGHT_WITH_IDEMPOTENCE = 5;
 
+/** The type and default of each producer option. */
 export const PRODUCER_OPTIONS: OptionTable<Resolved> = {
   acks: { kafka: 'acks', type: oneOf('all', 1, 0), default: 'all' },
   lingerMs: { kafka: 'linger.ms', type: integer(0), default: 5 },

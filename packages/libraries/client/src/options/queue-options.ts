@@ -4,6 +4,7 @@ import type { ShareReset } from '@barnabas/protocol';
 import { flag, integer, oneOf, optional, resolveOptions, customType, text } from './option-table.js';
 import type { OptionTable } from './option-table.js';
 
+/** Options of `BarnabasClient.queue`. */
 export interface QueueOptions {
   /** The share group. Consumers with the same group id share the records. Default the queue's name (group.id). */
   readonly groupId?: string | undefined;

@@ -10,8 +10,11 @@ import { sequenceAfter } from './partition-sequences.js';
 
 /** The properties of a batch that never change. Times are monotonic. */
 export interface BatchTerms {
+  /** Whether the batch carries a producer id and sequence numbers. */
   readonly isIdempotent: boolean;
+  /** When the batch was created, in monotonic milliseconds. */
   readonly createdMs: number;
+  /** The monotonic time at which the batch fails with REQUEST_TIMED_OUT. */
   readonly deadlineMs: number;
 }
 
@@ -22,31 +25,43 @@ const NOT_SEALED = Buffer.alloc(0);
 
 /** The state of a batch that the client's producer or a gateway builds from individual records. */
 export abstract class BatchState {
+  /** Whether the batch carries a producer id and sequence numbers. */
   readonly isIdempotent: boolean;
+  /** When the batch was created, in monotonic milliseconds. */
   readonly createdMs: number;
+  /** The monotonic time at which the batch fails with REQUEST_TIMED_OUT. */
   readonly deadlineMs: number;
   /** Set by the subclass's constructor. Undefined once the batch is sealed. */
   protected builder: BatchBuilder | undefined;
   protected state: SealedState = NO_PRODUCER;
+  /** The number of records in the batch. */
   recordCount = 0;
+  /** The encoded batch, once it is sealed. */
   bytes: Buffer = NOT_SEALED;
+  /** The number of send attempts. */
   attempts = 0;
+  /** The position in the partition's send order; fractional for the parts of a split batch. */
   ordinal = 0;
+  /** Whether an attempt had an unknown outcome, so that the batch may be in the log. */
   isUncertain = false;
+  /** Whether the result has been delivered. */
   isSettled = false;
   /** The batch has lingered for linger.ms, or must be sent immediately, for example because of a flush. */
   isDue = false;
 
+  /** Initializes an empty batch. */
   constructor({ isIdempotent, createdMs, deadlineMs }: BatchTerms) {
     this.isIdempotent = isIdempotent;
     this.createdMs = createdMs;
     this.deadlineMs = deadlineMs;
   }
 
+  /** The size so far, or the encoded size once the batch is sealed. */
   get sizeInBytes(): number {
     return this.builder?.sizeInBytes ?? this.bytes.length;
   }
 
+  /** Whether the batch is encoded and accepts no more records. */
   get isSealed(): boolean {
     return this.builder === undefined;
   }

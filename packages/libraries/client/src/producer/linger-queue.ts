@@ -8,6 +8,7 @@ interface Lingering<B extends BuiltBatch<B>> {
   readonly partition: ProducerPartition<B>;
 }
 
+/** Tracks open batches until their linger time expires. */
 export class LingerQueue<B extends BuiltBatch<B> = ProducerBatch> {
   readonly #lingerMs: number;
   readonly #ports: { readonly clock: Clock; readonly timers: Timers };
@@ -15,6 +16,7 @@ export class LingerQueue<B extends BuiltBatch<B> = ProducerBatch> {
   #queue: Lingering<B>[] = [];
   #timer: Timer | undefined;
 
+  /** Creates a queue that calls `onDue` for batches that have lingered for `lingerMs`. */
   constructor(
     lingerMs: number,
     ports: { readonly clock: Clock; readonly timers: Timers },
@@ -25,6 +27,7 @@ export class LingerQueue<B extends BuiltBatch<B> = ProducerBatch> {
     this.#onDue = onDue;
   }
 
+  /** Adds a newly opened batch. */
   add(partition: ProducerPartition<B>, batch: B): void {
     this.#queue.push({ partition, batch });
     if (this.#timer === undefined) this.#arm(this.#lingerMs);
@@ -38,6 +41,7 @@ export class LingerQueue<B extends BuiltBatch<B> = ProducerBatch> {
     for (const { partition, batch } of all) if (partition.open === batch) this.#onDue(partition, batch);
   }
 
+  /** Cancels the timer and forgets all batches. */
   close(): void {
     this.#timer?.cancel();
     this.#timer = undefined;

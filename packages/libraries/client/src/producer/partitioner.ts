@@ -8,7 +8,9 @@ import type { ProducerRecord } from '../records.js';
 
 /** The topic information available to a partitioner. */
 export interface PartitionerTopic {
+  /** The topic name. */
   readonly name: string;
+  /** The number of partitions, including those without a leader. */
   readonly partitionCount: number;
   /** Whether the partition currently has a leader. */
   isAvailable(partition: number): boolean;

@@ -44,12 +44,15 @@ export interface ProducerIdsParts {
   readonly onFailed: (error: BarnabasError) => void;
 }
 
+/** Obtains and renews the id of an idempotent producer. */
 export class ProducerIds implements ProducerIdSource {
+  /** Always false: unlike a transaction's id, this one can be replaced. */
   readonly isFixed = false;
   readonly #parts: ProducerIdsParts;
   #current: ProducerId | undefined;
   #isRequesting = false;
 
+  /** Creates the source. An id is requested on first use. */
   constructor(parts: ProducerIdsParts) {
     this.#parts = parts;
   }

@@ -50,6 +50,7 @@ const RECORD_ERRORS: ReadonlySet<ErrorName> = new Set([...SIZE_ERRORS, 'INVALID_
 /** The leader has the batch but no longer knows its offset. */
 const APPENDED_AT_UNKNOWN_OFFSET: AppendResult = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
 
+/** A producer's open and queued batches for one partition. */
 export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implements BatchFeed<B> {
   /** The partition's sender. The name is kept for compatibility. */
   readonly lane: PartitionSender<B>;
@@ -62,6 +63,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
   /** The leader rejected a batch as too large, so batches no longer grow beyond batch.size. */
   #isSizeRejected = false;
 
+  /** Creates the state of a partition without batches. */
   constructor(parts: ProducerPartitionParts<B>) {
     const { topic, partition, ids } = parts;
     this.#parts = parts;
@@ -70,6 +72,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     this.lane = new PartitionSender(topic, partition, this, maxBatches);
   }
 
+  /** The partition number, starting at 0. */
   get partition(): number {
     return this.#parts.partition;
   }
@@ -118,15 +121,18 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     for (const batch of this.#full.splice(0)) batch.settle(error);
   }
 
+  /** Whether sending, including retries, is suspended until the sequence numbers are resolved. */
   get isBlocked(): boolean {
     return this.#sequences?.isBlocked ?? false;
   }
 
+  /** Returns the batch that is ready to be sent, if any, without removing it. */
   peek(): BatchSize | undefined {
     if (this.#sequences !== undefined && !this.#sequences.mayAssign) return undefined;
     return this.#due;
   }
 
+  /** Removes, seals and returns the batch that `peek` reported. */
   next(): B {
     // The open batch accepts records until now, so batches get fuller while leaders are busy.
     if (this.#full.length === 0) this.closeOpen();
@@ -135,6 +141,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     return batch;
   }
 
+  /** Decides how to handle a batch that the leader rejected. */
   judge(batch: B, error: BarnabasError, isOldest: boolean, isBehind = false): Verdict<B> {
     switch (error.errorName) {
       case 'DUPLICATE_SEQUENCE_NUMBER':
@@ -152,19 +159,23 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     }
   }
 
+  /** Records that a sent batch has failed. */
   failed(): void {
     this.#sequences?.failed();
   }
 
+  /** Records that the leader has accepted a batch. */
   accepted(): void {
     this.#persistentErrors.over();
     this.#sequences?.accepted();
   }
 
+  /** Called when nothing is in flight, so that the batches to resend can be renumbered. */
   drained(resend: readonly B[]): void {
     this.#sequences?.drained(resend);
   }
 
+  /** Fails unsent batches whose deadline has passed, and returns the next deadline. */
   expire(nowMs: number): number {
     if (this.open !== undefined && this.open.deadlineMs <= nowMs) this.closeOpen();
     // All batches have the same timeout, so they expire in order.

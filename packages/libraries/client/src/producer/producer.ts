@@ -49,6 +49,7 @@ export interface ProducerMetrics {
   readonly recordErrorTotal: number;
   /** The unused part of buffer.memory. */
   readonly bufferAvailableBytes: number;
+  /** The configured `bufferMemory`. */
   readonly bufferTotalBytes: number;
 }
 
@@ -238,6 +239,7 @@ export class Producer {
    * caller must `commit` or `abort`.
    */
   transaction(): Promise<OpenTransaction>;
+  /** Runs `work` in a transaction and returns its result. Commits if it resolves, and aborts if it throws. */
   transaction<T>(work: (transaction: Transaction) => Promise<T>): Promise<T>;
   async transaction<T>(work?: (transaction: Transaction) => Promise<T>): Promise<T | OpenTransaction> {
     const transactions = this.#transactional();

@@ -22,6 +22,7 @@ export interface StickyOptions {
 /** The bytes that a transaction may write to one partition before switching. */
 const TRANSACTION_BYTES = 1024 * 1024;
 
+/** Partitions records without keys, switching partitions after a batch's worth of bytes (KIP-794). */
 export class StickyPartitions {
   readonly #topic: PartitionerTopic;
   readonly #options: StickyOptions;
@@ -30,6 +31,7 @@ export class StickyPartitions {
   /** The current switching threshold. */
   #stickyBytes: number;
 
+  /** Creates the partitioning state for one topic. */
   constructor(topic: PartitionerTopic, options: StickyOptions) {
     this.#topic = topic;
     this.#options = options;

@@ -5,7 +5,9 @@
 import { deferred } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
+import { countdown } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
+import { CLOSE_TIMEOUT_MS, LoopBody, waitForApplication } from '../loop-body.js';
 import { toQueueRecord } from './queue-records.js';
 import type { QueueRecord } from './queue-records.js';
 import { ShareLink } from './share-stream.js';
@@ -28,6 +30,7 @@ const CLOSE_MS = 5_000;
 /** An async iterable of queue records, each of which the application must acknowledge. */
 export class QueueConsumer implements AsyncIterable<QueueRecord> {
   readonly #link: ShareLink;
+  readonly #bodies = new Set<LoopBody>();
   #records: QueueRecord[] = [];
   /** The buffer may hold a redelivery of a finished record, after a lock expiry or a broken stream. */
   #mayHaveDuplicates = false;
@@ -37,7 +40,7 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
 
   /** Use Queue.consumer to create a queue consumer. */
   constructor(
-    router: ClusterRouter,
+    private readonly router: ClusterRouter,
     private readonly parts: QueueConsumerParts,
   ) {
     this.#link = new ShareLink(router, {
@@ -74,13 +77,37 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
   }
 
   /** Yields records until the consumer closes. Throws on an unrecoverable error. */
-  async *[Symbol.asyncIterator](): AsyncGenerator<QueueRecord, void, undefined> {
-    for (;;) {
-      if (this.#closing !== undefined) return;
-      if (this.#failure !== undefined) throw this.#failure;
-      const record = this.#records.shift();
-      if (record !== undefined) yield record;
-      else await this.#wakeup.promise;
+  [Symbol.asyncIterator](): AsyncGenerator<QueueRecord, void, undefined> {
+    const body = new LoopBody();
+    const records = this.#iterate(body);
+    const next = records.next.bind(records);
+    let isStarted = false;
+    records.next = () => {
+      if (isStarted) return next();
+      isStarted = true;
+      return next().then((result) => body.identify(result));
+    };
+    return records;
+  }
+
+  async *#iterate(body: LoopBody): AsyncGenerator<QueueRecord, void, undefined> {
+    this.#bodies.add(body);
+    try {
+      for (;;) {
+        if (this.#closing !== undefined) return;
+        if (this.#failure !== undefined) throw this.#failure;
+        const record = this.#records.shift();
+        if (record === undefined) {
+          await this.#wakeup.promise;
+          continue;
+        }
+        body.enter();
+        yield record;
+        body.leave();
+      }
+    } finally {
+      body.leave();
+      this.#bodies.delete(body);
     }
   }
 
@@ -97,11 +124,26 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
     return this.#link.acknowledge({ topic, partition, offset, type: v1.AcknowledgeType[type], reason });
   }
 
-  /** Waits for pending acknowledgements, then returns the remaining records without counting them as delivered. */
-  close(timeoutMs = CLOSE_MS): Promise<void> {
-    this.#closing ??= this.#link.close(timeoutMs).finally(() => this.parts.onClosed());
+  /**
+   * Waits for running loop bodies and pending acknowledgements, then returns the remaining records without counting
+   * them as delivered. Without `timeoutMs`, it waits 30 s for the bodies and 5 s for the acknowledgements.
+   */
+  close(timeoutMs?: number): Promise<void> {
+    this.#closing ??= this.#close(timeoutMs);
     this.#notify();
     return this.#closing;
+  }
+
+  async #close(timeoutMs: number | undefined): Promise<void> {
+    const { environment } = this.router;
+    const remainingMs = timeoutMs === undefined ? () => CLOSE_MS : countdown(environment.clock, timeoutMs);
+    try {
+      const finished = Promise.all([...this.#bodies].map((body) => body.finished()));
+      await waitForApplication(environment, finished, timeoutMs ?? CLOSE_TIMEOUT_MS);
+      await this.#link.close(remainingMs());
+    } finally {
+      this.parts.onClosed();
+    }
   }
 
   #notify(): void {

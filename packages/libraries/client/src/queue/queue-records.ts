@@ -3,6 +3,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { ConsumerRecord, ProducerHeaders, ProducerRecord, RecordBytes } from '../records.js';
 
+/** The names of the record headers that queues interpret. */
 export const QUEUE_HEADERS = {
   deliverAt: 'barnabas.deliver.at.ms',
   expiresAt: 'barnabas.expires.at.ms',
@@ -19,9 +20,11 @@ export const QUEUE_HEADERS = {
 
 /** A record to send to a queue. */
 export interface QueueMessage {
+  /** The payload. A string is encoded as UTF-8. */
   readonly value: RecordBytes | null;
   /** Records with the same key are processed one at a time, in order. */
   readonly key?: RecordBytes | null;
+  /** The record's headers. */
   readonly headers?: ProducerHeaders;
   /**
    * Delays delivery by this many milliseconds, by the cluster's clock. The record is kept even if the delay exceeds the

@@ -5,7 +5,7 @@
 import { deferred } from '@barnabas/common';
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
-import { sleep } from '../cluster/backoff.js';
+import { waitForApplication } from '../loop-body.js';
 import { partitionName } from '../records.js';
 import type { RecordBytes } from '../records.js';
 import { checkHandlerResult } from '../handler-result.js';
@@ -15,6 +15,7 @@ import type { QueueRecord } from './queue-records.js';
 
 /** Throw this from a handler to reject a record that can never be processed, so that it is not redelivered. */
 export class RejectRecord extends Error {
+  /** The name of the error class. */
   override readonly name = 'RejectRecord';
 }
 
@@ -24,6 +25,8 @@ export type QueueHandler = (
 ) => Promise<RecordBytes | undefined | void> | RecordBytes | undefined | void;
 
 export interface QueueWorkerParts {
+  readonly name: string;
+  readonly onClosed: () => void;
   readonly consumer: QueueConsumer;
   readonly handler: QueueHandler;
   readonly reply: (record: QueueRecord, response: RecordBytes) => Promise<void>;
@@ -45,11 +48,11 @@ export class QueueWorker {
   /** Use Queue.process to create a worker. */
   constructor(private readonly parts: QueueWorkerParts) {
     this.#done.promise.catch(() => undefined);
-    this.#run().then(this.#done.resolve, this.#done.reject);
+    this.#run().catch((error: unknown) => this.#fail(error));
     this.#renewLater();
   }
 
-  /** Resolves when the worker is closed, and rejects on an unrecoverable error. */
+  /** Resolves when the worker is closed, and rejects on an unrecoverable error, which is also logged. */
   get done(): Promise<void> {
     return this.#done.promise;
   }
@@ -58,9 +61,20 @@ export class QueueWorker {
   async close(timeoutMs?: number): Promise<void> {
     this.#isClosing = true;
     const handled = Promise.allSettled([...this.#running.values()].map(({ handling }) => handling));
-    await (timeoutMs === undefined ? handled : Promise.race([handled, sleep(this.parts.timers, timeoutMs)]));
+    await waitForApplication(this.parts, handled, timeoutMs ?? Number.POSITIVE_INFINITY);
     this.#renewal?.cancel();
     await this.parts.consumer.close(timeoutMs);
+    this.parts.onClosed();
+    this.#done.resolve();
+  }
+
+  async #fail(error: unknown): Promise<void> {
+    this.parts.logger.error(`The worker of queue ${this.parts.name} has stopped`, {
+      error,
+      action: 'fix the cause and call process() again; await worker.done to handle this error',
+    });
+    this.#done.reject(error as Error);
+    await this.close();
   }
 
   async #run(): Promise<void> {
@@ -84,6 +98,16 @@ export class QueueWorker {
         if (response !== undefined) await withTraceContext(record, () => reply(record, response as RecordBytes));
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);
+        logger.warn(`A handler failed for queue ${topic}`, {
+          partition,
+          offset,
+          deliveryCount: record.deliveryCount,
+          error,
+          action:
+            error instanceof RejectRecord
+              ? 'check the record; it was rejected and is not redelivered'
+              : 'check the handler; the record is redelivered until it reaches deliveryCountLimit',
+        });
         await consumer.acknowledge(record, error instanceof RejectRecord ? 'REJECT' : 'RELEASE', reason);
         return;
       }

@@ -1,5 +1,6 @@
 /** Queues, which are implemented as share groups. The cluster handles retries, delays and dead letters. */
 import { BarnabasError, v1, shareResetToProto } from '@barnabas/protocol';
+import { countdown, sleep } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { resolveQueueOptions } from '../options/queue-options.js';
 import type { QueueOptions } from '../options/queue-options.js';
@@ -13,6 +14,7 @@ import { QueueWorker } from './queue-worker.js';
 import type { QueueHandler } from './queue-worker.js';
 import { Replies } from './replies.js';
 
+/** Options of `Queue.process`. */
 export interface ProcessOptions {
   /** Maximum number of records processed concurrently. Default 10. */
   readonly concurrency?: number;
@@ -22,6 +24,7 @@ export interface ProcessOptions {
   readonly lowerPriority?: readonly string[];
 }
 
+/** Options of `Queue.consumer`. */
 export interface ReceiveOptions {
   /** Maximum number of unacknowledged records that the consumer may hold. Default 100. */
   readonly maxRecords?: number;
@@ -29,6 +32,7 @@ export interface ReceiveOptions {
   readonly lowerPriority?: readonly string[];
 }
 
+/** Options of `Queue.request`. */
 export interface QueueRequestOptions {
   /** How long to wait for the reply. ms, default 30,000. */
   readonly timeoutMs?: number;
@@ -51,6 +55,10 @@ export class Queue {
   readonly #options: Readonly<Required<QueueOptions>>;
   readonly #open = new Set<{ close(timeoutMs?: number): Promise<void> }>();
   readonly #time: ClusterTime;
+  /** Sends that wait for the cluster's time, and have not reached the producer yet. */
+  readonly #preparing = new Set<Promise<unknown>>();
+  #isStopping = false;
+  #isClosed = false;
   #producer: Producer | undefined;
   #replies: Replies | undefined;
   #closing: Promise<void> | undefined;
@@ -70,7 +78,13 @@ export class Queue {
   async send(message: QueueMessage): Promise<RecordMetadata> {
     const sender = this.#sender();
     const { delayMs, expiresInMs } = message;
-    await this.#time.ready(delayMs !== undefined || expiresInMs !== undefined);
+    const ready = this.#time.ready(delayMs !== undefined || expiresInMs !== undefined);
+    this.#preparing.add(ready);
+    try {
+      await ready;
+    } finally {
+      this.#preparing.delete(ready);
+    }
     return sender.send(toProducerRecord(this.name, message, this.#time.now()));
   }
 
@@ -81,6 +95,8 @@ export class Queue {
   ): QueueWorker {
     const consumer = this.#consume(concurrency, lowerPriority);
     const worker: QueueWorker = new QueueWorker({
+      name: this.name,
+      onClosed: () => this.#open.delete(worker),
       consumer,
       handler,
       timers: this.router.environment.timers,
@@ -93,10 +109,6 @@ export class Queue {
       },
     });
     this.#open.add(worker);
-    worker.done.then(
-      () => this.#open.delete(worker),
-      () => this.#open.delete(worker),
-    );
     return worker;
   }
 
@@ -129,10 +141,23 @@ export class Queue {
     return this.#closing;
   }
 
-  async #close(timeoutMs: number | undefined): Promise<void> {
+  /** For BarnabasClient: closes the queue's workers and consumers. Sending remains possible until `close`. */
+  async stopConsuming(timeoutMs?: number): Promise<void> {
+    this.#isStopping = true;
     await Promise.all([...this.#open].map((item) => item.close(timeoutMs)));
+  }
+
+  async #close(timeoutMs: number | undefined): Promise<void> {
+    const { clock, timers } = this.router.environment;
+    const remainingMs = countdown(clock, timeoutMs ?? Number.POSITIVE_INFINITY);
+    if (this.#open.size > 0) await this.stopConsuming(timeoutMs);
+    this.#isClosed = true;
+    if (this.#preparing.size > 0) {
+      const prepared = Promise.allSettled(this.#preparing);
+      await (Number.isFinite(remainingMs()) ? Promise.race([prepared, sleep(timers, remainingMs())]) : prepared);
+    }
     await this.#replies?.close();
-    await this.#producer?.close(timeoutMs);
+    await this.#producer?.close(remainingMs());
     this.onClosed();
   }
 
@@ -146,7 +171,7 @@ export class Queue {
   }
 
   #consume(maxRecords: number, lowerPriority: readonly string[]): QueueConsumer {
-    this.#checkOpen();
+    this.#checkOpen(this.#isStopping || this.#isClosed);
     const { groupId = this.name, allowAutoCreateTopics: allowAutoTopicCreation } = this.#options;
     const settings = this.#settings();
     const topics = [this.name, ...lowerPriority];
@@ -173,7 +198,7 @@ export class Queue {
     };
   }
 
-  #checkOpen(): void {
-    if (this.#closing !== undefined) throw new BarnabasError('INVALID_REQUEST', `Queue ${this.name} is closed`);
+  #checkOpen(isClosed = this.#isClosed): void {
+    if (isClosed) throw new BarnabasError('INVALID_REQUEST', `Queue ${this.name} is closed`);
   }
 }

@@ -7,14 +7,19 @@ import type { QueueOptions } from '../options/queue-options.js';
 import type { TopicPartition } from '../records.js';
 import { redrive } from './redrive.js';
 
+/** A summary of a share group. */
 export interface ShareGroupListing {
+  /** The group id. */
   readonly groupId: string;
   /** The number of connected consumers. */
   readonly consumers: number;
 }
 
+/** A connected consumer of a share group. */
 export interface ShareGroupMemberDescription {
+  /** The member's id in its group. */
   readonly memberId: string;
+  /** The client's `client.id`. */
   readonly clientId: string;
   /** The subscribed topics, highest priority first. */
   readonly topics: readonly string[];
@@ -22,6 +27,7 @@ export interface ShareGroupMemberDescription {
   readonly inFlight: number;
 }
 
+/** A share group's progress in one partition. */
 export interface ShareGroupPartitionDescription extends TopicPartition {
   /** All records before this offset are finished. */
   readonly startOffset: number;
@@ -53,13 +59,19 @@ export type ShareGroupConfig = Partial<
 
 /** A share group with its effective settings. `config` holds the subset that an operator has set. */
 export interface ShareGroupDescription extends Required<ShareGroupConfig> {
+  /** The group id. */
   readonly groupId: string;
+  /** Broker id of the coordinator. */
   readonly coordinatorId: number;
+  /** The settings that an operator has set for the group. */
   readonly config: ShareGroupConfig;
+  /** The connected consumers. */
   readonly members: readonly ShareGroupMemberDescription[];
+  /** The group's progress in each partition. */
   readonly partitions: readonly ShareGroupPartitionDescription[];
 }
 
+/** The offset at which a share group starts in a partition. */
 export interface ShareGroupStart extends TopicPartition {
   /** The offset of the first record to deliver. */
   readonly startOffset: number;
@@ -78,6 +90,7 @@ type Stub = ServiceClient<typeof v1.ShareServiceDefinition>;
 
 /** Administers share groups. Obtain it from `Admin.shareGroups`. */
 export class ShareGroupAdmin {
+  /** Use `Admin.shareGroups` to obtain an instance. */
   constructor(
     private readonly router: ClusterRouter,
     private readonly timeoutMs: number,

@@ -12,6 +12,7 @@ import { Producer } from '../producer/producer.js';
 import type { RecordBytes } from '../records.js';
 import { Table } from './table.js';
 
+/** State that is built by applying a topic's records in order. */
 export interface StateOfRecords {
   /** Applies the record at `offset`. A null `value` means that the key was deleted. */
   apply(key: Buffer, value: Buffer | null, offset: number): void;
@@ -21,11 +22,15 @@ export interface StateOfRecords {
 export interface StateDecision<T> {
   /** The records to append. If there are none, the result is returned immediately. */
   readonly records: readonly { readonly key: RecordBytes; readonly value: RecordBytes | null }[];
+  /** The result to return once the records are appended. */
   readonly answer: T;
 }
 
+/** The topic and dependencies of a `SharedState`. */
 export interface SharedStateParts<S extends StateOfRecords> {
+  /** The connection to the cluster. */
   readonly router: ClusterRouter;
+  /** The single-partition compacted topic that stores the state. */
   readonly topic: string;
   /** Creates the initial, empty state. */
   readonly empty: () => S;
@@ -54,6 +59,7 @@ export class SharedState<S extends StateOfRecords> {
   #changing: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
+  /** Creates a view of the state in `parts.topic`. Reading starts on first use. */
   constructor(parts: SharedStateParts<S>) {
     this.#parts = parts;
   }
@@ -160,6 +166,7 @@ export class SharedState<S extends StateOfRecords> {
     return (this.#followed = followed);
   }
 
+  /** Stops following the topic, without waiting for pending writes. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([this.#producer?.close(0), this.#followed?.close()]);

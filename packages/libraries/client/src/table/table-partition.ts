@@ -12,9 +12,13 @@ import type { FetchSession, FetchSubscription } from '../fetch/fetch-session.js'
 import type { FetchedData } from '../fetch/partition-fetcher.js';
 import type { TopicPartition } from '../records.js';
 
+/** The latest value of a key, and the position of its record. */
 export interface TableRow {
+  /** The row's key. */
   readonly key: Buffer;
+  /** The row's current value. */
   readonly value: Buffer;
+  /** The partition number, starting at 0. */
   readonly partition: number;
   /** The offset of the record that wrote the row. Use it as the expected offset of a conditional write. */
   readonly offset: number;
@@ -24,6 +28,7 @@ export interface TableRow {
 
 /** A row that was written or deleted. `value` is null for a deletion. */
 export interface TableChange extends Omit<TableRow, 'value'> {
+  /** The new value, or null if the row was deleted. */
   readonly value: Buffer | null;
 }
 

@@ -14,6 +14,7 @@ import type { AppendCondition, RecordBytes, RecordMetadata } from '../records.js
 import { TablePartition, rowName } from './table-partition.js';
 import type { TableChange, TableRow } from './table-partition.js';
 
+/** Options of `BarnabasClient.table`. */
 export interface TableOptions {
   /**
    * How long to wait for the table to catch up, and for each write to appear in it. ms, default 30,000. If set, it also
@@ -81,14 +82,17 @@ export class Table {
     return this.#partitions[this.#partitionOf(bytes)]?.rows.get(rowName(bytes));
   }
 
+  /** Returns the key's value from memory, or undefined if there is none. */
   get(key: RecordBytes): Buffer | undefined {
     return this.row(key)?.value;
   }
 
+  /** Whether the key has a value. */
   has(key: RecordBytes): boolean {
     return this.row(key) !== undefined;
   }
 
+  /** The number of rows. */
   get size(): number {
     return this.#partitions.reduce((sum, { rows }) => sum + rows.size, 0);
   }
@@ -135,10 +139,12 @@ export class Table {
 
   // --- writes: resolve when visible in this table ---
 
+  /** Writes a value, if the optional condition holds. Resolves once this table reflects the write. */
   set(key: RecordBytes, value: RecordBytes, condition?: AppendCondition): Promise<RecordMetadata> {
     return this.#write(key, value, condition);
   }
 
+  /** Deletes a row, if the optional condition holds. Resolves once this table reflects the deletion. */
   delete(key: RecordBytes, condition?: AppendCondition): Promise<RecordMetadata> {
     return this.#write(key, null, condition);
   }
@@ -200,7 +206,7 @@ export class Table {
       onChange: (change) => {
         for (const listener of this.#listeners) listener(change);
       },
-      onFailure: (error) => this.#fail(error),
+      onFailure: (error) => this.#onReadFailed(error),
     });
     this.#partitions[partition] = created;
     return created.start();
@@ -211,7 +217,7 @@ export class Table {
     const count = this.#router.view.topic(this.name)?.partitions.length ?? 0;
     if (this.#partitions.length === 0 || this.#failure !== undefined) return;
     for (let partition = this.#partitions.length; partition < count; partition++) {
-      this.#begin(partition).catch((error: BarnabasError) => this.#fail(error));
+      this.#begin(partition).catch((error: BarnabasError) => this.#onReadFailed(error));
     }
   }
 
@@ -237,6 +243,17 @@ export class Table {
 
   #checkHealthy(): void {
     if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  /** An application that only listens for changes makes no call that could throw the error. */
+  #onReadFailed(error: BarnabasError): void {
+    if (this.#failure === undefined) {
+      this.#router.environment.logger.error(`Table ${this.name} has stopped updating`, {
+        error,
+        action: 'fix the cause, which may be an onChange listener, and open the table again',
+      });
+    }
+    this.#fail(error);
   }
 
   #fail(error: BarnabasError): void {

@@ -15,6 +15,7 @@ interface CallResult {
   readonly error?: v1.Error | undefined;
 }
 
+/** Calls the coordinator of a transactional id, and retries transient errors until the timeout. */
 export function callTransactionCoordinator<T extends CallResult>(
   router: ClusterRouter,
   transactionalId: string,

@@ -31,10 +31,14 @@ const STATES: Readonly<Record<TransactionState, v1.TransactionState>> = {
 };
 const NAMES = new Map(Object.entries(STATES).map(([name, state]) => [state, name as TransactionState]));
 
+/** The names of the transaction states. */
 export const TRANSACTION_STATES = Object.keys(STATES) as readonly TransactionState[];
 
+/** Filters for `TransactionAdmin.list`. */
 export interface ListTransactionsOptions {
+  /** Only transactions in these states. Default: all states. */
   readonly states?: readonly TransactionState[];
+  /** Only transactions of these producers. Default: all producers. */
   readonly producerIds?: readonly number[];
   /** Only transactions that have been open for at least this long. */
   readonly minDurationMs?: number;
@@ -45,11 +49,13 @@ export class TransactionAdmin {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
 
+  /** Use `Admin.transactions` to obtain an instance. */
   constructor(router: ClusterRouter, timeoutMs: number) {
     this.#router = router;
     this.#timeoutMs = timeoutMs;
   }
 
+  /** Lists the matching transactions of all coordinators. */
   async list({
     states = [],
     producerIds = [],
@@ -81,6 +87,7 @@ export class TransactionAdmin {
       .sort((one, other) => (one.transactionalId < other.transactionalId ? -1 : 1));
   }
 
+  /** Returns the coordinator's state for a transactional id. */
   async describe(transactionalId: string): Promise<TransactionDescription> {
     const { found } = await callTransactionCoordinator(
       this.#router,
@@ -109,6 +116,7 @@ export class TransactionAdmin {
     };
   }
 
+  /** Returns the producers that the leaders of these partitions know. */
   async producers(partitions: readonly TopicPartition[]): Promise<readonly ProducerDescription[]> {
     const outcomes = await callLeaders<TopicPartition, v1.PartitionProducers>(this.#router, {
       entries: partitions,
@@ -151,6 +159,7 @@ export class TransactionAdmin {
     });
   }
 
+  /** Aborts the open transaction of a transactional id through its coordinator. */
   async abort(transactionalId: string): Promise<void> {
     const request = v1.AbortTransactionRequest.create({ transactionalId });
     await callTransactionCoordinator(this.#router, transactionalId, this.#timeoutMs, (channel, call) =>
@@ -176,6 +185,7 @@ export class TransactionAdmin {
     allOf(await Promise.all(outcomes));
   }
 
+  /** Aborts a producer's hanging transaction in one partition, through the partition's leader. */
   async abortHanging({ topic, partition }: TopicPartition, producerId: number): Promise<void> {
     const [outcome] = await callLeaders<TopicPartition, v1.AbortTransactionResponse>(this.#router, {
       entries: [{ topic, partition }],

@@ -3,6 +3,7 @@ import type { Consumer } from '../consumer/consumer.js';
 import type { OffsetToCommit } from '../group/group-types.js';
 import type { AppendCondition, ProducerRecord, RecordMetadata } from '../records.js';
 
+/** Sends records and consumer offsets that are committed atomically. */
 export interface Transaction {
   /**
    * Sends a record in the transaction. It need not be awaited, because the transaction commits only if all its records
@@ -25,6 +26,8 @@ export interface OpenTransaction extends Transaction {
    * `completeTransaction` needs it after a crash. Requires transaction.two.phase.commit.enable on the brokers.
    */
   prepare(): Promise<string>;
+  /** Waits for the transaction's records, and commits them together with its offsets. */
   commit(): Promise<void>;
+  /** Aborts the transaction, so that `read_committed` consumers never see its records. */
   abort(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /** HTTP basic authentication for the REST API. */
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { parseProperties } from '@barnabas/common/config';
+import { parseProperties, parseUserList } from '@barnabas/common/config';
 import { readTextFile } from '@barnabas/common/text';
 import type { ConnectorConfig } from '../api.js';
 import { ConfigReader } from '../config/keys.js';
@@ -33,7 +33,9 @@ export async function accessOf(config: ConnectorConfig): Promise<Access | undefi
     if (extensions.length === 0) return undefined;
     throw badRequest('BasicAuthSecurityRestExtension requires rest.basic.auth.file or rest.basic.auth.users');
   }
-  const listed = new Map(usersText.split(',').flatMap(toUser));
+  const parsed = parseUserList(usersText);
+  if (parsed === undefined) throw badRequest('rest.basic.auth.users is not a valid JSON object with string values');
+  const listed = new Map(parsed.filter(([, password]) => password !== ''));
   // The file is read for each request, so that changes take effect immediately.
   const users = (): ReadonlyMap<string, string> => {
     if (file === '') return listed;
@@ -61,8 +63,3 @@ export async function accessOf(config: ConnectorConfig): Promise<Access | undefi
 }
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
-
-function toUser(text: string): (readonly [name: string, password: string])[] {
-  const colon = text.indexOf(':');
-  return colon > 0 && colon < text.length - 1 ? [[text.slice(0, colon).trim(), text.slice(colon + 1)]] : [];
-}

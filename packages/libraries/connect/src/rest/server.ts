@@ -11,6 +11,7 @@ import { hostToListenOn } from '@barnabas/common/config';
 import { decodeText } from '@barnabas/common/text';
 import { parseJsonExactly, parseJsonTexts, stringifyJson } from '@barnabas/protocol';
 import type { Logger } from '@barnabas/common';
+import { closeOnCertificateExpiry } from '@barnabas/common/client-certificate';
 import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import { badRequest, ConnectError } from '../errors.js';
 import type { Access } from './access.js';
@@ -86,6 +87,9 @@ function makeServer(certificates: ServerCertificates | undefined): Server {
     requestCert: clientAuth !== 'none',
     rejectUnauthorized: clientAuth === 'required',
   });
+  server.on('secureConnection', (socket) =>
+    closeOnCertificateExpiry(socket, { isRequired: clientAuth === 'required' }),
+  );
   store.onChange(() => server.setSecureContext(store.current));
   return server;
 }

@@ -21,9 +21,13 @@ import type { Worker } from './worker.js';
 
 /** A connector's configuration and tasks, as returned by `GET /connectors/NAME`. */
 export interface ConnectorInfo {
+  /** The connector's name. */
   readonly name: string;
+  /** The connector's configuration. */
   readonly config: ConnectorConfig;
+  /** The ids of the connector's tasks. */
   readonly tasks: readonly { readonly connector: string; readonly task: number }[];
+  /** Whether the connector is a source or a sink, if known. */
   readonly type: 'source' | 'sink' | 'unknown';
 }
 
@@ -32,19 +36,29 @@ export interface ConnectorInfo {
  * `trace` for a running task, which describes the operation being retried.
  */
 export interface StateInfo {
+  /** The current state, such as RUNNING or FAILED. */
   readonly state: TaskState;
+  /** The worker that reported the state. */
   readonly worker_id: string;
+  /** The failure, or the operation that a running task is retrying. */
   readonly trace?: string;
+  /** The version of the connector's plugin. */
   readonly version?: string;
+  /** The number of failures since the task last ran for an extended period. */
   readonly failures?: number;
+  /** The time of the next automatic restart, in ISO 8601 format. */
   readonly restart_at?: string;
 }
 
 /** The state of a connector and its tasks, as returned by `GET /connectors/NAME/status`. */
 export interface StatusInfo {
+  /** The connector's name. */
   readonly name: string;
+  /** The state of the connector itself. */
   readonly connector: StateInfo;
+  /** The state of each task. */
   readonly tasks: readonly (StateInfo & { readonly id: number })[];
+  /** Whether the connector is a source or a sink, if known. */
   readonly type: ConnectorInfo['type'];
 }
 
@@ -56,6 +70,7 @@ const CHECK_INTERVAL_MS = 50;
  * `ConnectError`.
  */
 export class Operations {
+  /** The worker on which the operations run. */
   readonly worker: Worker;
 
   /** The parameter's type omits the client, so that it does not change with each method that the client gains. */

@@ -25,6 +25,15 @@ export function avroProblems(
   return new Comparison(names, maxSteps).compare(reader, writer, '');
 }
 
+/** Compares two types other than unions, without their fields, symbols or items. */
+export function isReadableAs(reader: AvroType, writer: AvroType): boolean {
+  const [read, written] = [reader.logicalType, writer.logicalType];
+  if (read !== undefined && written !== undefined && !keepsValues(read, written)) return false;
+  if (reader.kind !== writer.kind) return PROMOTIONS[writer.kind]?.includes(reader.kind) === true;
+  if ('size' in reader && 'size' in writer && reader.size !== writer.size) return false;
+  return 'name' in reader && 'name' in writer ? isSameName(reader, writer) : true;
+}
+
 const MAX_PROBLEMS = 50;
 /** A named type is compared wherever it is used, so the steps can far exceed the size of the schemas. */
 const MAX_STEPS = 500_000;

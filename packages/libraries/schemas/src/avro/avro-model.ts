@@ -20,6 +20,8 @@ export interface AvroField {
   readonly aliases: readonly string[];
   readonly type: AvroType;
   readonly hasDefault: boolean;
+  /** As JSON. */
+  readonly default: unknown;
 }
 
 export interface AvroRecord extends Named {
@@ -32,6 +34,7 @@ export interface AvroEnum extends Named {
   readonly kind: 'enum';
   readonly symbols: readonly string[];
   readonly hasDefault: boolean;
+  readonly default: unknown;
 }
 
 /** A logical type whose parameters decide what a stored number means. */
@@ -219,7 +222,10 @@ class Reader {
       if (fallback !== undefined && !symbols.some((symbol) => symbol === fallback)) {
         throw new Error(`the default of ${name} is not one of its symbols`);
       }
-      return this.#remember({ kind, name, aliases, symbols, hasDefault: fallback !== undefined }, sortKeys(written));
+      return this.#remember(
+        { kind, name, aliases, symbols, hasDefault: fallback !== undefined, default: fallback },
+        sortKeys(written),
+      );
     }
     const record: AvroRecord = { kind: 'record', name, aliases, fields: [] };
     this.#namedTypes.set(name, record);
@@ -258,7 +264,7 @@ class Reader {
       throw new Error(`${place} has the default ${stringifyJson(fallback)}, which does not match its type`);
     }
     const aliases = namesOf(json['aliases'], `the aliases of ${place}`);
-    record.fields.push({ name, aliases, type, hasDefault: fallback !== undefined });
+    record.fields.push({ name, aliases, type, hasDefault: fallback !== undefined, default: fallback });
     const others = Object.fromEntries(Object.entries(json).filter(([key]) => !FIELD_ATTRIBUTES.has(key)));
     return sortKeys({
       ...others,
@@ -313,7 +319,7 @@ export function symbolSet({ symbols }: AvroEnum): ReadonlySet<string> {
 const MAX_DEFAULT_STEPS = 1_000_000;
 
 /** Checks a JSON default value. Bytes are strings, and a union accepts a value of any branch. */
-function isDefault(type: AvroType, value: unknown, work: { steps: number }): boolean {
+export function isDefault(type: AvroType, value: unknown, work: { steps: number }): boolean {
   work.steps += type.kind === 'record' ? type.fields.length + 1 : 1;
   if (work.steps > MAX_DEFAULT_STEPS) throw new Error('the default values are too complex. Use simpler defaults');
   switch (type.kind) {

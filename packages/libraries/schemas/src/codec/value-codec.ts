@@ -5,6 +5,8 @@ export interface ValueCodec {
   decode(bytes: Buffer, options?: DecodeOptions): unknown;
   /** The top-level fields that the schema declares. `bytes` selects the message type of a Protobuf schema. */
   fields?(bytes?: Buffer): ReadonlyMap<string, FieldType>;
+  /** The full name of the type that `bytes` has, or without `bytes`, of the type that `encode` writes. */
+  typeName(bytes?: Buffer): string | undefined;
 }
 
 /** The kind of value that a field is decoded to, unless it is null. `any` covers objects and mixed unions. */
@@ -25,6 +27,7 @@ export function formatAlternatives(types: readonly FieldType[]): FieldType {
   return types.every((type) => type === 'integer' || type === 'number') ? 'number' : 'any';
 }
 
+/** Selects the form of decoded values. */
 export interface DecodeOptions {
   /** Decodes numbers that the schema marks as times, such as Avro's logical types, as Date objects. */
   readonly hasDates?: boolean;
@@ -32,12 +35,51 @@ export interface DecodeOptions {
 
 export type Fields = Readonly<Record<string, unknown>>;
 
+/** Excludes objects that do not keep their content in properties, such as a Date, Map or Promise. */
 export const isFields = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
+  typeof value === 'object' && value !== null && !OPAQUE.test(tagOf(value));
+
+const OPAQUE =
+  /^(?:\w*Array(?:Buffer)?|DataView|Date|(?:Weak)?(?:Map|Set)|Promise|RegExp|Number|String|Boolean|Blob|Generator|\w+ Iterator)$/;
+const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+
+/** The entries of an object or a Map. Throws an Error for any other value. */
+export function entriesOf(value: unknown, path: string): readonly (readonly [string, unknown])[] {
+  if (isFields(value)) return Object.entries(value).map(([key, item]) => [checkedText(key, path), item]);
+  if (!(value instanceof Map)) throw typeMismatch(path, 'an object', value);
+  const entries = new Map<string, unknown>();
+  for (const [key, item] of value as ReadonlyMap<unknown, unknown>) {
+    if (typeof key === 'object' || entries.has(String(key))) throw typeMismatch(path, 'keyed by distinct scalars', key);
+    entries.set(checkedText(String(key), path), item);
+  }
+  return [...entries];
+}
+
+/** Throws an Error unless the value is a string that UTF-8 can represent. */
+export function checkedText(value: unknown, path: string): string {
+  if (typeof value !== 'string') throw typeMismatch(path, 'a string', value);
+  if (/\p{Surrogate}/u.test(value)) throw typeMismatch(path, 'a string without unpaired surrogates', value);
+  return value;
+}
+
+/** Throws an Error unless the value is a number in the range of the type. */
+export function floatOf(value: unknown, type: 'float' | 'double', path: string): number {
+  if (typeof value !== 'number') throw typeMismatch(path, 'a number', value);
+  if (type === 'double' || !Number.isFinite(value) || Number.isFinite(Math.fround(value))) return value;
+  throw typeMismatch(path, 'in the range of a 32-bit float', String(value));
+}
 
 export function typeMismatch(path: string, expected: string, value: unknown): Error {
   const description =
-    value === null ? 'null' : value === undefined ? 'missing' : Array.isArray(value) ? 'an array' : `a ${typeof value}`;
+    value === null
+      ? 'null'
+      : value === undefined
+        ? 'missing'
+        : Array.isArray(value)
+          ? 'an array'
+          : isFields(value)
+            ? 'an object'
+            : `a ${typeof value === 'object' ? tagOf(value) : typeof value}`;
   const given = typeof value === 'string' ? JSON.stringify(value.slice(0, 50)) : description;
   return new Error(`${path === '' ? 'the record' : `field ${path}`} must be ${expected}, but is ${given}`);
 }

@@ -132,6 +132,9 @@ class Comparison {
     if (choices !== undefined) {
       const comparisons = choices.map((choice) => this.compare(choice, writer, path));
       if (comparisons.some((problems) => problems.length === 0)) return [];
+      // Each type or enum value of the writer may be accepted by a different alternative.
+      const cases = isObject(writer.node) ? casesOf(writer.node, writer.document) : [];
+      if (cases.length > 1) return cases.flatMap((one) => this.compare(reader, one, path));
       const types = typesOf(writer.node);
       const matching = choices.findIndex(({ node }) => typesOf(node).some((type) => types.includes(type)));
       return comparisons[matching === -1 ? 0 : matching] ?? [];
@@ -144,7 +147,7 @@ class Comparison {
     const [own, other] = [reader.node, writer.node];
     if (own === false) return [`${describePath(path)} is not allowed in ${this.names.reader}`];
     if (typeof own === 'boolean') return [];
-    const values = valuesOf(other);
+    const values = valuesOf(other) ?? (isObject(other) && other['type'] === 'null' ? new Set(['null']) : undefined);
     const allowed = valuesOf(own);
     this.budget.spend(((values?.size ?? 0) + (allowed?.size ?? 0)) / 20);
     if (allowed !== undefined) {
@@ -352,6 +355,19 @@ const alternatives = once((node: JsonObject, document): readonly Located[] | und
     return (branches as Node[]).map((branch) => ({ node: isPlain ? branch : { allOf: [beside, branch] }, document }));
   }
   return undefined;
+});
+
+/** Splits a node into one node for each of its types, or else for each of its enum values. */
+const casesOf = once((node: JsonObject, document): readonly Located[] => {
+  const { enum: listed } = node;
+  const values: readonly unknown[] | undefined = Array.isArray(listed) ? listed : undefined;
+  const typeOf = (value: unknown): Type => typeOfValue(JSON.stringify(value));
+  const types = values === undefined ? textsOf(node['type']) : [...new Set(values.map(typeOf))];
+  const cases =
+    types.length > 1
+      ? types.map((type) => ({ type, ...(values && { enum: values.filter((value) => typeOf(value) === type) }) }))
+      : (values ?? []).map((value) => ({ enum: [value] }));
+  return cases.map((keywords) => ({ node: { ...node, ...keywords }, document }));
 });
 
 const isCondition = (key: string): boolean =>

@@ -72,7 +72,8 @@ const metaValidators = new Map<string, Validator>();
 export function parseJsonSchema({ text, references }: SchemaSource, isNew: boolean): JsonSchema {
   const root = parseJson(text);
   if (!isNode(root)) throw new Error('a JSON schema must be an object or a boolean');
-  if (isNew) checkByDraft(root);
+  // The validator does not take bigints, such as the limits of a 64-bit integer, for numbers.
+  if (isNew) checkByDraft(JSON.parse(text) as Node);
   const document = documentOf(root);
   const others = new Map(
     references.map((reference) => {

@@ -3,32 +3,53 @@ import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { formatAlternatives, isFields } from '../codec/value-codec.js';
 import type { FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
-import { isObject, makeValidator, withKnownDraft } from './json-document.js';
+import { isObject, makeValidator, parseJsonSchema, withKnownDraft } from './json-document.js';
 import type { Node } from './json-document.js';
+import { JsonShapes } from './json-shapes.js';
 
-export function jsonCodec({ text, references }: SchemaSource): ValueCodec {
-  const root = parseJson(text) as Node;
+/** With `reader`, decoded values are adapted to that schema and validated against it. */
+export function jsonCodec(source: SchemaSource, reader?: SchemaSource): ValueCodec {
+  const schema = parseJsonSchema(source, false);
+  const read = reader === undefined ? schema : parseJsonSchema(reader, false);
+  const [shapes, readShapes] = [new JsonShapes(schema), new JsonShapes(read)];
+  const validateRead = reader === undefined ? undefined : validatorOf(reader);
+  let validate: ((json: string) => void) | undefined;
+  const title = isObject(schema.root) ? schema.root['title'] : undefined;
+  return {
+    encode: (value) => {
+      shapes.check(value);
+      const encoded = stringifyJson(value);
+      (validate ??= validatorOf(source))(encoded);
+      return Buffer.from(encoded);
+    },
+    decode: (bytes) => {
+      const text = bytes.toString();
+      if (reader === undefined && !/\d{16}/.test(text)) return JSON.parse(text) as unknown;
+      const value = readShapes.adapt(parseJson(text), reader !== undefined);
+      validateRead?.(stringifyJson(value));
+      return value;
+    },
+    fields: () => new Map(fieldsOf(read.root, read.root, 0)),
+    typeName: () => (typeof title === 'string' ? title : undefined),
+  };
+}
+
+/** Validates the serialized form that readers receive, in which dates are strings, for example. */
+function validatorOf({ text, references }: SchemaSource): (json: string) => void {
+  const root = JSON.parse(text) as Node;
   const validator = makeValidator(root);
   const base = isObject(root) ? String(root['$id'] ?? '') : '';
   for (const { name, text: other } of references) {
-    const schema = withKnownDraft(parseJson(other) as Node);
+    const schema = withKnownDraft(JSON.parse(other) as Node);
     // Register it under the name by which it is referenced, regardless of its own $id.
     const $id = URL.canParse(name, base) ? new URL(name, base).href : name;
     if (isObject(schema)) validator.addSchema({ ...schema, $id }, $id);
   }
   const validate = validator.compile(withKnownDraft(root));
-  return {
-    encode: (value) => {
-      const encoded = stringifyJson(value);
-      // Validate the serialized form that readers receive, in which dates are strings, for example.
-      if (validate(JSON.parse(encoded)) !== true) {
-        const reason = validator.errorsText(validate.errors?.slice(0, 3), { dataVar: 'the record' });
-        throw new Error(reason.replaceAll('the record/', 'field /'));
-      }
-      return Buffer.from(encoded);
-    },
-    decode: (bytes) => parseJson(bytes.toString()),
-    fields: () => new Map(fieldsOf(root, root, 0)),
+  return (json) => {
+    if (validate(JSON.parse(json)) === true) return;
+    const reason = validator.errorsText(validate.errors?.slice(0, 3), { dataVar: 'the record' });
+    throw new Error(reason.replaceAll('the record/', 'field /'));
   };
 }
 

@@ -1,5 +1,6 @@
 /** Support for the Protocol Buffers schema format. */
 import type { ParsedSchema, ReferredSchema, SchemaLanguage, SchemaSource } from '../schema.js';
+import { withoutPlaceholders } from './map-placeholders.js';
 import { protoProblems } from './proto-compatibility.js';
 import type { ProtoSide } from './proto-compatibility.js';
 import { readDescriptor, writeDescriptor } from './proto-descriptor.js';
@@ -17,6 +18,7 @@ export const protobuf: SchemaLanguage<ProtoSchema> = {
   problems: protoProblems,
   // Only the printed parts of a descriptor are read.
   clientForm: (stored) => printProto(stored.file),
+  unindexedForm: (parsed) => printProto(withoutPlaceholders(parsed.file)),
   mayBeClientForm: (given) => given.isDescriptor,
 };
 

@@ -4,6 +4,7 @@
  * refer to their message type.
  */
 import type { SideNames } from '../schema.js';
+import { isPlaceholder } from './map-placeholders.js';
 import { isMessage } from './proto-file.js';
 import type { ProtoField, ProtoFile, ProtoMessage, Types } from './proto-file.js';
 
@@ -54,6 +55,7 @@ class Comparison {
   messages(own: readonly ProtoMessage[], before: readonly ProtoMessage[], outer: string): readonly string[] {
     const byName = new Map(own.map((message) => [message.name, message]));
     return before.flatMap((message) => {
+      if (isPlaceholder(message)) return [];
       const name = `${outer}${message.name}`;
       const counterpart = byName.get(message.name);
       return counterpart === undefined

@@ -3,6 +3,7 @@
  * request. Extension options are omitted because their definitions are unavailable.
  */
 import { FileDescriptorProto } from 'protobufjs/ext/descriptor';
+import { placeholderFor } from './map-placeholders.js';
 import { isMessage } from './proto-file.js';
 import type { Options, ProtoEnum, ProtoField, ProtoFile, ProtoMessage, Types } from './proto-file.js';
 
@@ -99,12 +100,16 @@ function messageOf(message: MessageDescriptor, isProto2: boolean): ProtoMessage 
   return {
     name,
     fields: field.map((descriptor) => {
-      const entry = entries.get(descriptor.typeName?.split('.').at(-1));
+      // A message elsewhere may have the name of an entry type.
+      const [last, parent = name] = (descriptor.typeName ?? '').split('.').reverse();
+      const entry = parent === name ? entries.get(last) : undefined;
       return fieldOf(descriptor, entry?.field, oneofDecl, isProto2);
     }),
     messages: nestedType
-      .filter((descriptor) => !entries.has(descriptor.name))
-      .map((descriptor) => messageOf(descriptor, isProto2)),
+      .slice(0, nestedType.findLastIndex((descriptor) => !entries.has(descriptor.name)) + 1)
+      .map((descriptor) =>
+        entries.has(descriptor.name) ? placeholderFor(descriptor.name ?? '') : messageOf(descriptor, isProto2),
+      ),
     enums: enumType.map(enumOf),
     reserved: [...(message.reservedRange ?? []).map(range), ...(message.reservedName ?? [])],
     extensionRanges: (message.extensionRange ?? []).map(range),

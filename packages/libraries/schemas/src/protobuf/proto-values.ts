@@ -3,18 +3,66 @@
  * name, times are Dates, and 64-bit integers beyond 2^53 are bigints. When encoding, strings are accepted for the last
  * two.
  */
-import { timeOfField } from '@barnabas/common/text';
 import { common, parse, Root, Type } from 'protobufjs';
-import type { Enum, Field, MapField, NamespaceBase } from 'protobufjs';
+import type { Enum, Field, NamespaceBase } from 'protobufjs';
 import { readIndexes, writeIndexes } from '../codec/framing.js';
-import { bytesOf, isFields, shorten, toInteger, within, typeMismatch } from '../codec/value-codec.js';
+import {
+  bytesOf,
+  checkedText,
+  entriesOf,
+  floatOf,
+  isFields,
+  shorten,
+  toInteger,
+  within,
+  typeMismatch,
+} from '../codec/value-codec.js';
 import type { Fields, FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { withFieldIndexes } from './linear-parse.js';
+import { fromMapKey, toMapKey, UNSIGNED } from './map-keys.js';
 import { KNOWN_FILES } from './proto-file.js';
+import { fromTimestamp, toTimestamp } from './proto-timestamps.js';
 
-/** `message` may include the package, and defaults to the first message. Throws an Error if it does not exist. */
-export function protoCodec({ text, references }: SchemaSource, message?: string): ValueCodec {
+/**
+ * `message` may include the package, and defaults to the first message. Throws an Error if it does not exist. With
+ * `reader`, a record is decoded as the message of the same name in that schema.
+ */
+export function protoCodec(source: SchemaSource, message?: string, reader?: SchemaSource): ValueCodec {
+  const file = loadFile(source);
+  const readerFile = reader === undefined ? undefined : loadFile(reader);
+  const indexes = message === undefined ? [0] : file.indexesOf(message);
+  const type = file.typeAt(indexes);
+  const writtenType = (bytes?: Buffer): Type => (bytes === undefined ? type : file.typeAt(readIndexes(bytes).indexes));
+  const readType = (bytes?: Buffer): Type => {
+    const written = writtenType(bytes);
+    return readerFile === undefined ? written : readerFile.typeAt(readerFile.indexesOf(file.localName(written)));
+  };
+  return {
+    encode: (value) => Buffer.concat([writeIndexes(indexes), type.encode(toMessage(type, value, '')).finish()]),
+    decode: (bytes) => {
+      const read = readType(bytes);
+      return fromMessage(read, read.decode(bytes.subarray(readIndexes(bytes).end)) as unknown as Fields);
+    },
+    fields: (bytes) =>
+      new Map(
+        readType(bytes).fieldsArray.map((field) => [
+          field.name,
+          field.repeated ? { items: fieldTypeOf(field) } : fieldTypeOf(field),
+        ]),
+      ),
+    typeName: (bytes) => writtenType(bytes).fullName.slice(1),
+  };
+}
+
+interface LoadedFile {
+  typeAt(indexes: readonly number[]): Type;
+  indexesOf(message: string): readonly number[];
+  /** The name without the package. */
+  localName(type: Type): string;
+}
+
+function loadFile({ text, references }: SchemaSource): LoadedFile {
   const root = new Root();
   const files = new Map([
     ...Object.entries(KNOWN_FILES),
@@ -22,36 +70,31 @@ export function protoCodec({ text, references }: SchemaSource, message?: string)
   ]);
   load(root, text, files, new Set());
   root.resolveAll();
-  const { root: standaloneRoot, package: name = '' } = withFieldIndexes(() => parse(text, new Root()));
+  const { root: standaloneRoot, package: name = '' } = withFieldIndexes(() =>
+    parse(text, new Root(), { keepCase: true }),
+  );
   const own = messagesIn(name === '' ? standaloneRoot : (standaloneRoot.lookup(name) as NamespaceBase));
   const typeAt = (indexes: readonly number[]): Type => {
     let [found, inner]: [Type | undefined, readonly Type[]] = [undefined, own];
     for (const index of indexes) {
-      found = inner[index];
+      found = inner[index] ?? (found && afterMapEntries(found, index));
       inner = found === undefined ? [] : messagesIn(found);
     }
     if (found === undefined) throw new Error(`The schema has no message at index ${indexes.join('.')}`);
     return root.lookupType(found.fullName);
   };
-  const indexes = message === undefined ? [0] : indexesOf(own, message, name);
-  const type = typeAt(indexes);
   return {
-    encode: (value) => {
-      const object = toMessage(type, value, '');
-      return Buffer.concat([writeIndexes(indexes), type.encode(type.fromObject(object)).finish()]);
-    },
-    decode: (bytes) => {
-      const { indexes: chosen, end } = readIndexes(bytes);
-      const written = typeAt(chosen);
-      return fromMessage(written, written.decode(bytes.subarray(end)) as unknown as Fields);
-    },
-    fields: (bytes) => {
-      const { fieldsArray } = bytes === undefined ? type : typeAt(readIndexes(bytes).indexes);
-      return new Map(
-        fieldsArray.map((field) => [field.name, field.repeated ? { items: fieldTypeOf(field) } : fieldTypeOf(field)]),
-      );
-    },
+    typeAt,
+    indexesOf: (message) => indexesOf(own, message, name),
+    localName: ({ fullName }) => fullName.slice(name === '' ? 1 : name.length + 2),
   };
+}
+
+/** An index beyond the nested messages has counted map entry types. Returns the message if only one can be meant. */
+function afterMapEntries(parent: Type, index: number): Type | undefined {
+  const messages = messagesIn(parent);
+  const last = messages.length + parent.fieldsArray.filter(({ map }) => map).length - 1;
+  return index === last || (index < last && messages.length === 1) ? messages.at(-1) : undefined;
 }
 
 function fieldTypeOf({ type, resolvedType, map }: Field): FieldType {
@@ -88,17 +131,24 @@ function indexesOf(own: readonly Type[], message: string, name: string): readonl
   });
 }
 
-const UNSIGNED = /^(u|fixed)/;
-
 function toMessage(type: Type, value: unknown, path: string): Record<string, unknown> {
   if (!isFields(value)) throw typeMismatch(path, `an object (${type.name})`, value);
-  const entries = Object.entries(value).flatMap(([name, given]) => {
-    const field = type.fields[name] ?? type.fieldsArray.find((field) => camelCase(field.name) === name);
+  // Without a prototype, because a field may be named like one of its members.
+  const message = Object.create(null) as Record<string, unknown>;
+  for (const [name, given] of Object.entries(value)) {
+    const field = Object.hasOwn(type.fields, name)
+      ? type.fields[name]
+      : type.fieldsArray.find((field) => camelCase(field.name) === name);
     if (field === undefined) throw new Error(`Unknown field ${within(path, name)} in ${type.name}`);
-    if (given === null || given === undefined) return [];
-    return [[field.name, toField(field, given, within(path, name))] as const];
-  });
-  return Object.fromEntries(entries);
+    if (given === null || given === undefined) continue;
+    const rival = (field.partOf?.oneof ?? [field.name]).find((other) => other in message);
+    if (rival !== undefined)
+      throw new Error(`Only one of the fields ${within(path, rival)} and ${within(path, name)} can be set`);
+    message[field.name] = toField(field, given, within(path, name));
+  }
+  const missing = type.fieldsArray.find((field) => field.required && !(field.name in message));
+  if (missing !== undefined) throw typeMismatch(within(path, missing.name), 'set', undefined);
+  return message;
 }
 
 const camelCase = (name: string): string =>
@@ -106,18 +156,20 @@ const camelCase = (name: string): string =>
 
 function toField(field: Field, value: unknown, path: string): unknown {
   if (field.map) {
-    if (!isFields(value)) throw typeMismatch(path, 'an object', value);
-    const entries = Object.entries(value).map(([key, item]) => {
-      const isInteger = /int|fixed/.test((field as unknown as MapField).keyType);
-      if (isInteger && !/^-?\d+$/.test(key)) throw typeMismatch(within(path, key), 'keyed by an integer', key);
-      return [key, toValue(field, item, within(path, key))];
-    });
+    const entries = entriesOf(value, path).map(([key, item]) => [
+      toMapKey(field, key, path),
+      toValue(field, item, within(path, key)),
+    ]);
     return Object.fromEntries(entries);
   }
   if (!field.repeated) return toValue(field, value, path);
   if (!Array.isArray(value)) throw typeMismatch(path, 'an array', value);
-  return value.map((item, index) => toValue(field, item, `${path}[${index}]`));
+  return Array.from(value, (item, index) => toValue(field, item, `${path}[${index}]`));
 }
+
+/** The readers of a closed enum, as in proto2, ignore a number that it does not declare. */
+const isClosed = (type: Enum): boolean =>
+  (type as unknown as { _features: Fields })._features['enum_type'] === 'CLOSED';
 
 function toValue({ type, resolvedType }: Field, value: unknown, path: string): unknown {
   if (resolvedType instanceof Type) {
@@ -127,21 +179,20 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
   }
   if (resolvedType !== null) {
     const { values } = resolvedType;
-    if (typeof value === 'string' && values[value] !== undefined) return values[value];
-    if (toInteger(value, 32) !== undefined) return value;
+    if (typeof value === 'string' && Object.hasOwn(values, value)) return values[value];
+    const isAllowed = (number: number) => !isClosed(resolvedType) || number in resolvedType.valuesById;
+    if (toInteger(value, 32) !== undefined && isAllowed(Number(value))) return Number(value);
     throw typeMismatch(path, `one of ${Object.keys(values).join(', ')}`, value);
   }
   switch (type) {
     case 'string':
-      if (typeof value === 'string') return value;
-      throw typeMismatch(path, 'a string', value);
+      return checkedText(value, path);
     case 'bool':
       if (typeof value === 'boolean') return value;
       throw typeMismatch(path, 'true or false', value);
     case 'float':
     case 'double':
-      if (typeof value === 'number') return value;
-      throw typeMismatch(path, 'a number', value);
+      return floatOf(value, type, path);
     case 'bytes': {
       const bytes = bytesOf(value);
       if (bytes !== undefined) return bytes;
@@ -156,25 +207,19 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
   }
 }
 
-function toTimestamp(value: unknown, path: string): object {
-  const ms = value instanceof Date || typeof value === 'string' ? timeOfField(value) : undefined;
-  if (ms === undefined) throw typeMismatch(path, 'a timestamp such as 2026-01-31T12:00:00Z', value);
-  const seconds = Math.floor(ms / 1_000);
-  return { seconds: String(seconds), nanos: (ms - seconds * 1_000) * 1e6 };
-}
-
 /** Unset fields are omitted if they track presence. Other fields get their default value. */
 function fromMessage(type: Type, message: Fields): unknown {
-  if (type.fullName === '.google.protobuf.Timestamp') {
-    return new Date(Number(String(message['seconds'])) * 1_000 + Math.floor(Number(message['nanos']) / 1e6));
-  }
+  if (type.fullName === '.google.protobuf.Timestamp') return fromTimestamp(message);
   const entries = type.fieldsArray.flatMap((field) => {
     const isSet = Object.hasOwn(message, field.name) && message[field.name] !== null;
-    const hasPresence = field.partOf !== null || (field.resolvedType instanceof Type && !field.repeated && !field.map);
+    const hasPresence = !field.repeated && !field.map && (field.hasPresence || field.resolvedType instanceof Type);
     if (!isSet && hasPresence) return [];
     const value = message[field.name];
     if (field.map) {
-      const items = Object.entries((value ?? {}) as Fields).map(([key, item]) => [key, fromValue(field, item)]);
+      const items = Object.entries((value ?? {}) as Fields).map(([key, item]) => [
+        fromMapKey(field, key),
+        fromValue(field, item),
+      ]);
       return [[field.name, Object.fromEntries(items)] as const];
     }
     if (!field.repeated) return [[field.name, fromValue(field, value)] as const];
@@ -184,7 +229,7 @@ function fromMessage(type: Type, message: Fields): unknown {
 }
 
 function fromValue({ type, resolvedType }: Field, value: unknown): unknown {
-  if (resolvedType instanceof Type) return fromMessage(resolvedType, value as Fields);
+  if (resolvedType instanceof Type) return fromMessage(resolvedType, (value ?? resolvedType.create()) as Fields);
   if (resolvedType !== null) return (resolvedType as Enum).valuesById[Number(value)] ?? value;
   if (type === 'bytes') return Buffer.from(value as Uint8Array);
   return type.endsWith('64') ? shorten(BigInt(String(value))) : value;

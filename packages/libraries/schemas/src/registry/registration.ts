@@ -79,7 +79,15 @@ function knownVersion(state: RegistryState, requested: Registration): StoredSche
   // With defaults or overrides, a schema must get the version that has them. An empty text asks for a new contract.
   if (id !== undefined || (content === requested && !hasContractDefaults(state.config(subject))))
     contracts.unshift(content);
-  return findVersion(state, candidates, content, id === undefined ? contracts : [content]);
+  const find = (form: Form) => findVersion(state, candidates, content, id === undefined ? contracts : [content], form);
+  const exact = find('clientForm');
+  if (exact !== undefined) return exact;
+  // Other message indexes need their own version, unless that would fail or would make an old schema the latest.
+  const similar = find('unindexedForm');
+  const isLatest = similar?.version === state.versions(subject).at(-1)?.version;
+  return isLatest && state.mode(subject) === 'READWRITE' && (version ?? LATEST) === LATEST && id === undefined
+    ? undefined
+    : similar;
 }
 
 function nextVersion(state: RegistryState, requested: Registration): StoredSchema {
@@ -193,10 +201,14 @@ export function lookup(
   const versions = state.versions(subject, withDeleted);
   if (versions.length === 0) throw noSubject(subject);
   const content = withReferenceVersions(state, given);
-  const found = findVersion(state, versions, content, [content, inheritedBy(state, subject, content)]);
+  const find = (form: Form) =>
+    findVersion(state, versions, content, [content, inheritedBy(state, subject, content)], form);
+  const found = find('clientForm') ?? find('unindexedForm');
   if (found === undefined) throw registryError('schemaNotFound', `Schema not found in subject ${subject}.`);
   return found;
 }
+
+type Form = 'clientForm' | 'unindexedForm';
 
 /** Returns the newest of `versions` with this schema and the first of `contracts` that matches any version. */
 function findVersion(
@@ -204,9 +216,10 @@ function findVersion(
   versions: readonly StoredSchema[],
   content: SchemaContent,
   contracts: readonly Contract[],
+  form: Form,
 ): StoredSchema | undefined {
   const parsed = parsedOf(state, content, false);
-  const matching = versions.filter((stored) => hasSchema(state, stored, content, parsed));
+  const matching = versions.filter((stored) => hasSchema(state, stored, content, parsed, form));
   for (const contract of contracts) {
     const match = matching.findLast((stored) => hasContract(stored, contract));
     if (match !== undefined) return match;
@@ -219,11 +232,12 @@ function hasSchema(
   stored: StoredSchema,
   content: SchemaContent,
   parsed: RequestedSchema,
+  form: Form,
 ): boolean {
   const other = stored.type === content.type ? state.fingerprint(stored) : undefined;
   if (other === undefined) return false;
   // The texts first: nearly all versions differ in them, and they are cheaper to compare.
-  const isForm = parsed.clientForm !== undefined && parsed.clientForm === other.clientForm;
+  const isForm = parsed[form] !== undefined && parsed[form] === other[form];
   if (!isForm && other.canonical !== parsed.canonical) return false;
   const hasReferences = referencesIdentity(stored.references) === referencesIdentity(content.references);
   return hasReferences || (isForm && content.references.length === 0);

@@ -18,6 +18,8 @@ export interface Fingerprint {
   readonly canonical: string;
   /** Equal if the request has the stored schema in the form in which serializers send it. */
   readonly clientForm: string | undefined;
+  /** Also equal if that form has other Protobuf message indexes. */
+  readonly unindexedForm?: string | undefined;
 }
 
 export interface RequestedSchema extends Fingerprint {
@@ -66,15 +68,16 @@ function resultOf(task: SchemaTask, parse: Parser, maxSteps: number | undefined)
   if (task.kind === 'serialized') return serializedProto(schema.text, schema.references);
   const parsed = parse(schema, task.kind === 'requested' && task.isNew);
   const language = languageOf(schema.type);
+  const unindexedForm = () => language.unindexedForm && hashOf(language.unindexedForm(parsed));
   switch (task.kind) {
     case 'requested': {
       const canonical = hashOf(parsed.canonical);
       const clientForm = language.mayBeClientForm?.(parsed) === true ? canonical : undefined;
-      return { text: parsed.text, canonical, clientForm };
+      return { text: parsed.text, canonical, clientForm, unindexedForm: clientForm && unindexedForm() };
     }
     case 'stored': {
       const form = language.clientForm?.(parsed);
-      return { canonical: hashOf(parsed.canonical), clientForm: form && hashOf(form) };
+      return { canonical: hashOf(parsed.canonical), clientForm: form && hashOf(form), unindexedForm: unindexedForm() };
     }
     case 'resolved':
       return (parsed as AvroSchema).resolved().text;

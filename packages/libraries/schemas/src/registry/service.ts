@@ -1,4 +1,5 @@
 /** The SchemaService of gateways and brokers, which validates requests and serves them from the registry. */
+import type { StateDecision } from '@barnabas/client';
 import { BarnabasError, parseJson, stringifyJson, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { FaultListener, ServiceRegistration } from '@barnabas/rpc';
@@ -26,8 +27,8 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
     {
       registerSchema: async ({ subject, schema, id, version }, call) => {
         const content = { ...contentOf(schema), subject, id, version };
-        const registered = await registry.ensure((state) => register(state, content), call);
-        return { version: versionMessage(registered), schema: schemaMessage(registered) };
+        const [registered, effect] = await registry.ensure((state) => withEffect(register(state, content)), call);
+        return { version: versionMessage(registered), schema: schemaMessage(registered), ...effect };
       },
       lookupSchema: async ({ subject, schema, includeDeleted }, call) => {
         const content = contentOf(schema);
@@ -83,12 +84,19 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
         }),
       alterSchemaConfig: async ({ subject, compatibility, mode, force, options }) => {
         const change = { compatibility, mode, force, options: jsonObject(options) };
-        await registry.change((state) => configure(state, subject === '' ? undefined : subject, change));
-        return {};
+        const [, effect] = await registry.change((state) =>
+          withEffect(configure(state, subject === '' ? undefined : subject, change)),
+        );
+        return effect;
       },
     },
     onFault,
   );
+}
+
+/** Adds the response field that tells whether the decision writes anything. */
+function withEffect<T>({ records, answer }: StateDecision<T>): StateDecision<readonly [T, { unchanged?: boolean }]> {
+  return { records, answer: [answer, records.length === 0 ? { unchanged: true } : {}] };
 }
 
 /** Undefined if there are none. */

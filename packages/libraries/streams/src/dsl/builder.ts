@@ -76,6 +76,7 @@ function optimizationsOf({ topologyOptimization: given = 'none' }: StreamsBuilde
 export class StreamsBuilder {
   readonly #build: Build;
 
+  /** Creates a builder with an empty topology. */
   constructor(options: StreamsBuilderOptions = {}) {
     this.#build = new Build(optimizationsOf(options));
   }
@@ -86,6 +87,7 @@ export class StreamsBuilder {
    * same pattern.
    */
   stream(topics: string | readonly string[] | RegExp): KStream<string, string>;
+  /** Creates a stream with the given source settings. A key or value without a serde is a string. */
   stream<K = string, V = string>(
     topics: string | readonly string[] | RegExp,
     consumed: SourceSettings<K, V>,
@@ -109,6 +111,7 @@ export class StreamsBuilder {
    * an operator needs it.
    */
   table(topic: string): KTable<string, string> & WithDeletions;
+  /** Creates a table with the given source settings. A key or value without a serde is a string. */
   table<K = string, V = string>(
     topic: string,
     consumed: SourceSettings<K, V>,
@@ -139,6 +142,7 @@ export class StreamsBuilder {
 
   /** Creates a table that is fully replicated to every instance. */
   globalTable(topic: string): GlobalKTable<string, string>;
+  /** Creates a global table with the given source settings. A key or value without a serde is a string. */
   globalTable<K = string, V = string>(
     topic: string,
     consumed: SourceSettings<K, V>,

@@ -173,6 +173,7 @@ export class KGroupedStream<K, V> {
 
   /** Groups the records of each key further into time, sliding or session windows. */
   windowedBy(windows: FixedWindows | SlidingWindows): TimeWindowedKStream<K, V>;
+  /** Groups the records of each key into sessions, which are separated by inactivity. */
   windowedBy(windows: SessionWindows): SessionWindowedKStream<K, V>;
   windowedBy(
     windows: FixedWindows | SlidingWindows | SessionWindows,
@@ -272,6 +273,7 @@ export class SessionWindowedKStream<K, V> {
 
   /** Chooses whether to emit a result on every update, or once when its session closes. */
   emitStrategy(emit: 'on-window-close'): FinalSessionsKStream<K, V> & SessionWindowedKStream<K, V>;
+  /** Chooses whether to emit a result on every update, or once when its session closes. */
   emitStrategy(emit: EmitStrategy): SessionWindowedKStream<K, V>;
   emitStrategy(emit: EmitStrategy): SessionWindowedKStream<K, V> {
     return new SessionWindowedKStream(this.build, this.state, this.name, this.windows, emit);
@@ -333,6 +335,7 @@ export class CogroupedKStream<K, A> {
 
   /** Groups the records of each key further into time, sliding or session windows. */
   windowedBy(windows: FixedWindows | SlidingWindows): TimeWindowedCogroupedKStream<K, A>;
+  /** Groups the records of each key into sessions, which are separated by inactivity. */
   windowedBy(windows: SessionWindows): SessionWindowedCogroupedKStream<K, A>;
   windowedBy(
     windows: FixedWindows | SlidingWindows | SessionWindows,

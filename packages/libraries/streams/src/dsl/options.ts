@@ -5,7 +5,9 @@ import type { Serde } from '../serdes.js';
 
 /** The serdes for keys and values. */
 export interface SerdePair<K, V> {
+  /** The serde for keys. */
   readonly key?: Serde<K> | undefined;
+  /** The serde for values. */
   readonly value?: Serde<V> | undefined;
 }
 
@@ -22,7 +24,9 @@ export type Logging = boolean | Readonly<Record<string, string>>;
 
 /** Options of a source. Without serdes, keys and values are strings. */
 export interface Consumed<K, V> extends Named {
+  /** The serde for keys. */
   readonly key: Serde<K>;
+  /** The serde for values. */
   readonly value: Serde<V>;
   /** Determines each record's timestamp. Default: the application's `defaultTimestampExtractor`. */
   readonly timestampExtractor?: TimestampExtractor | undefined;
@@ -73,8 +77,11 @@ export interface Materialized<K, V> extends SerdePair<K, V> {
 
 /** Options of a join, including the serdes for records that are repartitioned or buffered. */
 export interface Joined<K, V1, V2> extends Named {
+  /** The serde for keys. */
   readonly key?: Serde<K> | undefined;
+  /** The serde for the values of this side of the join. */
   readonly value?: Serde<V1> | undefined;
+  /** The serde for the values of the other side. */
   readonly otherValue?: Serde<V2> | undefined;
   /**
    * For joins with a versioned table: buffers each record for this much stream time before looking up the value as of

@@ -96,6 +96,7 @@ export class KStream<K, V> {
 
   /** Merges two streams. There is no ordering guarantee between records from different streams. */
   merge(other: KStream<K, V>, name?: string): KStream<K, V>;
+  /** Merges with a stream of another value type. There is no ordering between the two streams. */
   merge<V2>(other: KStream<K, V2>, name?: string): KStream<K, V | V2>;
   merge(other: KStream<K, V>, name?: string): KStream<K, V> {
     const node = this.build.named(name, 'KSTREAM-MERGE-');
@@ -163,11 +164,13 @@ export class KStream<K, V> {
     windows: JoinWindows,
     joined?: Joined<K, V, V2>,
   ): KStream<K, R>;
+  /** Joins each record with the table's value for its key, and drops records without a match. */
   join<V2, R>(
     table: KTable<K, V2>,
     joiner: (value: V, found: V2, key: K) => R,
     joined?: Joined<K, V, V2>,
   ): KStream<K, R>;
+  /** Joins each record with the global table's row that `keyOf` selects, and drops records without a match. */
   join<GK, GV, R>(
     table: GlobalKTable<GK, GV>,
     keyOf: (key: K, value: V) => GK | null,
@@ -184,11 +187,13 @@ export class KStream<K, V> {
     windows: JoinWindows,
     joined?: Joined<K, V, V2>,
   ): KStream<K, R>;
+  /** Joins each record with the table's value for its key, or with null. */
   leftJoin<V2, R>(
     table: KTable<K, V2>,
     joiner: (value: V, found: V2 | null, key: K) => R,
     joined?: Joined<K, V, V2>,
   ): KStream<K, R>;
+  /** Joins each record with the global table's row that `keyOf` selects, or with null. */
   leftJoin<GK, GV, R>(
     table: GlobalKTable<GK, GV>,
     keyOf: (key: K, value: V) => GK | null,

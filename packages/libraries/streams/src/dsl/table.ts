@@ -20,6 +20,7 @@ declare const rowsGo: unique symbol;
 
 /** A compile-time marker for tables whose rows can be deleted. Their streams contain null values (tombstones). */
 export interface WithDeletions {
+  /** The marker property, which exists only at compile time. */
   readonly [rowsGo]: true;
 }
 
@@ -68,6 +69,7 @@ export class KTable<K, V> {
     mapper: (value: V, key: K) => V2,
     materialized?: Materialized<K, V2>,
   ): KTable<K, V2> & WithDeletions;
+  /** Maps the value of each row to a new value. */
   mapValues<V2>(mapper: (value: V, key: K) => V2, materialized?: Materialized<K, V2>): KTable<K, V2>;
   mapValues<V2>(mapper: (value: V, key: K) => V2, materialized?: Materialized<K, V2>): KTable<K, V2> {
     return this.#map('KTABLE-MAPVALUES-', (key, value) => mapper(value as V, key as K), materialized, false, undefined);
@@ -105,8 +107,11 @@ export class KTable<K, V> {
 
   /** Returns the table's updates as a stream. */
   toStream(this: KTable<K, V> & WithDeletions): KStream<K, V | null>;
+  /** Returns the updates as a stream with keys from `keyOf`. A deletion has a null value. */
   toStream<K2>(this: KTable<K, V> & WithDeletions, keyOf: (key: K, value: V | null) => K2): KStream<K2, V | null>;
+  /** Returns the table's updates as a stream. */
   toStream(): KStream<K, V>;
+  /** Returns the table's updates as a stream with keys from `keyOf`. */
   toStream<K2>(keyOf: (key: K, value: V) => K2): KStream<K2, V>;
   toStream<K2>(keyOf?: (key: K, value: V) => K2): never {
     const node = this.build.next('KTABLE-TOSTREAM-');
@@ -117,6 +122,7 @@ export class KTable<K, V> {
 
   /** Suppresses intermediate updates. See `Suppressed`. */
   suppress(this: KTable<K, V> & WithDeletions, suppressed: Suppression): KTable<K, V> & WithDeletions;
+  /** Suppresses intermediate updates. See `Suppressed`. */
   suppress(suppressed: Suppression | Omit<Suppression, 'waitMs'>): KTable<K, V>;
   suppress(suppressed: Suppression | Omit<Suppression, 'waitMs'>): KTable<K, V> {
     const { build, state } = this;
@@ -167,6 +173,7 @@ export class KTable<K, V> {
     joiner: (value: V, other: V2) => R,
     materialized?: Materialized<K, R>,
   ): KTable<K, R> & WithDeletions;
+  /** Joins each row with the other table's row that its foreign key refers to, and omits rows without a match. */
   join<FK, V2, R>(
     other: KTable<FK, V2>,
     foreignKeyOf: (value: V, key: K) => FK | null,
@@ -184,6 +191,7 @@ export class KTable<K, V> {
     joiner: (value: V, other: V2 | null) => R,
     materialized?: Materialized<K, R>,
   ): KTable<K, R> & WithDeletions;
+  /** Joins each row with the other table's row that its foreign key refers to, or with null. */
   leftJoin<FK, V2, R>(
     other: KTable<FK, V2>,
     foreignKeyOf: (value: V, key: K) => FK | null,

@@ -19,6 +19,7 @@ import { CacheMemory } from '../topology/update-cache.js';
 
 /** Options of a `MemoryTopology`. */
 export interface MemoryTopologyOptions {
+  /** The id of the streams application. */
   readonly applicationId: string;
   /** The initial wall-clock time, in milliseconds since the Unix epoch. */
   readonly initialWallClockTime: number;
@@ -99,6 +100,7 @@ export class MemoryTopology {
   readonly #maxStateBytes: number;
   readonly #commitsEachRecord: boolean;
 
+  /** Starts the topology with empty stores. */
   constructor(topology: Topology, options: MemoryTopologyOptions) {
     const { applicationId, onFailure, deadLetterTopic, onOutput, statestoreCacheMaxBytes = 0 } = options;
     const cache = statestoreCacheMaxBytes === 0 ? undefined : new CacheMemory(statestoreCacheMaxBytes);

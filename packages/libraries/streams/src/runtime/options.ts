@@ -122,13 +122,17 @@ export interface StreamsOptions {
 
 /** The progress of restoring one store from its changelog, as passed to `onRestore`. */
 export interface RestoreProgress {
+  /** The task id, as `SUBTOPOLOGY_PARTITION`. */
   readonly taskId: string;
+  /** The name of the state store. */
   readonly store: string;
   /** Whether this is a standby or warm-up replica of a task that runs on another instance. */
   readonly isStandby: boolean;
   /** The changelog offset at which restoration began. `offset` is the current position and `endOffset` the target. */
   readonly startOffset: number;
+  /** The next changelog offset to apply. */
   readonly offset: number;
+  /** The last known end offset of the changelog. */
   readonly endOffset: number;
 }
 
@@ -145,6 +149,7 @@ export interface CloseOptions {
 
 /** The location of a key in a store. */
 export interface KeyQueryMetadata {
+  /** The partition that the key belongs to. */
   readonly partition: number;
   /** Whether this instance hosts the key. */
   readonly isLocal: boolean;
@@ -162,9 +167,13 @@ export interface KeyQueryMetadata {
 
 /** The changelog position of a standby or warm-up replica of a store. */
 export interface CopyPosition {
+  /** The name of the state store. */
   readonly store: string;
+  /** The partition number, starting at 0. */
   readonly partition: number;
+  /** The next changelog offset to apply. */
   readonly offset: number;
+  /** The last known end offset of the changelog. */
   readonly endOffset: number;
   /** The number of records between the two offsets. */
   readonly lag: number;

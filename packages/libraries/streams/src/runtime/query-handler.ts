@@ -20,7 +20,9 @@ import type { KeyQueryMetadata } from './options.js';
 
 /** The methods of `Streams` that the handler uses. */
 export interface QueriedStreams {
+  /** Finds the partition and the instance that host a key. */
   queryMetadataForKey(store: string, key: unknown): Promise<KeyQueryMetadata>;
+  /** Returns a partition's local store, or undefined if it is not available on this instance. */
   storeOf(store: string, partition: number): StateStore | undefined;
   /** If absent, replicas are never queried. */
   staleStoreOf?(store: string, partition: number): Promise<StateStore | undefined>;

@@ -15,6 +15,7 @@ import type { CloseOptions, StreamsOptions, StreamsState } from './options.js';
 
 /** The exports that the application's module must provide. */
 export interface StreamsModule {
+  /** The topology that each thread runs. */
   readonly topology: Topology;
   /**
    * Each thread keeps its state in a subdirectory of `stateDir`. With static membership, each gets its own instance id.

@@ -120,6 +120,7 @@ export class Streams {
   #failedCommits = 0;
   #closing: Promise<void> | undefined;
 
+  /** Creates an instance. Call `start` to begin processing. */
   constructor(topology: Topology, options: StreamsOptions) {
     if (!/^[A-Za-z0-9._-]{1,200}$/.test(options.applicationId)) {
       throw new StreamsError(

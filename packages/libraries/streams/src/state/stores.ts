@@ -39,6 +39,7 @@ export interface TableStore {
 
 /** Stores the latest value for each key. */
 export class KeyValueStore<K, V> implements StateStore {
+  /** Called by a `StoreSpec`. Processors obtain stores from `ProcessorContext.getStateStore`. */
   constructor(
     readonly name: string,
     private readonly buffer: StateBuffer,
@@ -193,8 +194,11 @@ function textBound(key: unknown): Buffer | undefined | null {
 
 /** The value of one window, with the window's start time. */
 export interface WindowValue<V> {
+  /** The start of the window, in milliseconds since the Unix epoch. */
   readonly start: number;
+  /** The stored value. */
   readonly value: V;
+  /** The value's record timestamp, in milliseconds since the Unix epoch. */
   readonly timestamp: number;
 }
 
@@ -204,6 +208,7 @@ export class WindowStore<K, V> implements StateStore {
   /** The windows present when the store was opened. Populated only with `listsRestored`. */
   restoredWindows: { readonly key: K; readonly start: number }[] = [];
 
+  /** Called by a `StoreSpec`. Processors obtain stores from `ProcessorContext.getStateStore`. */
   constructor(
     readonly name: string,
     private readonly buffer: StateBuffer,
@@ -326,6 +331,7 @@ export class SessionStore<K, V> implements StateStore {
   /** The sessions present when the store was opened. Populated only with `listsRestored`. */
   restoredSessions: Windowed<K>[] = [];
 
+  /** Called by a `StoreSpec`. Processors obtain stores from `ProcessorContext.getStateStore`. */
   constructor(
     readonly name: string,
     private readonly buffer: StateBuffer,

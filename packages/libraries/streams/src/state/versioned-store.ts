@@ -42,6 +42,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
   readonly #history: TimeBlocks;
   #storedTime: number;
 
+  /** Called by a `StoreSpec`. Processors obtain stores from `ProcessorContext.getStateStore`. */
   constructor(
     readonly name: string,
     private readonly buffer: StateBuffer,

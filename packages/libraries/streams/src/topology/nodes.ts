@@ -32,6 +32,7 @@ export type TopicNameExtractor = (record: StreamRecord<unknown, unknown>) => str
 
 /** Describes how to create a state store for each task, and how to configure its changelog. */
 export interface StoreSpec {
+  /** The store's name, which is unique in the topology. */
   readonly name: string;
   /** Creates the store for one task. */
   readonly make: (buffer: StateBuffer) => StateStore;

@@ -36,6 +36,7 @@ export interface Cancellable {
 
 /** A processor's interface to its task: forwarding, state stores, punctuators and time. */
 export interface ProcessorContext<KOut, VOut> {
+  /** The id of the streams application. */
   readonly applicationId: string;
   /** The task id in Kafka's format, `SUBTOPOLOGY_PARTITION`. */
   readonly taskId: string;

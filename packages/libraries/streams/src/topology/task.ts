@@ -43,21 +43,29 @@ export interface OutputRecord {
 
 /** A record that could not be deserialized, processed or produced, and where the failure occurred. */
 export interface FailedRecord {
+  /** The step that failed. */
   readonly phase: 'deserialization' | 'processing' | 'production';
   /** The name of the topology node that failed. */
   readonly node: string;
+  /** The task id, as `SUBTOPOLOGY_PARTITION`. */
   readonly taskId: string;
+  /** The position of the input record, if there is one. */
   readonly metadata: RecordMetadata | undefined;
   /** The original input record, if known. */
   readonly input: InputRecord | undefined;
+  /** The error that was thrown. */
   readonly error: Error;
 }
 
 /** A record to write to a dead letter queue in place of a failed record. */
 export interface DeadLetter {
+  /** The dead letter topic. */
   readonly topic: string;
+  /** The serialized value to write. */
   readonly value: Uint8Array | null;
+  /** The serialized key to write. */
   readonly key?: Uint8Array | null;
+  /** The record's headers. */
   readonly headers?: readonly Header[];
   /** Milliseconds since the Unix epoch. Default: the input record's timestamp. */
   readonly timestamp?: number;

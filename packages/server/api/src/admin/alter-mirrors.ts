@@ -40,6 +40,7 @@ export async function alterMirrors(
   return {
     results: topics.map((topic) => results.get(topic) ?? failedResult(topic, rejections.get(topic))),
     metadataOffset: changed?.metadataOffset ?? source.image.offset,
+    unchanged: changed?.unchanged,
   };
 }
 

@@ -15,7 +15,14 @@ import {
   service,
 } from '@barnabas/rpc';
 import type { CallContext, ServiceRegistration } from '@barnabas/rpc';
-import { DELEGATION_TOKEN, delegationTokenOf, formatDelegationToken } from '@barnabas/metadata/acls';
+import { hasCredentialState } from '@barnabas/metadata';
+import {
+  DELEGATION_TOKEN,
+  delegationTokenOf,
+  formatDelegationToken,
+  formatTokenGroups,
+  TOKEN_GROUPS,
+} from '@barnabas/metadata/acls';
 import type { DelegationToken } from '@barnabas/metadata/acls';
 import type { ControllerClient, MetadataFollower } from '@barnabas/metadata/follower';
 import { untimed } from '../forwarding.js';
@@ -48,6 +55,7 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
       return token === undefined ? [] : [[id, token]];
     });
   };
+  const keys = (): readonly string[] => (hasCredentialState(source.image) ? [...ENTRIES, TOKEN_GROUPS] : ENTRIES);
   const alter = async (resources: v1.AlterConfigsResource[], context: CallContext): Promise<void> => {
     const request = { resources, validateOnly: false };
     const { results, metadataOffset } = await controller.incrementalAlterConfigs(request, untimed(context));
@@ -100,11 +108,13 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
       const hmac = randomBytes(48).toString('base64');
       const id = delegationTokenId(hmac);
       const credentials = await Promise.all(SCRAM_MECHANISMS.map((mechanism) => makeScramCredential(mechanism, hmac)));
+      const knowsGroups = token.owner === principal && hasCredentialState(source.image);
       const entries = [
+        ...(knowsGroups ? [[TOKEN_GROUPS, formatTokenGroups(context.caller.groups ?? [])] as const] : []),
         [DELEGATION_TOKEN, formatDelegationToken(token)] as const,
         ...credentials.map((credential) => [credential.mechanism, formatScramCredential(credential)] as const),
       ];
-      await alter([change(id, entries), ...ended.map(([name]) => removal(name))], context);
+      await alter([change(id, entries), ...ended.map(([name]) => removal(name, keys()))], context);
       return { token: described(id, token), hmac };
     },
     renewDelegationToken: async ({ tokenId, renewPeriodMs }, context) => {
@@ -124,7 +134,7 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
       const token = tokenOf(tokenId, context, anyOwner);
       const now = clock.now();
       if (expiryPeriodMs <= 0) {
-        await alter([removal(tokenId)], context);
+        await alter([removal(tokenId, keys())], context);
         return { expiryTimestampMs: now };
       }
       const expiresAt = Math.min(token.maxTime, now + expiryPeriodMs);
@@ -195,9 +205,9 @@ function change(name: string, entries: Iterable<readonly [key: string, value: st
   return { resource: resource(name), ops };
 }
 
-function removal(name: string): v1.AlterConfigsResource {
+function removal(name: string, keys: readonly string[]): v1.AlterConfigsResource {
   return {
     resource: resource(name),
-    ops: ENTRIES.map((key) => ({ key, value: '', type: v1.AlterConfigOpType.DELETE })),
+    ops: keys.map((key) => ({ key, value: '', type: v1.AlterConfigOpType.DELETE })),
   };
 }

@@ -31,6 +31,7 @@ function serve(address: string, brokerId?: number) {
     move: ({ topic: name, partition, logDir }: v1.ReplicaLogDir) => {
       if (logDir === '/none') throw new BarnabasError('LOG_DIR_NOT_FOUND', 'not here');
       moved.push(`${name}-${partition}@${brokerId} to ${logDir}`);
+      return 'requested' as const;
     },
   };
   const controller = {} as AdminController;

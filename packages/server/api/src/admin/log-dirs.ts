@@ -20,7 +20,7 @@ export interface LocalLogDirs {
   describe(topics: readonly string[]): Promise<readonly v1.LogDir[]>;
   cleanup?(): v1.CleanupStatus;
   /** Starts moving a replica to another directory, or throws. */
-  move(replica: v1.ReplicaLogDir): void;
+  move(replica: v1.ReplicaLogDir): 'requested' | 'unchanged';
 }
 
 export interface LogDirsOptions {
@@ -76,13 +76,12 @@ export async function alterReplicaLogDirs(
         throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} has no partition ${partition}`);
       }
       if (brokerId === logDirs?.brokerId) {
-        logDirs.move(replica);
-        return { replica, error: undefined };
+        return { replica, error: undefined, unchanged: logDirs.move(replica) === 'unchanged' || undefined };
       }
       const { results } = await queryBroker(options, brokerId, context, (client, call) =>
         client.alterReplicaLogDirs({ replicas: [replica] }, call),
       );
-      return { replica, error: results[0]?.error };
+      return { replica, error: results[0]?.error, unchanged: results[0]?.unchanged };
     } catch (error) {
       return { replica, error: errorToProto(toBarnabasError(error)) };
     }

@@ -13,11 +13,12 @@
  */
 import { createHash } from 'node:crypto';
 import { partitionForKey } from '@barnabas/client';
-import { runSliced } from '@barnabas/common';
+import { runSliced, waitFor } from '@barnabas/common';
 import type { Steps, Timers } from '@barnabas/common';
 import {
   BarnabasError,
   BatchBuilder,
+  COMPRESSION_TYPES,
   FIRST_CONTENT_SEQUENCE,
   FIRST_REQUEST_PRODUCER_ID,
   crc32c,
@@ -25,7 +26,8 @@ import {
   errorToProto,
   v1,
 } from '@barnabas/protocol';
-import type { ProducerState } from '@barnabas/protocol';
+import type { CompressionType, ProducerState } from '@barnabas/protocol';
+import { compressInWorker } from '@barnabas/protocol/large-batches';
 import { payloadOf, placeOf, recordsOf, toBatchRecord, visitInSteps } from './produce/entries.js';
 
 export interface RequestIdPorts {
@@ -57,6 +59,8 @@ const MAX_ID_LENGTH = 255;
 const MAX_BATCH_BYTES = 15 * 1024 * 1024;
 /** A request may yield once it has this many batches or bytes. */
 const SHORT = { parts: 200, bytes: 128 * 1024 };
+/** Larger batches are compressed in the worker thread. */
+const MAX_INLINE_COMPRESSION_BYTES = 256 * 1024;
 const EPOCHS = 32_768;
 /** Enough for the framing of usual records. The builder grows its buffer for headers. */
 const SPARE_BYTES = { batch: 64, record: 16 };
@@ -77,6 +81,7 @@ export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPo
   const { results } = await ports.produce({ ...request, entries, requestId: undefined, series: undefined });
   return {
     acceptsSeries: ports.acceptsSeries === true || undefined,
+    compressed: codecOf(request) !== 'none' || undefined,
     results: results.map((result) => {
       const part = parts[result.entry];
       const all = request.entries[part?.entry ?? 0];
@@ -110,6 +115,15 @@ function check({ entries, acks, transactionalId = '', series }: v1.ProduceReques
   if (problem !== undefined) throw new BarnabasError('INVALID_REQUEST', problem);
 }
 
+function codecOf({ compression = 'none' }: v1.ProduceRequest): CompressionType {
+  const codec = COMPRESSION_TYPES.find((type) => type === compression);
+  if (codec !== undefined) return codec;
+  throw new BarnabasError(
+    'UNSUPPORTED_COMPRESSION_TYPE',
+    `Unknown compression codec "${compression.slice(0, MAX_ID_LENGTH)}". Use one of ${COMPRESSION_TYPES.join(', ')}.`,
+  );
+}
+
 /** Returns one entry for each part. `counts` has the partition count for each entry that names no partition. */
 function* batchEntries(
   request: v1.ProduceRequest,
@@ -120,15 +134,16 @@ function* batchEntries(
   const parts: Part[] = [];
   const entries: v1.ProduceEntry[] = [];
   const hasChecksum = ports.principal !== undefined || request.series !== undefined;
+  const compression = codecOf(request);
   let bytes = 0;
   for (const [index, entry] of request.entries.entries()) {
     const { topic, currentLeaderEpoch, traceparent, payload: asked } = entry;
     const producer = producerFor(request, index, ports.principal);
     for (const part of yield* split(entry, index, requestId, counts[index] ?? 0)) {
-      if (parts.length >= SHORT.parts || bytes >= SHORT.bytes) yield;
+      if (parts.length >= SHORT.parts || bytes >= SHORT.bytes || compression !== 'none') yield;
       const batch = {
         $case: 'batch',
-        batch: yield* batchOf(part.records, producer, ports.now(), hasChecksum),
+        batch: yield* batchOf(part.records, producer, hasChecksum, compression, ports),
       } as const;
       const payload: v1.ProduceEntry['payload'] =
         asked?.$case === 'conditional'
@@ -166,13 +181,15 @@ function* split(asked: v1.ProduceEntry, entry: number, requestId: string, count:
 function* batchOf(
   records: readonly v1.Record[],
   producer: ProducerState,
-  now: number,
   hasChecksum: boolean,
+  compression: CompressionType,
+  ports: RequestIdPorts,
 ): Steps<Buffer> {
+  const now = ports.now();
   let bytes = SPARE_BYTES.batch;
   for (const { key, value } of records) bytes += SPARE_BYTES.record + (key?.length ?? 0) + (value?.length ?? 0);
   const buffer = Buffer.allocUnsafe(Math.min(bytes, MAX_BATCH_BYTES));
-  const builder = new BatchBuilder({ maxBytes: MAX_BATCH_BYTES, maxBatchBytes: MAX_BATCH_BYTES, buffer });
+  const builder = new BatchBuilder({ maxBytes: MAX_BATCH_BYTES, maxBatchBytes: MAX_BATCH_BYTES, buffer, compression });
   yield* visitInSteps(records, (record) => {
     if (builder.tryAppend(toBatchRecord(record, now))) return;
     throw new BarnabasError(
@@ -180,9 +197,13 @@ function* batchOf(
       'The records of a request with an id must fit in one batch. Send fewer records.',
     );
   });
-  if (!hasChecksum) return builder.build(producer);
-  const baseSequence = FIRST_CONTENT_SEQUENCE + ((yield* checksumOf(records)) >>> 3);
-  return builder.build({ producerId: producer.producerId, producerEpoch: producer.producerEpoch, baseSequence });
+  const baseSequence = hasChecksum
+    ? FIRST_CONTENT_SEQUENCE + ((yield* checksumOf(records)) >>> 3)
+    : producer.baseSequence;
+  const fields = { producerId: producer.producerId, producerEpoch: producer.producerEpoch, baseSequence };
+  const isSlow = compression !== 'none' && builder.sizeInBytes > MAX_INLINE_COMPRESSION_BYTES;
+  if (!isSlow || ports.timers?.slicer === undefined) return builder.build(fields);
+  return yield* waitFor(builder.buildWith(compressInWorker, fields));
 }
 
 /** Covers keys, values and headers. Timestamps and trace contexts are left out: a retry may renew them. */

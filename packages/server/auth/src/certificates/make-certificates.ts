@@ -19,7 +19,7 @@ export interface CertifiedKey {
 
 export interface CertificateRequest {
   readonly commonName: string;
-  /** The server's host names and IP addresses (subject alternative names). */
+  /** Host names, IP addresses and URIs (subject alternative names). */
   readonly hosts?: readonly string[];
   readonly days: number;
   /** Start of the validity period. Defaults to one hour ago, to allow for clock skew. */
@@ -167,7 +167,7 @@ function bits(byte: number, unusedBits: number): Asn1.BitString {
 function alternativeName(host: string): Pki.GeneralName {
   const { GeneralName } = pki();
   const address = isIPv4(host) ? Buffer.from(host.split('.').map(Number)) : isIPv6(host) ? ipv6Bytes(host) : undefined;
-  if (address === undefined) return new GeneralName({ type: 2, value: host });
+  if (address === undefined) return new GeneralName({ type: host.includes('://') ? 6 : 2, value: host });
   return new GeneralName({ type: 7, value: new (asn1().OctetString)({ valueHex: bytesOf(address) }) });
 }
 

@@ -29,6 +29,9 @@ export interface AcceptedTicket {
   /** The reply to a client that requested mutual authentication. */
   readonly reply: Buffer | undefined;
   readonly wrapping: Wrapping;
+  /** When the ticket stops being accepted, in epoch milliseconds. */
+  readonly expiresAtMs: number;
+  readonly isValid: () => boolean;
 }
 
 const KERBEROS = Buffer.from('06092a864886f712010202', 'hex');
@@ -55,6 +58,15 @@ export class KerberosAcceptor {
     }
   }
 
+  /** The expiry of a ticket that another library has accepted. Undefined if its encryption type is not supported here. */
+  expiryOf(token: Buffer): number | undefined {
+    try {
+      return this.#open(new DerFields(new DerFields(withoutHeader(token), 14).raw(3), 1)).time(7) + SKEW_MS;
+    } catch {
+      return undefined;
+    }
+  }
+
   #accept(token: Buffer): AcceptedTicket {
     const request = new DerFields(withoutHeader(token), 14);
     const ticketFields = new DerFields(request.raw(3), 1);
@@ -75,7 +87,8 @@ export class KerberosAcceptor {
     const reply = wantsReply(authenticator) ? replyTo(authenticator, sessionKey) : undefined;
     // Without a reply, both sides start at the client's sequence number.
     const wrapping = new Wrapping(subkey ?? sessionKey, reply === undefined ? sequence : 0);
-    return { principal, realm, reply, wrapping };
+    const expiresAtMs = ticket.time(7) + SKEW_MS;
+    return { principal, realm, reply, wrapping, expiresAtMs, isValid: () => this.options.now() <= expiresAtMs };
   }
 
   #open(ticket: DerFields): DerFields {

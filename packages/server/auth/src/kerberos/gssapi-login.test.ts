@@ -196,3 +196,19 @@ test('maps Kerberos principals to user names by default or with Kafka’s princi
   await expect(nameBy('DEFAULT', { realm: 'ABROAD' })).rejects.toThrow('No rule in sasl.kerberos.principal.to.local');
   expect(() => server('RULE:[1:$1')).toThrow('Invalid rule "RULE:[1:$1"');
 });
+
+test('an identity ends when its ticket is no longer accepted', async () => {
+  let now = NOW;
+  const acceptor = new KerberosAcceptor({
+    keytab: { entries: () => [serviceKey] },
+    serviceName: 'kafka',
+    now: () => now,
+  });
+  const [exchange, token] = [gssapiLogin(acceptor, new KerberosNames(REALM)).begin(), ticket({ endsAt: NOW + MINUTE })];
+  await exchange.evaluate(token);
+  const { identity } = await exchange.evaluate(signToken(NO_LAYER));
+  now += 6 * MINUTE;
+  expect([identity?.isValid(), identity?.expiresAtMs, acceptor.expiryOf(token)]).toEqual([true, now, now]);
+  now += 1;
+  expect(identity?.isValid()).toBe(false);
+});

@@ -38,8 +38,9 @@ export function gssapiLogin(acceptor: KerberosAcceptor, names: KerberosNames): S
           'The client requested a GSSAPI security layer, which is not supported. Use TLS.',
         );
       }
+      const { expiresAtMs, isValid } = ticket;
       const user = names.userOf(ticket.principal, ticket.realm);
-      return { message: EMPTY, isDone: true, identity: { principal: `User:${user}`, isValid: () => true } };
+      return { message: EMPTY, isDone: true, identity: { principal: `User:${user}`, expiresAtMs, isValid } };
     };
     return { evaluate };
   };

@@ -11,6 +11,7 @@ import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Identity, KerberosContext, KerberosLibrary, Mechanism } from '@barnabas/rpc';
 import { hostBased, loadKerberos, notAuthenticated } from '@barnabas/rpc';
+import type { KerberosAcceptor } from './acceptor.js';
 import type { KerberosNames } from './kerberos-names.js';
 
 export interface KerberosServiceOptions {
@@ -18,6 +19,8 @@ export interface KerberosServiceOptions {
   readonly service: string;
   readonly keytab: string;
   readonly names: KerberosNames;
+  /** Reads a ticket's expiry, which the library does not report. */
+  readonly acceptor?: Pick<KerberosAcceptor, 'expiryOf'>;
   readonly library?: KerberosLibrary;
   /** Epoch milliseconds. */
   readonly now?: () => number;
@@ -58,9 +61,11 @@ export class KerberosService implements Mechanism {
       throw notAuthenticated();
     }
     if (!context.contextComplete) throw notAuthenticated();
-    const token: Token = { user: this.#userOf(context.username), until: this.#now() + TOKEN_MS };
+    const expiresAtMs = this.options.acceptor?.expiryOf(Buffer.from(ticket, 'base64')) ?? Infinity;
+    const lifetimeMs = Math.max(0, Math.min(TOKEN_MS, expiresAtMs - this.#now()));
+    const token: Token = { user: this.#userOf(context.username), until: this.#now() + lifetimeMs };
     const body = Buffer.from(JSON.stringify(token)).toString('base64url');
-    return { message: message ?? '', token: `${PREFIX}${body}.${this.#sign(body)}`, lifetimeMs: TOKEN_MS };
+    return { message: message ?? '', token: `${PREFIX}${body}.${this.#sign(body)}`, lifetimeMs };
   }
 
   async authenticate(value: string): Promise<Identity> {

@@ -16,6 +16,8 @@ import type { Claims, Jwt } from './jwt.js';
 export interface OauthBearerOptions {
   /** `file:///…`, `https://…`, or a path. */
   readonly jwksUrl: string;
+  /** Reads the JWK set from a URL that requires credentials. */
+  readonly loadKeys?: (() => Promise<string>) | undefined;
   readonly expectedAudience?: readonly string[] | undefined;
   readonly expectedIssuer?: string | undefined;
   /** Default `sub`. */
@@ -36,7 +38,7 @@ export interface OauthBearerOptions {
 
 /** Kafka's sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms. */
 const REFRESH_MS = 10_000;
-const FETCH_TIMEOUT_MS = 10_000;
+export const FETCH_TIMEOUT_MS = 10_000;
 const DEFAULT_SKEW_SECONDS = 30;
 
 export class OauthBearerMechanism {
@@ -108,7 +110,7 @@ export class OauthBearerMechanism {
   async #read(): Promise<void> {
     this.#readAt = this.#now();
     try {
-      const read = new JwkSet(await load(this.options.jwksUrl));
+      const read = new JwkSet(await (this.options.loadKeys?.() ?? load(this.options.jwksUrl)));
       if (read.isEmpty) throw new Error(`the JWK set has no usable key: ${read.problems.join('; ') || 'it is empty'}`);
       this.#keys = read;
     } catch (error) {

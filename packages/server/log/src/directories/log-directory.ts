@@ -98,6 +98,11 @@ export function isSetAside(name: string): boolean {
   return log !== undefined && (KEPT_COPY.test(name) || (log.strayUntil ?? 0) >= NEVER_MS);
 }
 
+/** Whether a directory is set aside because its partition is not assigned to this broker. */
+export function isKeptStray(name: string): boolean {
+  return isSetAside(name) && !KEPT_COPY.test(name);
+}
+
 export function keyIndexName(partition: TopicPartition): string {
   return directoryName(partition) + KEYS;
 }

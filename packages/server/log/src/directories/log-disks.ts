@@ -243,11 +243,13 @@ class LogDisks implements LogManager {
     return this.disks.find((disk) => disk.directory === directory)?.diskNow(directory);
   }
 
-  moveLog(partition: TopicPartition, directory: string): void {
+  moveLog(partition: TopicPartition, directory: string): 'requested' | 'unchanged' {
     const to = this.disks.find((disk) => disk.directory === directory);
     if (to === undefined) throw noSuchDirectory(directory, this.directory);
+    if (this.managersByLog.get(idOf(partition)) === to && this.#moves.isIdle) return 'unchanged';
     if (this.managersByLog.has(idOf(partition))) this.#moves.begin(partition, to);
     else this.#chosen.set(idOf(partition), to);
+    return 'requested';
   }
 
   async checkpoint(log?: LogId): Promise<void> {
@@ -265,6 +267,7 @@ class LogDisks implements LogManager {
       tailCacheBytes: sum(({ tailCacheBytes }) => tailCacheBytes),
       offlineLogs: sum(({ offlineLogs }) => offlineLogs),
       setAsideLogs: sum(({ setAsideLogs }) => setAsideLogs),
+      strayLogs: sum(({ strayLogs }) => strayLogs),
     };
   }
 

@@ -43,12 +43,14 @@ export class LogMoves {
   readonly #stopping = new AbortController();
   /** The target directories by log name. The latest request wins. */
   readonly #targets = new Map<string, StoredLogManager>();
+  #unfinished = 0;
 
   constructor(private readonly options: LogMovesOptions) {}
 
   begin(log: TopicPartition, to: StoredLogManager): void {
     const name = nameOf(log);
     this.#targets.set(name, to);
+    this.#unfinished += 1;
     this.#queue
       .push(async () => {
         const from = this.options.managerOf(log);
@@ -64,7 +66,13 @@ export class LogMoves {
           error,
           action: 'check the disk and retry the move; the log remains in its original directory',
         });
-      });
+      })
+      .finally(() => (this.#unfinished -= 1));
+  }
+
+  /** Whether no move is queued or running. */
+  get isIdle(): boolean {
+    return this.#unfinished === 0;
   }
 
   /** Aborts any copy in progress. */

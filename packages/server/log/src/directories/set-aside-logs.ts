@@ -10,7 +10,14 @@ import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import { encodeKey } from '../segments/keys.js';
 import { readBatchHeader } from '@barnabas/protocol';
 import type { PartitionLog, TopicPartition } from '../types.js';
-import { expiringCopyName, expiryOfCopy, isSetAside, setAsideName, unfinishedCopyName } from './log-directory.js';
+import {
+  expiringCopyName,
+  expiryOfCopy,
+  isKeptStray,
+  isSetAside,
+  setAsideName,
+  unfinishedCopyName,
+} from './log-directory.js';
 
 export interface SetAsideLogsOptions {
   readonly directory: string;
@@ -28,6 +35,7 @@ const MIN_FREE = { bytes: 16 * 1024 * 1024, fraction: 0.1 };
 
 export class SetAsideLogs {
   #count = 0;
+  #strayCount = 0;
   /** The names of the copies that expire. Listing the directory for each would make a failover quadratic. */
   readonly #expiring = new Set<string>();
   readonly #copies = new ConcurrencyLimit(MAX_CONCURRENT_COPIES);
@@ -38,9 +46,15 @@ export class SetAsideLogs {
     return this.#count;
   }
 
+  /** The strays among them. */
+  get strayCount(): number {
+    return this.#strayCount;
+  }
+
   /** Call it for each name in the directory at startup, and for each that a log is renamed to. */
   note(name: string): void {
     if (isSetAside(name)) this.#count += 1;
+    if (isKeptStray(name)) this.#strayCount += 1;
     if (expiryOfCopy(name) !== undefined) this.#expiring.add(name);
   }
 
@@ -54,7 +68,9 @@ export class SetAsideLogs {
     const before = this.#count;
     if (before === 0) return;
     const names = await this.options.factory.list(this.options.directory).catch(() => undefined);
-    if (names !== undefined && this.#count === before) this.#count = names.filter(isSetAside).length;
+    if (names === undefined || this.#count !== before) return;
+    this.#count = names.filter(isSetAside).length;
+    this.#strayCount = names.filter(isKeptStray).length;
   }
 
   /** Renames a closed database with `stores`, and returns its new location. */

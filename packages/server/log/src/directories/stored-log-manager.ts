@@ -286,6 +286,7 @@ export class StoredLogManager {
       tailCacheBytes: this.#cache.bytes,
       offlineLogs: this.logs().filter((log) => log.offline !== undefined).length,
       setAsideLogs: this.deleted.setAside.count,
+      strayLogs: this.deleted.setAside.strayCount,
     };
   }
 

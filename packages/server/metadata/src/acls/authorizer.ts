@@ -8,7 +8,16 @@
  * A request for the name `*` covers all resources of a type. Any ACL of that type can deny it, and only an ACL for `*`
  * can allow it.
  */
-import { BarnabasError, CLUSTER_NAME, OPERATIONS, PATTERN_TYPES, RESOURCE_TYPES, ruleKey } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  DENY_ONLY_PREFIX,
+  UNKNOWN_GROUPS,
+  CLUSTER_NAME,
+  OPERATIONS,
+  PATTERN_TYPES,
+  RESOURCE_TYPES,
+  ruleKey,
+} from '@barnabas/protocol';
 import type { AccessRule, Operation, PatternType, ResourceType } from '@barnabas/protocol';
 import { changedEntryKeys } from '../config-entries.js';
 import { tenantPrincipal } from '../tenant-principal.js';
@@ -135,22 +144,20 @@ export class AclAuthorizer {
     settings: AccessSettings,
     groups: readonly string[] = [],
   ): AccessDecision {
-    const groupPrincipals = groups.map(groupPrincipal);
+    const groupPrincipals = groups.filter((group) => group !== UNKNOWN_GROUPS).map(groupPrincipal);
     const superUser = [principal, ...groupPrincipals].find((candidate) => isSuperUser(candidate, settings.superUsers));
     if (superUser !== undefined) return { allowed: true, rule: undefined, reason: `${superUser} is in super.users` };
     const { operation, resourceType, resourceName } = access;
     const rules = this.#aclsFor(resourceType, resourceName);
-    const tenant = this.#tenants?.ofUser(principal);
-    const principals = [
-      principal,
-      'User:*',
-      ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)]),
-      ...groupPrincipals,
-    ];
+    const principals = this.#principalsOf(principal, groupPrincipals);
     const matchesHost = (rule: AccessRule) => rule.host === host || rule.host === '*';
     const matchesOperation = (rule: AccessRule) => rule.operation === operation || rule.operation === 'ALL';
-    const denyRule = findRule(rules, principals, (rule) => !rule.allow && matchesHost(rule) && matchesOperation(rule));
+    const denies = (rule: AccessRule) => !rule.allow && matchesHost(rule) && matchesOperation(rule);
+    const denyRule = findRule(rules, principals, denies);
     if (denyRule !== undefined) return { allowed: false, rule: denyRule, reason: 'an ACL denies it' };
+    const groupRule = findRule(rules, possibleGroups(groups, rules), denies);
+    if (groupRule !== undefined)
+      return { allowed: false, rule: groupRule, reason: 'an ACL denies it to a group to which the user may belong' };
     const implying = IMPLIED_BY[operation] ?? [];
     const allowRule = findRule(
       this.#allowingAcl(access, rules),
@@ -162,6 +169,21 @@ export class AclAuthorizer {
       return { allowed: true, rule: undefined, reason: 'the resource has no ACLs (allow.everyone.if.no.acl.found)' };
     }
     return { allowed: false, rule: undefined, reason: 'no ACL allows it' };
+  }
+
+  /** One topic name for each pattern that is granted to the caller, and one that only a wildcard covers. */
+  sampleTopicNames(principal: string, groups: readonly string[]): readonly string[] {
+    const rules = [...this.#explicit.ofType('TOPIC'), ...this.#implicit.ofType('TOPIC')];
+    const granted = this.#principalsOf(principal, groups.map(groupPrincipal))
+      .flatMap((name) => rules.flatMap((byPrincipal) => [...(byPrincipal.get(name) ?? [])]))
+      .filter(({ allow }) => allow);
+    // No topic name contains a question mark, so no narrower ACL covers these names.
+    return ['?', ...new Set(granted.map((rule) => rule.resourceName + (rule.patternType === 'PREFIXED' ? '?' : '')))];
+  }
+
+  #principalsOf(principal: string, groupPrincipals: readonly string[]): readonly string[] {
+    const tenant = this.#tenants?.ofUser(principal);
+    return [principal, 'User:*', ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)]), ...groupPrincipals];
   }
 
   /** The ACLs that can allow an access: those of the resource, and any broader ones. */
@@ -179,6 +201,18 @@ export class AclAuthorizer {
     if (name === '*') return this.#explicit.ofType(type);
     return [...this.#explicit.covering(type, name), ...this.#implicit.covering(type, name)];
   }
+}
+
+/** The groups that count only for deny ACLs, as principals. */
+function possibleGroups(groups: readonly string[], rules: readonly RulesByPrincipal[]): readonly string[] {
+  if (groups.includes(UNKNOWN_GROUPS)) {
+    return rules
+      .flatMap((byPrincipal) => [...byPrincipal.keys()])
+      .filter((name) => name.startsWith(groupPrincipal('')));
+  }
+  return groups
+    .filter((group) => group.startsWith(DENY_ONLY_PREFIX))
+    .map((group) => groupPrincipal(group.slice(DENY_ONLY_PREFIX.length)));
 }
 
 function findRule(

@@ -43,3 +43,20 @@ export function delegationTokenOf(entries: ReadonlyMap<string, string>): Delegat
   const [issuedAt = 0, expiresAt = 0, maxTime = 0] = match.slice(4).map(Number);
   return { owner, requester, renewers: renewers === '' ? [] : renewers.split('\n'), issuedAt, expiresAt, maxTime };
 }
+
+/** The key of the groups that a token has inherited from its owner's credentials. */
+export const TOKEN_GROUPS = 'delegation.token.groups';
+
+export const tokenGroupsType = string({ pattern: /^\[.*\]$/s, allowed: 'a JSON array of group names' });
+
+export const formatTokenGroups = (groups: readonly string[]): string => JSON.stringify(groups);
+
+/** Undefined if the groups were not recorded, or cannot be read. */
+export function tokenGroupsOf(entries: ReadonlyMap<string, string>): readonly string[] | undefined {
+  const text = entries.get(TOKEN_GROUPS);
+  try {
+    return text === undefined ? undefined : (JSON.parse(text) as unknown[]).map(String);
+  } catch {
+    return undefined;
+  }
+}

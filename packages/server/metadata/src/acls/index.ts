@@ -2,5 +2,11 @@
 export * from './authorizer.js';
 export { delegationTokenOf } from './delegation-token.js';
 export type { DelegationToken } from './delegation-token.js';
-export { DELEGATION_TOKEN, formatDelegationToken } from './delegation-token.js';
+export {
+  DELEGATION_TOKEN,
+  formatDelegationToken,
+  formatTokenGroups,
+  TOKEN_GROUPS,
+  tokenGroupsOf,
+} from './delegation-token.js';
 export { groupPrincipal, groupsOfUser, USER_GROUPS } from './user-groups.js';

@@ -122,8 +122,16 @@ export class ControllerClient {
     return this.#target && controllerOf(this.#channel(this.#target)).watchBroker(request, { signal });
   }
 
+  storeSessionState(request: internal.StoreSessionStateRequest, options?: ControllerCallOptions) {
+    return this.#controller('StoreSessionState', true, (c, o) => c.storeSessionState(request, o), options);
+  }
+
   gatewayHeartbeat(request: internal.GatewayHeartbeatRequest, options?: ControllerCallOptions) {
     return this.#controller('GatewayHeartbeat', true, (c, o) => c.gatewayHeartbeat(request, o), options);
+  }
+
+  reportAuditStatus(request: internal.ReportAuditStatusRequest, options?: ControllerCallOptions) {
+    return this.#controller('ReportAuditStatus', true, (c, o) => c.reportAuditStatus(request, o), options);
   }
 
   /** Safe to retry, because an unused block of ids is harmless. */
@@ -182,8 +190,20 @@ export class ControllerClient {
   #admin(method: ControllerMethod, request: never, options: ControllerCallOptions | undefined): Promise<unknown> {
     const { repeatable = false } = ADMIN_CALLS[method];
     return forwardWrite(this.options.clock, {}, (headers) => {
-      const send = (channel: Channel, o: CallOptions): Promise<unknown> =>
-        adminOf(channel)[method](request, { ...o, headers: { ...options?.headers, ...headers() } });
+      let mayBeApplied = false;
+      const send = async (channel: Channel, o: CallOptions): Promise<unknown> => {
+        try {
+          const response: object = await adminOf(channel)[method](request, {
+            ...o,
+            headers: { ...options?.headers, ...headers() },
+          });
+          // An attempt whose response was lost may have made the change.
+          return mayBeApplied && 'unchanged' in response ? { ...response, unchanged: undefined } : response;
+        } catch (error) {
+          mayBeApplied ||= !mayRetry(toBarnabasError(error), false);
+          throw error;
+        }
+      };
       return this.#call(
         { what: v1.AdminServiceDefinition.methods[method].name, repeatable, quorumWaitMs: ADMIN_QUORUM_WAIT_MS, send },
         options,

@@ -3,3 +3,4 @@ export type { ControllerMethod } from '../admin/admin-calls.js';
 export * from './controller-client.js';
 export * from './controller-directory.js';
 export * from './metadata-follower.js';
+export { PeerSurvey } from './peer-survey.js';

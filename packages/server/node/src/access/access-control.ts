@@ -11,11 +11,11 @@
  * to every stream, except those in AUTHORIZED_PER_MESSAGE.
  */
 import type { Clock, Logger } from '@barnabas/common';
-import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorToProto, toBarnabasError, UNKNOWN_GROUPS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Caller, MessageStream, ServiceRegistration } from '@barnabas/rpc';
-import { AUDIT_TOPIC, isInternalTopic, SQL_TOPIC, Tenants, TopicsImage } from '@barnabas/metadata';
+import { AUDIT_TOPIC, isInternalTopic, SQL_TOPIC, Tenants, topicOfSubject, TopicsImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import {
   AclAuthorizer,
@@ -26,8 +26,10 @@ import {
   RESOURCE_TYPES,
 } from '@barnabas/metadata/acls';
 import type { Access, AccessDecision, AccessSettings, ResourceType } from '@barnabas/metadata/acls';
+import { each } from '@barnabas/metadata/admin';
 import { filterResponse } from './response-filter.js';
 import type { CanDescribe } from './response-filter.js';
+import { groupsByRelevance } from './group-order.js';
 import { GuardedStream } from './guarded-stream.js';
 import type { StreamGuard } from './guarded-stream.js';
 import {
@@ -38,10 +40,10 @@ import {
 import { missingForShareChange, shareChangeOf, shareChangeRejected } from './share-settings.js';
 import type { TopicPermissionCheck, ShareHandlers } from './share-settings.js';
 
-/** A permission that a caller lacks. */
-export interface Denial {
+/** A permission that a caller lacks, with all resources of the call for which it is missing. */
+export interface Denial extends Omit<Access, 'resourceName'> {
   readonly caller: Caller;
-  readonly access: Access;
+  readonly resourceNames: readonly string[];
   /** The method's name, such as `CreateTopics`. */
   readonly method: string;
   /** The request, if the permission was checked for one. */
@@ -59,6 +61,8 @@ export interface AccessControlOptions extends AccessSettings {
   readonly logger: Logger;
   /** Called for every denial. */
   readonly onDenied?: (denial: Denial) => void;
+  /** Called if the ACLs forbid a delegation token, although no permission is missing. */
+  readonly onTokenRejected?: (caller: Caller, error: unknown) => void;
   readonly clock: Clock;
 }
 
@@ -94,6 +98,8 @@ const AUTHORIZATION_ERRORS: Readonly<Record<Access['resourceType'], ErrorName>> 
 
 /** The log gets at most one line per principal and action in this interval. */
 const LOG_INTERVAL_MS = 60_000;
+const UNKNOWN_GROUPS_HINT =
+  ' The credentials do not list the groups of the user, so the deny ACLs of all groups apply.';
 const MAX_REMEMBERED = 10_000;
 const NO_RULES: ReadonlyMap<string, string> = new Map();
 
@@ -148,9 +154,25 @@ export class AccessControl {
     this.#check(caller, needs, method);
   }
 
-  /** Whether the caller has the permission. Use it to inform clients, not for enforcement. */
-  permits(caller: Caller, access: Access): boolean {
+  /** Whether the caller has the permission. Pass `method` to enforce the result, so that a denial is reported. */
+  permits(caller: Caller, access: Access, method?: string): boolean {
+    if (method !== undefined) this.#reportMissing(caller, [access], method);
     return this.options.reportsOnly || this.#allows(caller, access);
+  }
+
+  /** Whether the caller has the permission for at least one topic name, which need not exist. */
+  permitsOnSomeTopic(caller: Caller, operation: Access['operation']): boolean {
+    const { rules, users } = this.#policy();
+    const { principal, groups = [] } = caller;
+    const names = rules.sampleTopicNames(principal, [
+      ...groups,
+      ...groupsOfUser(users.get(principal.replace(/^User:/, ''))),
+    ]);
+    return names.some((resourceName) => this.#isAllowed(caller, { operation, resourceType: 'TOPIC', resourceName }));
+  }
+
+  groupsByRelevance(groups: readonly string[]): readonly string[] {
+    return groupsByRelevance(groups, this.#policy().rules.all, this.options.superUsers);
   }
 
   /** Closes the open streams that have lost a permission. Call it when the metadata has changed. */
@@ -197,7 +219,14 @@ export class AccessControl {
       const unary = async (request: unknown, context: CallContext) => {
         checks.message(request, context);
         if (isShareService) await checks.state(request, context);
-        if (name === 'createDelegationToken') this.#checkTokenOwner(context.caller);
+        if (name === 'createDelegationToken') {
+          try {
+            this.#checkTokenOwner(context.caller);
+          } catch (error) {
+            this.options.onTokenRejected?.(context.caller, error);
+            throw error;
+          }
+        }
         if (name === 'getMetadata') return this.#metadata(request as v1.GetMetadataRequest, handler, context);
         return this.#filterResponse(name, await handler(request, context), context.caller);
       };
@@ -209,8 +238,11 @@ export class AccessControl {
   #streamGuard(checks: Checks, stream: MessageStream<unknown, unknown>, context: CallContext): StreamGuard {
     const { caller } = context;
     if (AUTHORIZED_PER_MESSAGE.has(checks.name)) {
-      const received = (message: unknown) => void checks.message(message, context);
       const isFiltered = checks.method === v1.MetadataServiceDefinition.methods.watchMetadata.name;
+      const received = (message: unknown): undefined => {
+        checks.message(message, context);
+        if (isFiltered) this.#reportTopics(caller, (message as v1.WatchMetadataRequest).topics, checks.method);
+      };
       return { received, sent: (message) => (isFiltered ? this.#visible(message, caller) : message) };
     }
     const isSubscribe = checks.method === v1.GroupServiceDefinition.methods.subscribe.name;
@@ -250,8 +282,7 @@ export class AccessControl {
 
   /** The error does not name the topic, which the caller may not be allowed to see. */
   #checkAssignment(caller: Caller, needs: readonly Access[]): readonly Access[] {
-    const missing = needs.find((access) => !this.#allows(caller, access));
-    if (missing !== undefined) this.#reportDenial(caller, missing, 'Subscribe', undefined);
+    const missing = this.#reportMissing(caller, needs, 'Subscribe');
     if (missing === undefined || this.options.reportsOnly) return needs;
     throw new BarnabasError(
       'TOPIC_AUTHORIZATION_FAILED',
@@ -286,32 +317,30 @@ export class AccessControl {
     return missingForShareChange(change, isAllowed, shares, context).then((missing) => {
       if (missing === undefined) return;
       const { operation, topic } = missing;
-      this.#reportDenial(caller, { operation, resourceType: 'TOPIC', resourceName: topic }, method, message);
+      this.#reportMissing(caller, each(operation, 'TOPIC', [topic]), method, message);
       if (!this.options.reportsOnly) throw shareChangeRejected(caller.principal, change.groupId, operation);
     });
   }
 
-  /** A delegation token does not carry the groups of an OAuth token, so it would escape their deny ACLs. */
+  /** Nodes of earlier releases do not apply the deny ACLs of its creator's groups to a delegation token. */
   #checkTokenOwner({ principal, groups = [] }: Caller): void {
     const claimed = new Set(groups.map(groupPrincipal));
     const denying = this.#policy().rules.all.find((rule) => !rule.allow && claimed.has(rule.principal));
     if (denying === undefined || this.options.reportsOnly) return;
     throw new BarnabasError(
       'DELEGATION_TOKEN_REQUEST_NOT_ALLOWED',
-      `${principal} cannot create a delegation token, because a deny ACL applies to ${denying.principal} of its OAuth token. Authenticate the job with OAuth instead.`,
+      `${principal} cannot create a delegation token, because a deny ACL applies to ${denying.principal} of its credentials. Give the job its own OAuth token or certificate instead.`,
     );
   }
 
   /** Throws for the first permission that is denied. Otherwise returns `needs`. */
   #check(caller: Caller, needs: readonly Access[], method: string, message?: unknown): readonly Access[] {
-    for (const access of needs) {
-      if (this.#allows(caller, access)) continue;
-      this.#reportDenial(caller, access, method, message);
-      if (this.options.reportsOnly) continue;
+    const access = this.#reportMissing(caller, needs, method, message);
+    if (access !== undefined && !this.options.reportsOnly) {
       const { operation, resourceType, resourceName } = access;
       throw new BarnabasError(
         AUTHORIZATION_ERRORS[resourceType],
-        `${caller.principal} is not authorized to ${operation} ${resourceType} ${resourceName}. An administrator can grant access with "barnabas acls add".`,
+        `${caller.principal} is not authorized to ${operation} ${resourceType} ${resourceName}. An administrator can grant access with "barnabas acls add".${caller.groups?.includes(UNKNOWN_GROUPS) ? UNKNOWN_GROUPS_HINT : ''}`,
       );
     }
     return needs;
@@ -336,6 +365,7 @@ export class AccessControl {
     const names = [...new Set(request.topics)];
     const rejected = new Map<string, v1.Topic>();
     if (!request.brokersOnly) {
+      this.#reportTopics(caller, names, 'GetMetadata', request.allowAutoTopicCreation);
       for (const name of names) {
         const error = this.#canDescribeTopic(caller, name) ? this.#uncreatable(caller, name, request) : hidden(name);
         if (error !== undefined) rejected.set(name, v1.Topic.create({ name, error: errorToProto(error) }));
@@ -364,6 +394,11 @@ export class AccessControl {
   /** Returns the response without the resources that the caller may not see. */
   #filterResponse(method: string, response: unknown, caller: Caller): unknown {
     const canDescribe: CanDescribe = (type, name) => this.#canDescribe(caller, type, name);
+    if (method === 'getSchema') {
+      const topics = (response as v1.GetSchemaResponse).versions.map(({ subject }) => topicOfSubject(subject));
+      const anyOf = each('DESCRIBE', 'TOPIC', topics);
+      if (!anyOf.some((access) => this.#allows(caller, access))) this.#reportMissing(caller, anyOf, 'GetSchema');
+    }
     return filterResponse(
       method,
       response,
@@ -416,8 +451,36 @@ export class AccessControl {
     return (this.#current = { entries, tenants, users: configs.users, rules, decisions: new WeakMap() });
   }
 
-  #reportDenial(caller: Caller, access: Access, method: string, message: unknown): void {
-    this.options.onDenied?.({ caller, access, method, message, isEnforced: !this.options.reportsOnly });
+  /** Reports the topics that a metadata request names in vain. A listing that omits topics is not a denial. */
+  #reportTopics(caller: Caller, names: readonly string[], method: string, creates = false): void {
+    const needs = names.flatMap((name): Access[] => {
+      if (isInternalTopic(name) && name !== AUDIT_TOPIC) return [];
+      const describe: Access = { operation: 'DESCRIBE', resourceType: 'TOPIC', resourceName: name };
+      const isNew = creates && this.options.image()?.topics.named(name) === undefined;
+      return [isNew && this.#allows(caller, describe) ? { ...describe, operation: 'CREATE' } : describe];
+    });
+    this.#reportMissing(caller, needs, method);
+  }
+
+  /** Reports every permission that the caller lacks, and returns the first. */
+  #reportMissing(caller: Caller, needs: readonly Access[], method: string, message?: unknown): Access | undefined {
+    const first = needs.find((access) => !this.#allows(caller, access));
+    if (first === undefined) return undefined;
+    const { reportsOnly, onDenied } = this.options;
+    const missing = needs.filter((access) => !this.#allows(caller, access));
+    // Like a listing, a console page omits the parts that its user may not see.
+    if (caller.isBrowsing && missing.every(({ operation }) => operation.startsWith('DESCRIBE'))) return first;
+    const permissions = new Map(missing.map((access) => [`${access.operation} ${access.resourceType}`, access]));
+    for (const { operation, resourceType } of permissions.values()) {
+      const alike = missing.filter((access) => access.operation === operation && access.resourceType === resourceType);
+      const resourceNames = [...new Set(alike.map(({ resourceName }) => resourceName))];
+      onDenied?.({ caller, operation, resourceType, resourceNames, method, message, isEnforced: !reportsOnly });
+    }
+    for (const access of reportsOnly ? missing : [first]) this.#logDenial(caller, access, method);
+    return first;
+  }
+
+  #logDenial(caller: Caller, access: Access, method: string): void {
     const { operation, resourceType, resourceName } = access;
     const { clock, logger, reportsOnly } = this.options;
     const key = `${caller.principal} ${keyOf(access)}`;

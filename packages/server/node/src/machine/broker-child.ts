@@ -10,6 +10,7 @@ import { lockWhenFree } from '../process-lock.js';
 import type { ProcessLock } from '../process-lock.js';
 import { exitOnUnhandledErrors, serveUntil } from '../shutdown.js';
 import { startNode } from '../start-node.js';
+import type { RunningNode } from '../start-node.js';
 import { fromPlainLayer } from './messages.js';
 import type { BrokerEvent, BrokerCommand } from './messages.js';
 
@@ -24,24 +25,30 @@ type StartOrder = BrokerCommand & { readonly order: 'start' };
 
 export function liveAsBroker(): void {
   const stopRequested = deferred<number>();
+  let node: RunningNode | undefined;
   let metrics: PrometheusMetrics | undefined;
   process.on('message', (message) => {
     const order = message as BrokerCommand;
     if (order.order === 'stop') stopRequested.resolve(order.graceMs);
-    else if (order.order === 'answer') void send({ news: 'answer', request: order.request });
+    else if (order.order === 'answer') void send({ news: 'answer', request: order.request, notReady: node?.notReady });
     else if (order.order === 'metrics') {
       const { request } = order;
       void metrics?.expose().then((page) => send({ news: 'metrics', request, page }));
     } else {
       metrics = new PrometheusMetrics({ processMetrics: true, labels: { node_id: String(order.nodeId) } });
-      void live(order, metrics, stopRequested.promise).then(end);
+      void live(order, metrics, stopRequested.promise, (started) => (node = started)).then(end);
     }
   });
   process.on('disconnect', () => stopRequested.resolve(ORPHAN_GRACE_MS));
   for (const signal of STOP_SIGNALS) process.on(signal, () => stopRequested.resolve(GRACE_MS));
 }
 
-async function live(order: StartOrder, metrics: PrometheusMetrics, stopRequested: Promise<number>): Promise<number> {
+async function live(
+  order: StartOrder,
+  metrics: PrometheusMetrics,
+  stopRequested: Promise<number>,
+  onStarted: (node: RunningNode) => void,
+): Promise<number> {
   const { nodeId, dataDir, layers } = order;
   process.title = `barnabas broker ${nodeId}`;
   const logLevel = new NodeLogLevel(order.logLevel);
@@ -62,6 +69,7 @@ async function live(order: StartOrder, metrics: PrometheusMetrics, stopRequested
       metrics,
       signal: stopped.signal,
     });
+    onStarted(node);
     const address = node.addresses.get('broker');
     if (address !== undefined) await send({ news: 'serves', address });
     void node.ready.then(() => send({ news: 'ready' }));

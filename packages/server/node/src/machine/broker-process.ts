@@ -14,6 +14,7 @@ import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { Address } from '@barnabas/common/config';
 import { usableMemory } from '@barnabas/common/system';
+import type { NotReady } from '@barnabas/rpc';
 import { THREAD_POOL_SIZE } from '../runtime-tuning.js';
 import type { BrokerEvent, BrokerCommand } from './messages.js';
 
@@ -34,6 +35,7 @@ export interface BrokerProcess {
   metrics(): Promise<string | undefined>;
   /** Whether the process is still responsive. */
   isResponsive(): Promise<boolean>;
+  checkReadiness(): Promise<NotReady | undefined>;
   /** Kills the process immediately. */
   kill(): void;
   /** Resolves when the process has exited, gracefully if it can do so within `graceMs`. */
@@ -92,6 +94,7 @@ class SpawnedBroker implements BrokerProcess {
   readonly #servingAddress: Deferred<Address> = deferred<Address>();
   readonly #ready: Deferred<void> = deferred<void>();
   readonly #pendingRequests = new Map<number, (page: string | undefined) => void>();
+  #notReady: NotReady | undefined;
   #requests = 0;
   #isDone = false;
   #failure: ProcessExit | undefined;
@@ -137,6 +140,10 @@ class SpawnedBroker implements BrokerProcess {
     return (await this.#request('answer')) !== undefined;
   }
 
+  async checkReadiness(): Promise<NotReady | undefined> {
+    return (await this.isResponsive()) ? this.#notReady : { reason: 'the process does not respond' };
+  }
+
   kill(): void {
     this.child.kill('SIGKILL');
   }
@@ -175,6 +182,7 @@ class SpawnedBroker implements BrokerProcess {
       case 'metrics':
         return this.#pendingRequests.get(message.request)?.(message.page);
       case 'answer':
+        this.#notReady = message.notReady;
         return this.#pendingRequests.get(message.request)?.('');
       case 'failed':
         this.#failure = { reason: message.message, code: message.code };

@@ -36,6 +36,10 @@ class FakeProcess implements BrokerProcess {
     return Promise.resolve(!this.hangs);
   }
 
+  checkReadiness(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
   kill(): void {
     this.end('was ended by SIGKILL');
   }

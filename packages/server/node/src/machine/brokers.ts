@@ -9,7 +9,7 @@ import { Backoff, deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { Address } from '@barnabas/common/config';
 import type { MetricsPage } from '@barnabas/common/node';
-import type { Environment, Role } from '@barnabas/rpc';
+import type { Environment, NotReady, Role } from '@barnabas/rpc';
 import { CliError } from '@barnabas/common/exit';
 import type { BrokerProcess } from './broker-process.js';
 import { mergePages } from './metrics.js';
@@ -76,6 +76,15 @@ export class MachineBrokers implements Role {
 
   async ready(): Promise<void> {
     await Promise.all(this.#supervised.map(({ firstReady }) => firstReady.promise));
+  }
+
+  async checkReadiness(): Promise<NotReady | undefined> {
+    const checks = this.#supervised.map(async ({ broker, process }): Promise<NotReady[]> => {
+      const problem = await process?.checkReadiness();
+      return problem === undefined ? [] : [{ ...problem, reason: `broker ${broker.id}: ${problem.reason}` }];
+    });
+    const problems = (await Promise.all(checks)).flat();
+    return problems.find(({ servesClients }) => servesClients !== true) ?? problems[0];
   }
 
   async stop(graceMs: number): Promise<void> {

@@ -1,6 +1,7 @@
 /** The messages that a node and its broker processes exchange over Node's IPC channel. */
 import type { Address, ConfigLayer, ConfigSource } from '@barnabas/common/config';
 import type { LogLevel } from '@barnabas/common/node';
+import type { NotReady } from '@barnabas/rpc';
 
 /** A message from the node to a broker process. */
 export type BrokerCommand =
@@ -21,8 +22,8 @@ export type BrokerEvent =
   /** It is now safe to stop another broker. */
   | { readonly news: 'ready' }
   | { readonly news: 'metrics'; readonly request: number; readonly page: string }
-  /** The reply to a liveness check. */
-  | { readonly news: 'answer'; readonly request: number }
+  /** The reply to a liveness or readiness check. */
+  | { readonly news: 'answer'; readonly request: number; readonly notReady?: NotReady | undefined }
   /** The broker is exiting with this error. */
   | { readonly news: 'failed'; readonly message: string; readonly code: string | undefined };
 

@@ -241,6 +241,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     describeSecurity: [{}, 'DESCRIBE CLUSTER'],
     reportConnectEvent: [{ action: 'PauseConnector', name: GONE }, 'WRITE TOPIC'],
   }),
+  ...rows(internal.LoginServiceDefinition, { redeemScramExchange: [{ issuedAtMs: 2 ** 50 }, asNode] }),
   ...rows(internal.AuditServiceDefinition, { appendAuditRecords: [{ requestId: GONE }, asNode] }),
   ...rows(v1.AuthorizationServiceDefinition, {
     describeAcls: [{}, 'DESCRIBE CLUSTER'],
@@ -271,6 +272,8 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     alterPartition: [{ brokerId: NODE }, asNode],
     reportOfflineReplicas: [{ brokerId: NODE }, asNode],
     alterMirrorPartition: [{ brokerId: NODE }, asNode],
+    reportAuditStatus: [{}, asNode],
+    storeSessionState: [{ key: 'ended/none' }, asNode],
     gatewayHeartbeat: [{ incarnationId: 'one', address: { host: 'gateway', port: 1 } }, asNode],
     describeQuorum: [{}, asNode],
     scrubMetadataLog: [{}, asNode],

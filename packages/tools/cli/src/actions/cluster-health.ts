@@ -1,17 +1,8 @@
 /** `barnabas cluster health`: reports the overall health of the cluster, and sets the exit status accordingly. */
+import { clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
 import type { Action } from '../command-context.js';
 import { EXIT_FAILED, EXIT_OK } from '../errors.js';
-import { clusterFacts } from '../health/cluster-facts.js';
-import { isCritical, diagnose } from '../health/diagnose.js';
-import type { Finding } from '../health/diagnose.js';
 import { count } from '../text/quantities.js';
-
-export type HealthStatus = 'healthy' | 'degraded' | 'unhealthy';
-
-export function healthStatusOf(findings: readonly Finding[]): HealthStatus {
-  if (findings.length === 0) return 'healthy';
-  return findings.some(isCritical) ? 'unhealthy' : 'degraded';
-}
 
 export const clusterHealth: Action<object> = async (context) => {
   const facts = await context.withClient((client) => clusterFacts(client.admin()));

@@ -6,6 +6,7 @@ import type { Action } from '../command-context.js';
 import { unknownWorkerKeys } from '../connect/unknown-keys.js';
 import { EXIT_OK, UsageError } from '../errors.js';
 import { bundledConnectors } from '../connect/bundled-connectors.js';
+import { clusterContact } from '../connect/cluster-contact.js';
 import { readConnector, readKeys } from '../connect/connector-files.js';
 import { commandLogger } from '../terminal/log-lines.js';
 import { startProbes } from '../terminal/health-server.js';
@@ -27,8 +28,8 @@ export const startWorker: Action<StartFlags> = async (context, files, flags) => 
   const mergedConfig = { ...(config === undefined ? {} : readKeys(config)), ...set };
   for (const note of unknownWorkerKeys(Object.keys(mergedConfig))) context.note(note);
   const metrics = new PrometheusMetrics({ processMetrics: true });
-  let isReady = false;
-  const probes = await startProbes(http, metrics, () => (isReady ? undefined : 'the worker is starting'));
+  let notReady = (): string | undefined => 'the worker is starting';
+  const probes = await startProbes(http, metrics, () => notReady());
   const worker = await ConnectWorker.start({
     config: { 'bootstrap.servers': bootstrap.join(','), ...security, ...mergedConfig },
     isDistributed: !standalone,
@@ -46,13 +47,15 @@ export const startWorker: Action<StartFlags> = async (context, files, flags) => 
       if (isNew) await worker.operations.create(name, keys, state);
       else await worker.operations.replace(name, keys);
     }
-    isReady = true;
+    const admin = worker.operations.worker.client.admin();
+    notReady = clusterContact(() => admin.describeCluster({ timeoutMs: 5_000 }));
     if (context.json) output.json({ ready: true, url: worker.url, pid: process.pid });
     else output.line(`Connect worker is listening on ${worker.url}`);
     output.push();
     await stopRequest(context, stopWithStdin);
     return EXIT_OK;
   } finally {
+    notReady = () => 'the worker is stopping';
     await worker.close();
     await probes?.close();
   }

@@ -1,12 +1,11 @@
 /**
  * `barnabas doctor`: checks the cluster, its configuration, connectivity and the local machine, and reports problems.
  */
+import { clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
+import type { ClusterFacts, Finding } from '@barnabas/client/health';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK } from '../errors.js';
 import { checkConfiguration } from '../health/configuration.js';
-import { clusterFacts } from '../health/cluster-facts.js';
-import { isCritical, diagnose } from '../health/diagnose.js';
-import type { ClusterFacts, Finding } from '../health/diagnose.js';
 import { checkMachine, checkReachability, machineFacts, reach } from '../health/machine.js';
 import type { NodeAddress } from '../health/machine.js';
 import { checkSecurity, securityFacts } from '../health/security.js';
@@ -60,8 +59,9 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
         findings: checkConfiguration(facts),
       },
     );
-    const security = await context.withClient(securityFacts);
-    if (security?.requiresCredentials === true) {
+    const nodes = [...addresses, ...brokers].map(({ address }) => address);
+    const security = await context.withClient((client) => securityFacts(client, nodes));
+    if (security.requiresCredentials || security.acceptsAnyAudience === true) {
       checkResults.push({
         name: 'security',
         okMessage: 'clients and metrics require credentials',
@@ -102,7 +102,7 @@ function report({ json, output }: CommandContext, checkResults: readonly CheckRe
     const findings = checkResults.flatMap((checkResult) =>
       checkResult.findings.map((finding) => ({ area: checkResult.name, ...finding })),
     );
-    const verdict = findings.length === 0 ? 'healthy' : findings.some(isCritical) ? 'unhealthy' : 'degraded';
+    const verdict = healthStatusOf(findings);
     output.json({ verdict, examined: checkResults.map(({ name }) => name), findings });
     return;
   }

@@ -2,14 +2,14 @@
  * `barnabas topics describe`: combines partition metadata with the replica state that the leaders report. If a leader
  * does not respond, its partitions are shown without offsets and lag.
  */
-import { requiredIsrOf } from '@barnabas/common';
+import { isUnderReplicated, requiredIsrOf } from '@barnabas/common';
 import { listOfflinePartitions } from '@barnabas/client';
 import type { Admin, PartitionDescription, PartitionReplicas, TopicDescription } from '@barnabas/client';
+import { minIsrOf } from '@barnabas/client/health';
 import type { Action } from '../command-context.js';
 import { CliError, UsageError, hasCode } from '../errors.js';
 import { count } from '../text/quantities.js';
 import { chosenTopics } from '../topics/resolve-topics.js';
-import { isUnderReplicated, minIsrOf } from '../topics/replication-state.js';
 
 interface DescribeFlags {
   readonly topicId?: string;

@@ -2,6 +2,7 @@
 export const METRICS = `
 barnabas_at_min_isr_partitions gauge Partitions led by this broker whose ISR size equals min.insync.replicas (AtMinIsrPartitionCount).
 barnabas_audit_dropped_records_total counter Audit records that are only in the node’s log, because the audit topic was unavailable for too long.
+barnabas_audit_failing gauge 1 if the node’s audit records do not reach the audit topic, or are not kept there.
 barnabas_audit_queued_records gauge Audit records that are waiting to be written to the audit topic.
 barnabas_authentications_total{listener,outcome} counter Authentication attempts, by outcome: successful or failed (successful-authentication-total, failed-authentication-total).
 barnabas_bytes_in_total{topic} counter Bytes of batches appended (BytesInPerSec).
@@ -37,6 +38,7 @@ barnabas_controller_committed_metadata_offset gauge First metadata offset that i
 barnabas_controller_fenced_broker_count gauge Registered brokers that are fenced (FencedBrokerCount).
 barnabas_controller_global_partition_count gauge Partitions in the cluster (GlobalPartitionCount).
 barnabas_controller_global_topic_count gauge Topics in the cluster (GlobalTopicCount).
+barnabas_controller_healing_problems gauge Problems that self-healing cannot solve, up to 20; reported by the active controller.
 barnabas_controller_leader_election_seconds histogram Time from an election decision to its commit, per partition whose leader changed (LeaderElectionRateAndTimeMs).
 barnabas_controller_metadata_followers gauge Brokers and gateways that follow the metadata log from this controller.
 barnabas_controller_offline_partitions_count gauge Partitions without a leader (OfflinePartitionsCount).
@@ -51,6 +53,7 @@ barnabas_controller_quorum_voters gauge Voters in the quorum (number-of-voters).
 barnabas_controller_reassigning_partitions gauge Partitions that are being reassigned (ReassigningPartitions).
 barnabas_controller_timed_out_brokers_total counter Brokers fenced after sending no heartbeat for broker.session.timeout.ms (TimedOutBrokerHeartbeatCount).
 barnabas_controller_unclean_leader_elections_total counter Elections of a partition leader that may lack committed records (UncleanLeaderElectionsPerSec).
+barnabas_controller_under_replicated_internal_topics gauge Internal topics that lack replicas although brokers are available; reported by the active controller.
 barnabas_data_set_aside_total{kind} counter Times that data was kept instead of destroyed because it may be the last copy.
 barnabas_disk_free_bytes{role,directory} gauge Bytes available to the node on the disk of a log directory (UsableBytes).
 barnabas_disk_hung{role,directory} gauge 1 while the disk of a directory has not responded for barnabas.disk.timeout.ms.
@@ -102,6 +105,7 @@ barnabas_log_repaired_bytes_total{directory} counter Bytes of batches copied fro
 barnabas_log_set_aside_copies gauge Unused copies of partition logs that are kept until an operator removes them.
 barnabas_log_size_bytes{topic,partition} gauge Size in bytes of a partition’s log, for the 1000 largest logs on this broker (Size).
 barnabas_log_start_offset{topic,partition} gauge Log start offset of a partition, for the 1000 largest logs on this broker (LogStartOffset).
+barnabas_log_stray_copies gauge Logs that the metadata does not assign to this broker, and that may be the last copy.
 barnabas_log_tail_cache_bytes gauge Bytes of recent batches in memory.
 barnabas_log_write_seconds{synced} histogram Duration of one coalesced write to a partition log, with or without a sync.
 barnabas_log_written_bytes_total counter Bytes of record batches written to partition logs.

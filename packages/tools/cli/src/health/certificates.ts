@@ -1,7 +1,7 @@
 /** Reads the certificates that nodes present, and checks them for problems. */
 import { isIP } from 'node:net';
 import { checkServerIdentity, connect } from 'node:tls';
-import type { Finding } from './diagnose.js';
+import type { Finding } from '@barnabas/client/health';
 
 export interface PresentedCertificate {
   readonly validFromMs: number;

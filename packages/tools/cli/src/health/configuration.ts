@@ -1,7 +1,7 @@
 /** Finds cluster settings that work but cannot tolerate a failure, for `barnabas doctor`. Pure. */
+import { about } from '@barnabas/client/health';
+import type { ClusterFacts, Finding } from '@barnabas/client/health';
 import { count } from '../text/quantities.js';
-import { about } from './diagnose.js';
-import type { ClusterFacts, Finding } from './diagnose.js';
 
 export function checkConfiguration({ brokers, quorum, topics, minIsr }: ClusterFacts): readonly Finding[] {
   const sizes = topics.map(({ name, partitions }) => ({

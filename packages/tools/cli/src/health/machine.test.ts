@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:http2';
 import { createServer as createTcpServer } from 'node:net';
 import type { AddressInfo, Server } from 'node:net';
+import type { ClusterFacts } from '@barnabas/client/health';
 import { assertReachable } from '../reachability.js';
 import { checkConfiguration } from './configuration.js';
-import type { ClusterFacts } from './diagnose.js';
 import { checkMachine, checkReachability, reach } from './machine.js';
 
 async function addressOf(server: Server): Promise<string> {

@@ -3,11 +3,11 @@ import { lookup } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import path from 'node:path';
+import type { Finding } from '@barnabas/client/health';
 import { probeNode } from '../reachability.js';
 import { certificateOf, checkCertificate } from './certificates.js';
 import type { PresentedCertificate } from './certificates.js';
 import { formatBytes } from '../text/quantities.js';
-import type { Finding } from './diagnose.js';
 
 /** A node to probe, with its display name. */
 export interface NodeAddress {
@@ -92,8 +92,8 @@ export async function machineFacts(dataDir: string): Promise<MachineFacts> {
 
 async function diskOf(directory: string): Promise<MachineFacts['disk']> {
   try {
-    const { bavail, blocks, bsize } = await statfs(directory);
-    return { directory, freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+    const { bavail, bfree, blocks, bsize } = await statfs(directory);
+    return { directory, freeBytes: bavail * bsize, totalBytes: (blocks - bfree + bavail) * bsize };
   } catch {
     const parent = path.dirname(directory);
     return parent === directory ? undefined : diskOf(parent);

@@ -1,26 +1,46 @@
 /** Finds security settings that undermine each other, for `barnabas doctor`. */
 import type { BarnabasClient } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { Finding } from './diagnose.js';
+import { checkTokenAudience } from '@barnabas/client/health';
+import type { Finding } from '@barnabas/client/health';
 
 const TIMEOUT_MS = 8_000;
 
-/** Undefined if the node runs an earlier release, or the caller may not describe the cluster. */
-export async function securityFacts({ router }: BarnabasClient): Promise<v1.DescribeSecurityResponse | undefined> {
-  try {
-    return await router.callAnyNode(
-      (node, call) => node.client(v1.SecurityServiceDefinition).describeSecurity({}, call),
-      {
-        timeoutMs: TIMEOUT_MS,
-      },
-    );
-  } catch (error) {
-    if (error instanceof BarnabasError) return undefined;
-    throw error;
-  }
+/**
+ * The weakest settings among the nodes at these addresses. Skips a node that is unreachable, runs an earlier release, or
+ * does not let the caller describe the cluster.
+ */
+export async function securityFacts(
+  { router }: BarnabasClient,
+  addresses: readonly string[],
+): Promise<v1.DescribeSecurityResponse> {
+  const describe = async (address: string): Promise<v1.DescribeSecurityResponse[]> => {
+    try {
+      return [
+        await router
+          .channel(address)
+          .client(v1.SecurityServiceDefinition)
+          .describeSecurity({}, { timeoutMs: TIMEOUT_MS }),
+      ];
+    } catch (error) {
+      if (error instanceof BarnabasError) return [];
+      throw error;
+    }
+  };
+  const nodes = (await Promise.all([...new Set(addresses)].map(describe))).flat();
+  const secured = nodes.filter((node) => node.requiresCredentials);
+  return {
+    requiresCredentials: secured.length > 0,
+    metricsRequireCredentials: secured.every((node) => node.metricsRequireCredentials),
+    acceptsAnyAudience: nodes.some((node) => node.acceptsAnyAudience === true),
+  };
 }
 
-export function checkSecurity({ metricsRequireCredentials }: v1.DescribeSecurityResponse): readonly Finding[] {
+export function checkSecurity(facts: v1.DescribeSecurityResponse): readonly Finding[] {
+  return [...checkTokenAudience(facts), ...checkMetrics(facts)];
+}
+
+function checkMetrics({ metricsRequireCredentials }: v1.DescribeSecurityResponse): readonly Finding[] {
   if (metricsRequireCredentials) return [];
   return [
     {

@@ -1,9 +1,21 @@
-/** Injected bugs of self-healing: each replaces one of its rules. */
+/** Injected bugs of self-healing: each replaces one of its rules, or falsifies the problems that it reports. */
 import type { HealingRules } from '@barnabas/controller/core';
 import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 
 function healingBug(name: string, description: string, check: string, faulty: Partial<HealingRules>): ClusterBug {
   return { name, description, caughtBy: [check], controller: ({ healer }) => void Object.assign(healer.rules, faulty) };
+}
+
+function reportingBug(name: string, description: string, check: string, problems: readonly string[]): ClusterBug {
+  return {
+    name,
+    description,
+    caughtBy: [check],
+    controller: ({ healer }) => {
+      const describe = healer.describe.bind(healer);
+      healer.describe = (image) => ({ ...describe(image), problems: [...problems] });
+    },
+  };
 }
 
 export const HEALING_BUGS: readonly ClusterBug[] = [
@@ -30,4 +42,8 @@ export const HEALING_BUGS: readonly ClusterBug[] = [
         : undefined,
   }),
   healingBug('never-heal', 'no broker ever counts as gone', 'progress', { deadAfterMs: () => Number.MAX_SAFE_INTEGER }),
+  reportingBug('hide-stuck-healing', 'self-healing reports no problems', 'health-missed', []),
+  reportingBug('stale-healing-problem', 'a problem is still reported after its repair', 'health-false', [
+    'A broker is gone.',
+  ]),
 ];

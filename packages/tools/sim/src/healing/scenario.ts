@@ -1,7 +1,7 @@
 /**
  * The cluster scenario with self-healing at work: its faults and checks, the events of broker-events.ts, and the checks of
  * checks.ts. After the faults, the cluster must reach full replication without the lost broker, give the new broker
- * replicas, relieve the full disk, and then stop moving.
+ * replicas, relieve the full disk, and then stop moving. Finally, health-checks.ts compares health with reality.
  */
 import { NO_LEADER } from '@barnabas/metadata';
 import type { Cluster } from '../cluster/cluster.js';
@@ -11,6 +11,7 @@ import { run } from '../kernel/scenario-run.js';
 import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { HealingChecks } from './checks.js';
+import { HealthChecks } from './health-checks.js';
 import { BrokerEvents } from './broker-events.js';
 import { DELAY_MS, planHealing, TOPIC } from './plan.js';
 import { HEALING_BUGS } from './injected-bugs.js';
@@ -19,7 +20,15 @@ export const healingScenario: Scenario = {
   name: 'healing',
   events: 12_000,
   bugs: HEALING_BUGS,
-  minCounts: { 'moves: gone': 40, 'moves: fill': 40, 'moves: disk': 5, 'second broker down': 3, 'rolling restart': 3 },
+  minCounts: {
+    'moves: gone': 40,
+    'moves: fill': 40,
+    'moves: disk': 5,
+    'second broker down': 3,
+    'rolling restart': 3,
+    'health: healthy': 3,
+    'health: healing-stuck': 3,
+  },
   run: (options: RunOptions) => run('healing', options, () => new HealingRun(options)),
 };
 
@@ -28,6 +37,7 @@ class HealingRun implements ScenarioRun {
   readonly #run: ClusterRun;
   readonly #checks: HealingChecks;
   readonly #brokerEvents: BrokerEvents;
+  #hasConverged = false;
 
   constructor(options: RunOptions) {
     const bug = HEALING_BUGS.find(({ name }) => name === options.bug) ?? NO_CLUSTER_BUG;
@@ -39,7 +49,7 @@ class HealingRun implements ScenarioRun {
 
   check(): void {
     this.#run.check();
-    if (this.sim.isWindingDown) this.#restoreLostBrokerIfNeeded();
+    if (this.sim.isWindingDown && !this.#hasConverged) this.#restoreLostBrokerIfNeeded();
   }
 
   async act(events: Events): Promise<void> {
@@ -51,6 +61,12 @@ class HealingRun implements ScenarioRun {
       () => this.#brokerEvents.isOver && isQuiet() && this.#unmetConditions().length === 0,
       () => this.#unmetConditions().join('; ') || 'replicas keep moving',
     );
+    this.#hasConverged = true;
+    const health = new HealthChecks(sim, () => sim.brokers.some(({ id }) => this.#brokerEvents.usageOf(id) > 85));
+    for (const compare of [() => health.compareAfterCleanup(), () => health.compareAfterLosses()]) {
+      const failure = await events.of('the cluster settles', compare(), () => false);
+      if (failure !== undefined) throw failure;
+    }
   }
 
   /** The lost broker returns only if a partition was placed on it by hand, or has its last complete replica there. */

@@ -32,13 +32,16 @@ export async function deleteOffsets(
         errors.set(index, rejectionOf(error));
       }
     }
-    const outcomes = await runner.request((shard, _now, newest) => shard.deleteOffsets(groupId, ids, newest));
+    const { outcomes, unchanged } = await runner.request((shard, _now, newest) => {
+      const decision = shard.deleteOffsets(groupId, ids, newest);
+      return { ...decision, response: { outcomes: decision.response, unchanged: decision.records.length === 0 } };
+    });
     let next = 0;
     const results = partitions.map((partition, index): v1.CommittedOffsetResult => {
       const error = errors.get(index) ?? outcomes[next++]?.error;
       return { partition: completePartition(partition, image), error: error && errorToProto(error) };
     });
-    return { results, error: undefined };
+    return { results, error: undefined, ...(unchanged && { unchanged }) };
   } catch (error) {
     return { results: [], error: errorOf(error) };
   }

@@ -103,8 +103,11 @@ export class ValueFileStore implements KeyValueStore {
   /** The numbers of files that existed at open. An earlier run may have postponed or not finished their removal. */
   readonly #unexaminedFiles: Set<number>;
   #compacting: Promise<unknown> = Promise.resolve();
-  /** The approximate size of the values read so far, used to estimate the entries per chunk. */
-  #typicalBytes = 16 * 1024;
+  /**
+   * The approximate size of the values read so far, used to estimate the entries per chunk. It starts low: that wastes
+   * some pointers once, whereas a high estimate costs hundreds of sequential database calls if the values are small.
+   */
+  #typicalBytes = 256;
   #closing: Promise<void> | undefined;
 
   constructor(private readonly parts: ValueFileStoreParts) {

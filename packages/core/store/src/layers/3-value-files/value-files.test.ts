@@ -4,6 +4,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SeededRandom } from '@barnabas/common';
+import { ClassicLevel } from 'classic-level';
 import * as fc from 'fast-check';
 import { levelStoreFactory, MemoryStoreFactory, StoreError, ValueFileStores } from '../../index.js';
 import type { DiskSpace, KeyValueStore, Disk, StoreOperation } from '../../index.js';
@@ -427,5 +428,23 @@ test('any number of byte ranges of a value file can be read into one buffer, whe
   } finally {
     await file.close();
     await rm(folder, { recursive: true });
+  }
+});
+
+test('the first read of many small values takes few calls to LevelDB', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'barnabas-values-'));
+  const store = await withValueFiles(levelStoreFactory).open(join(directory, 'store'));
+  const iterators = jest.spyOn(ClassicLevel.prototype, 'iterator');
+  try {
+    const puts = Array.from({ length: 2_000 }, (_, key) => put(key, 'small'));
+    await store.write(puts, { sync: true });
+    await store.write([put(2_000, large('in a file'))], { sync: true, appends: true });
+    iterators.mockClear();
+    expect((await store.readChunk({ chunkBytes: 256 * 1024 })).entries).toHaveLength(2_001);
+    expect(iterators).toHaveBeenCalledTimes(2);
+  } finally {
+    iterators.mockRestore();
+    await store.close();
+    await rm(directory, { recursive: true });
   }
 });

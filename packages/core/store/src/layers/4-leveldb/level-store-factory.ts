@@ -162,7 +162,9 @@ export const levelStoreFactory: StateStoreFactory & Disk = {
 
   diskNow(directory: string): DiskSpace | undefined {
     const space = spaceOf(directory);
-    return space && { totalBytes: space.blocks * space.bsize, usableBytes: space.bavail * space.bsize };
+    if (space === undefined) return undefined;
+    const { bavail, bfree, blocks, bsize } = space;
+    return { totalBytes: blocks * bsize, usableBytes: bavail * bsize, reservedBytes: (bfree - bavail) * bsize };
   },
 
   openFilesLimit(): number | undefined {

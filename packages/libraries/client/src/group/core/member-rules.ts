@@ -21,7 +21,9 @@ export interface MemberSettings {
 
 /** An interrupted membership. */
 export interface ResumedMember {
+  /** The member's id in its group. */
   readonly memberId: string;
+  /** The member's last known epoch. */
   readonly memberEpoch: number;
   /** The incarnation to use. It must exceed every incarnation that was used or attempted for this member. */
   readonly incarnation: number;

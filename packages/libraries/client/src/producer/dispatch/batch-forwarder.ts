@@ -16,21 +16,25 @@ import { PartitionSender } from './partition-sender.js';
 import type { BatchFeed, Verdict } from './partition-sender.js';
 import { ProduceDispatcher } from './produce-dispatcher.js';
 
+/** Options of a `BatchForwarder`. */
 export interface BatchForwarderOptions {
   /** Maximum number of in-flight requests per leader. */
   readonly maxInFlight: number;
   /** Maximum batch bytes per request. A larger batch is sent alone. */
   readonly maxRequestSize: number;
+  /** The timeout of one produce request, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
 
 /** Longer than a healthy leader takes. */
 const SLOW_AFTER_MS = 250;
 
+/** Forwards complete batches to their leaders, preserving each sender's order. */
 export class BatchForwarder {
   readonly #router: ClusterRouter;
   readonly #dispatchers: ReadonlyMap<v1.Acks, ProduceDispatcher>;
 
+  /** Creates a forwarder that finds leaders through the router. */
   constructor(router: ClusterRouter, options: BatchForwarderOptions) {
     this.#router = router;
     this.#dispatchers = new Map(
@@ -60,18 +64,21 @@ export class BatchForwarder {
     return dispatcher;
   }
 
+  /** Closes the streams, and fails pending batches with NETWORK_EXCEPTION. */
   close(): void {
     const error = new BarnabasError('NETWORK_EXCEPTION', 'This node is shutting down. Retry on another node.');
     for (const dispatcher of this.#dispatchers.values()) dispatcher.close(error);
   }
 }
 
+/** Forwards one sender's batches to one partition, in order. */
 export class PartitionForwarder {
   readonly #router: ClusterRouter;
   readonly #dispatcher: ProduceDispatcher;
   readonly #sender: PartitionSender<ForwardedBatch>;
   readonly #feed = new ForwardFeed();
 
+  /** Use a `BatchForwarder` to obtain an instance. */
   constructor(router: ClusterRouter, dispatcher: ProduceDispatcher, topic: string, partition: number) {
     this.#router = router;
     this.#dispatcher = dispatcher;

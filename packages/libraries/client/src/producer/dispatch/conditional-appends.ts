@@ -49,6 +49,7 @@ interface Session {
 /** Keeps ids below 2^53, so that they fit in a number. */
 const ID_RANGE = 2 ** 26;
 
+/** Sends conditional appends to partition leaders. */
 export class ConditionalAppends {
   /** Idle sessions by partition, most recently used last. */
   readonly #idle = new Map<string, Session[]>();

@@ -17,8 +17,11 @@ import type { Timer } from '@barnabas/common';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Channel, Environment, MessageStream } from '@barnabas/rpc';
 
+/** The channel and callbacks of a stream to a leader. */
 export interface LeaderProduceStreamParts {
+  /** The channel on which the stream is opened. */
   readonly channel: Channel;
+  /** The clock, timers, randomness, logger and metrics in use. */
   readonly environment: Environment;
   /** How long to wait for the response to a request. */
   readonly answerTimeoutMs: number;
@@ -49,6 +52,7 @@ const LIMITED_REQUEST_BYTES = 896 * 1024;
 
 type Stream = MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest>;
 
+/** One pipelined ProduceStream to one node. It does not retry. */
 export class LeaderProduceStream {
   readonly #parts: LeaderProduceStreamParts;
   #stream: Stream;
@@ -63,6 +67,7 @@ export class LeaderProduceStream {
   #isClosed = false;
   #timer: Timer | undefined;
 
+  /** Opens the stream on `parts.channel`. */
   constructor(parts: LeaderProduceStreamParts) {
     this.#parts = parts;
     this.#stream = this.#open();
@@ -121,6 +126,7 @@ export class LeaderProduceStream {
     return this.#isWritable && !this.#isClosed && this.#deferred.length === 0;
   }
 
+  /** Whether the stream has ended. */
   get isClosed(): boolean {
     return this.#isClosed;
   }

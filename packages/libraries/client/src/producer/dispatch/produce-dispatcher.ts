@@ -66,6 +66,7 @@ const MAX_GATHER_MS = 10;
 /** Interval between warnings about a full disk. */
 const DISK_WARNING_INTERVAL_MS = 30_000;
 
+/** Packs the ready batches of many partitions into requests to their leaders. */
 export class ProduceDispatcher {
   #diskWarnedAtMs = Number.NEGATIVE_INFINITY;
   readonly #router: ClusterRouter;
@@ -91,6 +92,7 @@ export class ProduceDispatcher {
   #expiryTimer: Timer | undefined;
   #expiryAtMs = Number.POSITIVE_INFINITY;
 
+  /** Creates a dispatcher that follows the router's leader changes. */
   constructor(router: ClusterRouter, options: ProduceDispatcherOptions) {
     this.#router = router;
     this.#options = options;

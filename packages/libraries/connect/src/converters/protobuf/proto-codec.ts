@@ -2,6 +2,7 @@
 import { ExactNumber, asDouble, numberOfFloat } from '@barnabas/protocol';
 import { Enum, MapField, Type } from 'protobufjs';
 import type { Field } from 'protobufjs';
+import { fromMapKey, toMapKey } from '@barnabas/schemas/map-keys';
 import type { Schema, SchemaField } from '../../api.js';
 import { decimalFromBytes, decimalToBytes, plainDecimal } from '../../data/decimal.js';
 import { isObject, LOGICAL } from '../../data/schema.js';
@@ -78,14 +79,16 @@ function fieldCodec(field: Field, outer: readonly Type[]): Codec {
   const codec = valueCodec(field, outer);
   if (field instanceof MapField) {
     const keys = SCALARS[field.keyType] ?? 'string';
-    const mapMembers = (value: unknown, change: (member: unknown) => unknown) => {
+    const mapMembers = (value: unknown, changeKey: typeof toMapKey, change: (member: unknown) => unknown) => {
       if (!isObject(value)) throw typeMismatch('a map', value);
-      return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, change(member)]));
+      return Object.fromEntries(
+        Object.entries(value).map(([key, member]) => [changeKey(field, key, field.name), change(member)]),
+      );
     };
     return {
       schema: { type: 'map', keys: { type: keys }, values: codec.schema },
-      read: (value) => mapMembers(value ?? {}, (member) => codec.read(member)),
-      write: (value) => mapMembers(value, (member) => codec.write(member)),
+      read: (value) => mapMembers(value ?? {}, fromMapKey, (member) => codec.read(member)),
+      write: (value) => mapMembers(value, toMapKey, (member) => codec.write(member)),
     };
   }
   if (field.repeated) {

@@ -3,9 +3,9 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 import { AuditLog } from './audit-log.js';
 import { MAX_QUEUED_BYTES } from './audit-queue.js';
-import { MAX_RECORD_BYTES } from './audit-record.js';
+import { MAX_RECORD_BYTES, MAX_SMALL_RECORD_BYTES } from './audit-record.js';
 import type { AuditRecord } from './audit-record.js';
-import { MAX_PER_SOURCE, MAX_SOURCES, WINDOW_MS } from './event-limits.js';
+import { EventLimits, MAX_PER_SOURCE, MAX_SOURCES, RETENTION_SHARE, WINDOW_MS } from './event-limits.js';
 
 const ann: Caller = { principal: 'User:ann', clientId: '', listener: '', address: '10.0.0.1', gateway: undefined };
 
@@ -37,14 +37,16 @@ function start() {
 }
 
 test('the audit log writes queued audit records once and in order after an outage, and records how many were dropped', async () => {
-  const { topic, written, change } = start();
+  const { audit, topic, written, change } = start();
   topic.losesResponses = true;
   const padding = 'x'.repeat(MAX_RECORD_BYTES / 2);
   const fitting = MAX_QUEUED_BYTES / padding.length - 1;
   for (let index = 0; index < fitting + 5; index++) change(String(index), { padding });
   await written(10_000);
+  expect(audit.failure).toBe('No response');
   topic.losesResponses = false;
   const records = await written(10_000);
+  expect(audit.failure).toBeUndefined();
   expect(records.slice(0, -1).map(({ resources }) => Number(resources[0]))).toEqual([...Array(fitting).keys()]);
   expect(records.at(-1)).toMatchObject({ action: 'DropAuditRecords', details: { count: 5 } });
 });
@@ -77,4 +79,62 @@ test('the audit log writes nothing below the required feature level, and closes 
   const closed = audit.close(1_000);
   await written(1_000);
   await expect(closed).resolves.toBeUndefined();
+});
+
+const denial = {
+  operation: 'READ',
+  resourceType: 'TOPIC',
+  method: 'Fetch',
+  message: undefined,
+  isEnforced: true,
+} as const;
+
+test('denials are small, and name or count every resource', async () => {
+  const { audit, written } = start();
+  const resourceNames = Array.from({ length: 2_000 }, (_, index) => `${index}`.padEnd(240, '\u0001'));
+  audit.denied({
+    ...denial,
+    caller: { ...ann, clientId: '\u0001'.repeat(5_000), groups: resourceNames.slice(-9) },
+    resourceNames,
+  });
+  const records = await written(WINDOW_MS);
+  expect(Math.max(...records.map((record) => JSON.stringify(record).length))).toBeLessThanOrEqual(
+    MAX_SMALL_RECORD_BYTES,
+  );
+  expect(records[0]).toMatchObject({ details: { operation: 'READ' } });
+  expect(records.at(-1)?.details).toEqual({ count: 2_000 - records.flatMap(({ resources }) => resources).length });
+});
+
+test('denials and failures during an outage leave the whole queue to changes', async () => {
+  const { audit, topic, written, change } = start();
+  topic.losesResponses = true;
+  const resources = Array.from({ length: 1_000 }, (_, index) => `${index}`.padEnd(240, 'x'));
+  for (let user = 0; user < 12; user++) {
+    const caller = { ...ann, principal: `User:${user}` };
+    audit.denied({ ...denial, caller, resourceNames: resources });
+    audit.changed(caller, { action: 'Failed', resources }, new BarnabasError('INVALID_REQUEST', 'Invalid'));
+  }
+  const padding = 'x'.repeat(MAX_RECORD_BYTES / 2);
+  const fitting = MAX_QUEUED_BYTES / padding.length - 1;
+  for (let index = 0; index < fitting; index++) change(String(index), { padding });
+  topic.losesResponses = false;
+  expect((await written(10_000)).filter(({ outcome }) => outcome === 'success')).toHaveLength(fitting);
+});
+
+test.each([1, 50])('a flood from %d sources takes a bounded share of the retention size', (sources) => {
+  const retention = { ms: 100 * WINDOW_MS, bytes: 10 * 1024 * 1024 };
+  let [nowMs, bytes] = [0, 0];
+  const limits = new EventLimits({ maxRecords: 1_000, retention: () => retention, monotonicMs: () => nowMs });
+  const record = (): string => 'x'.repeat(300);
+  for (; nowMs < retention.ms; nowMs += WINDOW_MS) {
+    for (let index = 0; index < sources; index++) {
+      const source = { address: String(index) };
+      while (limits.admit(source, [], record) !== undefined) bytes += record().length;
+      limits.omit(source, 1);
+    }
+    bytes += limits.endWindow('Authorize', record).join('').length;
+  }
+  expect(bytes).toBeGreaterThan(retention.bytes * RETENTION_SHARE);
+  expect(bytes).toBeLessThanOrEqual(2 * retention.bytes * RETENTION_SHARE);
+  if (sources === 1) expect(limits.admit({ address: 'other' }, [], record)).toBeDefined();
 });

@@ -6,9 +6,12 @@
  *   AUD1  a change is recorded by the node that the client called, and by no node that the call is forwarded to
  *   AUD2  no call waits for the audit log, or fails because of it
  *   AUD3  `guard` is inside the ACL guard, so a denied change is recorded as a denial only
+ *   AUD4  the outcome is `success` or `partial` only if the call has changed something
+ *   AUD5  every record that a caller without permissions can cause is limited (event-limits.ts)
  */
 import { createHash, randomUUID } from 'node:crypto';
 import type { Clock, Logger, Metrics, Timer, Timers } from '@barnabas/common';
+import { AUDIT_RETENTION, AUDIT_TOPIC, effectiveTopicValue } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -18,11 +21,21 @@ import type { Denial } from '../access-control.js';
 import { GuardedStream } from '../guarded-stream.js';
 import { AuditQueue } from './audit-queue.js';
 import type { AuditSink } from './audit-queue.js';
-import { formatRecord, shortened } from './audit-record.js';
+import {
+  clipped,
+  formatRecord,
+  MAX_RECORD_BYTES,
+  MAX_SMALL_RECORD_BYTES,
+  prefixWithin,
+  shortened,
+} from './audit-record.js';
 import type { AuditEvent } from './audit-record.js';
 import { AUTO_CREATING, CHANGES, connectChange } from './changes.js';
 import type { Change } from './changes.js';
-import { EventLimits, WINDOW_MS } from './event-limits.js';
+import { DirectWrites, isFromNode, isProgressTopic } from './direct-writes.js';
+import type { DirectWrite, Handler } from './direct-writes.js';
+import { EventLimits, MAX_PER_SOURCE, WINDOW_MS } from './event-limits.js';
+import type { EventSource, Retention } from './event-limits.js';
 import { resultOfError, resultOfResponse } from './outcomes.js';
 import type { Result } from './outcomes.js';
 
@@ -31,6 +44,8 @@ export interface AuditLogOptions {
   /** The node's name in records. */
   readonly node: string;
   readonly sink: AuditSink;
+  /** audit.log.connect.topics */
+  readonly connectTopics?: readonly string[];
   readonly image: () => MetadataImage | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -38,25 +53,36 @@ export interface AuditLogOptions {
   readonly metrics: Metrics;
 }
 
-type Handler = (message: unknown, context: CallContext) => unknown;
 type Describe = (request: unknown, response?: unknown) => Change | undefined;
 
-/** Consumers without a group membership commit with the same call as an offset reset. Per group and window. */
-const MAX_COMMITS = 20;
+const UNLIMITED = Number.POSITIVE_INFINITY;
+/** The limited events, by the action of their summaries. Repeats count per source, key and window. */
+const KINDS = {
+  Authorize: { isUnprivileged: true, maxRecords: UNLIMITED, maxRepeats: 1 },
+  Authenticate: { isUnprivileged: true, maxRecords: MAX_PER_SOURCE, maxRepeats: 1 },
+  // Calls that failed or changed nothing.
+  Attempt: { isUnprivileged: true, maxRecords: UNLIMITED, maxRepeats: 20 },
+  // Every user may manage tokens of their own.
+  AlterDelegationTokens: { isUnprivileged: true, maxRecords: UNLIMITED, maxRepeats: UNLIMITED },
+  // Consumers without a group membership commit with the same call as an offset reset.
+  CommitOffsets: { isUnprivileged: false, maxRecords: MAX_PER_SOURCE, maxRepeats: 20 },
+  // Connect workers store offsets and status with the same call as any other client.
+  Produce: { isUnprivileged: false, maxRecords: MAX_PER_SOURCE, maxRepeats: 20 },
+} as const;
+type Kind = keyof typeof KINDS;
+
+/** Leaves room for the other fields of a small record. A longer list continues in further records. */
+const MAX_DENIED_NAMES_BYTES = 2_000;
 const MAX_REMEMBERED = 10_000;
 
 export class AuditLog {
   readonly #queue: AuditQueue;
   readonly #lines: Logger;
-  /** By the action of their summaries. */
-  readonly #limits = {
-    Authorize: new EventLimits(),
-    Authenticate: new EventLimits(),
-    CommitOffsets: new EventLimits(),
-  };
+  readonly #writes: DirectWrites;
+  readonly #limits = new Map<Kind, EventLimits>();
   /** The latest caller to name each missing topic. */
   readonly #wanted = new Map<string, Caller>();
-  /** Digests of the recent successful requests that had an id, oldest first. */
+  /** Digests of the recent requests that had an id and of recent appends, oldest first. */
   readonly #recorded = new Set<string>();
   #window: Timer | undefined;
   #isClosed = false;
@@ -64,8 +90,12 @@ export class AuditLog {
   constructor(private readonly options: AuditLogOptions) {
     const { sink, timers, logger, metrics, node, clock } = options;
     this.#lines = logger.child({ log: 'audit-record' });
+    this.#writes = new DirectWrites(options.connectTopics ?? [], (caller, write) =>
+      this.#attempt(() => this.#written(caller, write)),
+    );
     this.#queue = new AuditQueue({
       sink,
+      clock,
       timers,
       logger,
       newId: randomUUID,
@@ -83,6 +113,22 @@ export class AuditLog {
       },
       () => this.#queue.size,
     );
+    metrics.sampled(
+      {
+        name: 'barnabas_audit_failing',
+        help: '1 if the node’s audit records do not reach the audit topic, or are not kept there.',
+      },
+      () => (this.failure === undefined ? 0 : 1),
+    );
+  }
+
+  get isEnabled(): boolean {
+    return this.options.isEnabled;
+  }
+
+  /** Why the log does not work. Undefined if it works or is disabled. */
+  get failure(): string | undefined {
+    return this.isEnabled ? (this.#queue.failure ?? this.options.sink.misconfiguration?.()) : undefined;
   }
 
   /** Wraps a service so that its changes are recorded. */
@@ -90,7 +136,7 @@ export class AuditLog {
     const { definition, handlers } = registration;
     if (!this.options.isEnabled || !definition.fullName.startsWith('barnabas.v1.')) return registration;
     const guarded = Object.entries(definition.methods).map(([key, { name, requestStream }]) => {
-      const handler = handlers[key] as Handler;
+      const handler = this.#writes.guard(name, handlers[key] as Handler);
       if (name in CHANGES) return [key, this.#withRecording(name, handler)];
       return [key, name in AUTO_CREATING ? this.#withAutoCreationAudit(name, requestStream, handler) : handler];
     });
@@ -98,8 +144,13 @@ export class AuditLog {
   }
 
   /** Records a change that is not a call of the public API, such as an SQL definition. */
-  changed(caller: Caller | undefined, change: Change & { readonly action: string }, error?: unknown): void {
-    const result: Result = error === undefined ? { outcome: 'success' } : resultOfError(error);
+  changed(
+    caller: Caller | undefined,
+    { isUnchanged, ...change }: Change & { readonly action: string; readonly isUnchanged?: boolean },
+    error?: unknown,
+  ): void {
+    const result: Result =
+      error === undefined ? { outcome: isUnchanged ? 'unchanged' : 'success' } : resultOfError(error);
     this.#record({ ...change, ...result, ...(caller && originOf(caller, change)) });
   }
 
@@ -110,23 +161,9 @@ export class AuditLog {
     this.#wanted.delete(topic);
   };
 
-  readonly denied = ({ caller, access, method, message, isEnforced }: Denial): void => {
-    if (!this.options.isEnabled || (caller.gateway !== undefined && !isEnforced)) return;
-    const { operation, resourceType, resourceName } = access;
-    const event: AuditEvent = {
-      action: method,
-      outcome: isEnforced ? 'denied' : 'would-be-denied',
-      error: isEnforced ? `${resourceType}_AUTHORIZATION_FAILED` : null,
-      resourceType,
-      resources: [resourceName],
-    };
-    const key = shortened(`${method} ${operation} ${resourceType} ${resourceName}`);
-    if (!this.#admits('Authorize', { ...event, principal: caller.principal }, caller.principal, key, 1)) return;
-    const describe = (method === 'ReportConnectEvent' ? connectChange : CHANGES[method]) as Describe | undefined;
-    const change = message === undefined ? undefined : this.#attempt(() => describe?.(message));
-    const attempted = change && { resources: change.resources, ...change.details };
-    const origin = originOf(caller, { details: { operation, ...(attempted && { attempted }) } });
-    this.#record({ ...event, action: change?.action ?? method, ...origin });
+  readonly denied = (denial: Denial): void => {
+    if (!this.options.isEnabled || (denial.caller.gateway !== undefined && !denial.isEnforced)) return;
+    this.#attempt(() => this.#denied(denial));
   };
 
   /** `user` is the name that the client claims. */
@@ -141,7 +178,7 @@ export class AuditLog {
       listener,
       details,
     };
-    if (this.#admits('Authenticate', event, shortened(address), `${listener} ${principal}`, 1)) this.#record(event);
+    this.#recordLimited('Authenticate', { address: shortened(address) }, `${listener} ${principal}`, event);
   }
 
   /** SecurityService/ReportConnectEvent. */
@@ -172,6 +209,12 @@ export class AuditLog {
     });
   }
 
+  /** Writes the summaries, and waits up to `timeoutMs` for the queued records. */
+  flush(timeoutMs: number): Promise<void> {
+    this.#endWindow();
+    return this.#queue.flush(timeoutMs);
+  }
+
   /** Waits up to `timeoutMs` for the queued records. Later records go only to the node's log. */
   close(timeoutMs: number): Promise<void> {
     this.#isClosed = true;
@@ -183,15 +226,14 @@ export class AuditLog {
     const describe = CHANGES[method] as Describe;
     return async (request, context) => {
       if (isFromNode(context.caller)) return handler(request, context);
-      const finished = (response: unknown, { errors, ...result }: Result): void => {
+      const finished = (response: unknown, { errors, applied, ...result }: Result): void => {
         const change = describe(request, response);
-        if (change === undefined || (result.outcome === 'success' && this.#isRetry(request, context))) return;
-        const details = { ...change.details, ...(errors && { errors }) };
-        const event = { action: method, ...change, ...result, ...originOf(context.caller, { details }) };
-        const group = shortened(change.resources?.[0] ?? '');
-        if (method === 'CommitOffsets' && !this.#admits(method, event, context.caller.principal, group, MAX_COMMITS))
-          return;
-        this.#record(event);
+        if (change === undefined) return;
+        // A request id alone proves nothing: many calls take effect each time.
+        const isRetry = result.error === undefined && this.#isRetry(request, context);
+        if (isRetry && result.outcome === 'unchanged') return;
+        const details = { ...change.details, errors, applied };
+        this.#record({ action: method, ...change, ...result, ...originOf(context.caller, { details }) });
       };
       try {
         const response = await handler(request, context);
@@ -229,8 +271,12 @@ export class AuditLog {
   #isRetry(request: unknown, { headers, caller, method }: CallContext): boolean {
     const id = headers.get(REQUEST_ID_HEADER);
     if (!id) return false;
-    const text = JSON.stringify([id, caller.principal, method, { ...(request as object), timeoutMs: 0 }]);
-    const key = createHash('sha256').update(text).digest('base64');
+    return this.#isKnown([id, caller.principal, method, { ...(request as object), timeoutMs: 0 }]);
+  }
+
+  /** Remembers the value, and returns whether it was remembered already. */
+  #isKnown(value: readonly unknown[]): boolean {
+    const key = createHash('sha256').update(JSON.stringify(value)).digest('base64');
     if (this.#recorded.has(key)) return true;
     this.#recorded.add(key);
     const [oldest] = this.#recorded;
@@ -238,34 +284,113 @@ export class AuditLog {
     return false;
   }
 
-  #admits(
-    kind: 'Authorize' | 'Authenticate' | 'CommitOffsets',
-    event: AuditEvent,
-    source: string,
-    key: string,
-    maxRepeats: number,
-  ): boolean {
-    if (!this.options.isEnabled) return false;
-    if (!this.#isClosed) this.#window ??= this.options.timers.after(WINDOW_MS, () => this.#endWindow());
-    return this.#limits[kind].admits(event, source, key, maxRepeats);
+  #denied({ caller, operation, resourceType, resourceNames, method, message, isEnforced }: Denial): void {
+    const [limits, source] = [this.#limitsOf('Authorize'), { principal: caller.principal }];
+    const keyOf = (name: string): string => `${method} ${operation} ${resourceType} ${name}`;
+    const topics = this.options.image()?.topics;
+    const exists = (name: string): boolean => topics?.named(name) !== undefined;
+    const fresh = resourceNames.map(clipped).filter((name) => limits.repeats(source, keyOf(name)) === 0);
+    // Invented names must not push those of real topics over the limit.
+    const names = [...fresh.filter(exists), ...fresh.filter((name) => !exists(name))];
+    const describe = (method === 'ReportConnectEvent' ? connectChange : CHANGES[method]) as Describe | undefined;
+    let change: Change | undefined;
+    let recorded = 0;
+    const format = (resources: readonly string[]): string => {
+      if (recorded === 0 && message !== undefined) change = this.#attempt(() => describe?.(message));
+      const attempted = recorded === 0 && change ? { resources: change.resources, ...change.details } : undefined;
+      const event: AuditEvent = {
+        action: change?.action ?? method,
+        outcome: isEnforced ? 'denied' : 'would-be-denied',
+        error: isEnforced ? `${resourceType}_AUTHORIZATION_FAILED` : null,
+        resourceType,
+        resources,
+        ...originOf(caller, { details: { operation, attempted } }),
+      };
+      return this.#format(event, 'Authorize');
+    };
+    while (recorded < names.length) {
+      const resources = prefixWithin(names.slice(recorded), MAX_DENIED_NAMES_BYTES);
+      const record = limits.admit(source, resources.map(keyOf), () => format(resources));
+      if (record === undefined) break;
+      this.#write(record, 'Authorize');
+      recorded += resources.length;
+    }
+    limits.omit(source, resourceNames.length - recorded);
+  }
+
+  #written(caller: Caller, { topic, outcome, error = null, details }: DirectWrite): void {
+    // An idempotent producer's retry returns the offsets of the first attempt.
+    const image = this.options.image()?.topics.named(topic);
+    const appends = details.offsets?.map((at) => [at, image?.id, image?.partitions[at.partition]?.leaderEpoch]) ?? [];
+    if (appends.length > 0 && this.#isKnown([caller.principal, topic, appends])) return;
+    this.#record({
+      action: 'Produce',
+      outcome,
+      error,
+      resourceType: 'TOPIC',
+      resources: [topic],
+      ...originOf(caller, { details }),
+    });
+  }
+
+  /** Records a change, or an attempt at one. */
+  #record(event: AuditEvent): void {
+    if (!this.options.isEnabled) return;
+    const kind = kindOf(event);
+    const key = shortened(`${event.action} ${event.resources?.[0]}`);
+    if (kind === undefined) this.#attempt(() => this.#write(this.#format(event)));
+    else this.#recordLimited(kind, { principal: shortened(event.principal ?? '') }, key, event);
+  }
+
+  #recordLimited(kind: Kind, source: EventSource, key: string, event: AuditEvent): void {
+    if (!this.options.isEnabled) return;
+    this.#attempt(() => {
+      const limits = this.#limitsOf(kind);
+      const isRepeat = limits.repeats(source, key) >= KINDS[kind].maxRepeats;
+      const record = isRepeat ? undefined : limits.admit(source, [key], () => this.#format(event, kind));
+      if (record !== undefined) return this.#write(record, kind);
+      limits.omit(source, 1);
+      // A credential must stay traceable.
+      if (kind === 'AlterDelegationTokens') this.#log(this.#format(event, kind));
+    });
+  }
+
+  /** Also starts a window, unless one is open. */
+  #limitsOf(kind: Kind): EventLimits {
+    const { timers, clock, image } = this.options;
+    if (!this.#isClosed) this.#window ??= timers.after(WINDOW_MS, () => this.#endWindow());
+    const { maxRecords, isUnprivileged } = KINDS[kind];
+    const limits =
+      this.#limits.get(kind) ??
+      new EventLimits({
+        maxRecords,
+        monotonicMs: () => clock.monotonic(),
+        ...(isUnprivileged && { retention: () => retentionOf(image()) }),
+      });
+    this.#limits.set(kind, limits);
+    return limits;
   }
 
   #endWindow(): void {
     this.#window?.cancel();
     this.#window = undefined;
-    for (const [action, limits] of Object.entries(this.#limits)) {
-      for (const summary of limits.endWindow(action)) this.#record(summary);
+    for (const [kind, limits] of this.#limits) {
+      for (const summary of limits.endWindow(kind, (event) => this.#format(event, kind))) this.#write(summary, kind);
     }
   }
 
-  #record(event: AuditEvent): void {
-    const { isEnabled, node, clock } = this.options;
-    if (!isEnabled) return;
-    this.#attempt(() => {
-      const record = formatRecord(event, node, clock.now());
-      this.#lines.info('Audit record', { record: JSON.parse(record) as unknown });
-      this.#queue.add(record);
-    });
+  #format(event: AuditEvent, kind?: Kind): string {
+    const maxBytes = kind !== undefined && KINDS[kind].isUnprivileged ? MAX_SMALL_RECORD_BYTES : MAX_RECORD_BYTES;
+    return formatRecord(event, this.options.node, this.options.clock.now(), maxBytes);
+  }
+
+  #write(record: string, kind?: Kind): void {
+    this.#log(record);
+    this.#queue.add(record, kind);
+  }
+
+  #log(record: string): void {
+    this.#lines.info('Audit record', { record: JSON.parse(record) as unknown });
   }
 
   /** AUD2. */
@@ -279,8 +404,23 @@ export class AuditLog {
   }
 }
 
-/** The call is a node's own, or a node has forwarded it. */
-const isFromNode = ({ isNode, gateway }: Caller): boolean => isNode === true || gateway !== undefined;
+/** Undefined for a change that is always recorded. */
+function kindOf({ action, outcome, resourceType, resources = [] }: AuditEvent): Kind | undefined {
+  if (outcome === 'failure' || outcome === 'unchanged') return 'Attempt';
+  // Every user may send a statement.
+  if (resourceType === 'SQL' && outcome === 'unknown') return 'Attempt';
+  if (resourceType === 'DELEGATION_TOKEN') return 'AlterDelegationTokens';
+  if (action === 'CommitOffsets') return action;
+  return action === 'Produce' && resources.every(isProgressTopic) ? action : undefined;
+}
+
+/** The default takes the place of an unlimited retention, so that denials cannot fill the disk. */
+function retentionOf(image: MetadataImage | undefined): Retention {
+  if (image === undefined) return AUDIT_RETENTION;
+  const ms = effectiveTopicValue(image, AUDIT_TOPIC, 'retention.ms');
+  const bytes = effectiveTopicValue(image, AUDIT_TOPIC, 'retention.bytes');
+  return { ms: ms > 0 ? ms : AUDIT_RETENTION.ms, bytes: bytes > 0 ? bytes : AUDIT_RETENTION.bytes };
+}
 
 function originOf(caller: Caller, { details }: Pick<Change, 'details'>): Partial<AuditEvent> {
   const { principal, address, clientId, listener, isByToken, groups = [] } = caller;

@@ -1,24 +1,7 @@
-/** The records of the audit log, as docs/audit.md describes them. Every field is always present, for SQL's sake. */
+/** Formats audit records within a size limit. */
+import type { AuditRecord } from '@barnabas/protocol';
 
-export type Outcome = 'success' | 'partial' | 'failure' | 'unknown' | 'denied' | 'would-be-denied' | 'omitted';
-
-export interface AuditRecord {
-  /** ISO 8601, in UTC. */
-  readonly time: string;
-  readonly action: string;
-  readonly outcome: Outcome;
-  /** The name of the first error. Messages are left out, because they may quote secrets. */
-  readonly error: string | null;
-  /** Null if the cluster acted on its own, or a failed login named no user. */
-  readonly principal: string | null;
-  readonly address: string | null;
-  readonly clientId: string | null;
-  readonly listener: string | null;
-  readonly node: string;
-  readonly resourceType: string | null;
-  readonly resources: readonly string[];
-  readonly details: Readonly<Record<string, unknown>>;
-}
+export type { AuditRecord };
 
 /** A record before the log has completed it. */
 export type AuditEvent = Pick<AuditRecord, 'action' | 'outcome'> & Partial<Omit<AuditRecord, 'time' | 'node'>>;
@@ -26,12 +9,29 @@ export type AuditEvent = Pick<AuditRecord, 'action' | 'outcome'> & Partial<Omit<
 /** Leaves room for a record in a batch of the default maximum size. */
 export const MAX_RECORD_BYTES = 512 * 1024;
 const MAX_TEXT_LENGTH = 1_000;
-const KEPT_RESOURCES = 50;
+/** For events that a caller without permissions can cause. */
+export const MAX_SMALL_RECORD_BYTES = 4 * 1024;
+const MAX_TRUNCATED_TEXT_BYTES = 300;
 
 export const shortened = (text: string): string => text.slice(0, MAX_TEXT_LENGTH);
+const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value) ?? '');
 
-/** Returns the record as JSON. If that is too large, its details and most of its resources are left out. */
-export function formatRecord(event: AuditEvent, node: string, nowMs: number): string {
+/** The longest prefix of a list whose JSON has at most `maxBytes`. */
+export function prefixWithin<T>(items: readonly T[], maxBytes: number): readonly T[] {
+  let bytes = 1;
+  const end = items.findIndex((item) => (bytes += bytesOf(item) + 1) > maxBytes);
+  return end === -1 ? items : items.slice(0, end);
+}
+
+/** Shortens by encoded size, because JSON needs six bytes for some characters. */
+export function clipped(text: string): string {
+  let kept = text.slice(0, MAX_TRUNCATED_TEXT_BYTES - 2);
+  while (bytesOf(kept) > MAX_TRUNCATED_TEXT_BYTES) kept = kept.slice(0, Math.floor(kept.length * 0.8));
+  return kept;
+}
+
+/** Returns the record as JSON of at most `maxBytes`. */
+export function formatRecord(event: AuditEvent, node: string, nowMs: number, maxBytes = MAX_RECORD_BYTES): string {
   const text = (value: string | null | undefined): string | null => (value ? shortened(value) : null);
   const { action, outcome, resources = [], details = {} } = event;
   const record: AuditRecord = {
@@ -49,9 +49,17 @@ export function formatRecord(event: AuditEvent, node: string, nowMs: number): st
     details,
   };
   const full = JSON.stringify(record);
-  if (Buffer.byteLength(full) <= MAX_RECORD_BYTES) return full;
-  const truncated = { ...record, details: { truncated: true, resourceCount: resources.length } };
-  const withNames = JSON.stringify(truncated);
-  if (Buffer.byteLength(withNames) <= MAX_RECORD_BYTES) return withNames;
-  return JSON.stringify({ ...truncated, resources: record.resources.slice(0, KEPT_RESOURCES) });
+  return Buffer.byteLength(full) <= maxBytes ? full : JSON.stringify(truncated(full, maxBytes));
+}
+
+/** Shortens all strings, and then keeps the resources and the smallest details that fit. */
+function truncated(json: string, maxBytes: number): AuditRecord {
+  const clip = (_key: string, value: unknown): unknown => (typeof value === 'string' ? clipped(value) : value);
+  const record = JSON.parse(json, clip) as AuditRecord;
+  const marks = { truncated: true, resourceCount: record.resources.length };
+  const free = maxBytes - bytesOf({ ...record, resources: [], details: marks });
+  const resources = prefixWithin(record.resources, free * 0.9);
+  const bySize = Object.entries(record.details).sort((left, right) => bytesOf(left) - bytesOf(right));
+  const details = Object.fromEntries(prefixWithin(bySize, free - bytesOf(resources)));
+  return { ...record, resources, details: { ...details, ...marks } };
 }

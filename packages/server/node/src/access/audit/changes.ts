@@ -2,14 +2,13 @@
  * The table of the calls that change the cluster, and what their audit records say. Every front end makes these calls,
  * so each change is described in one place. A test checks that every other method is known to change nothing.
  *
- * Invariant: a description contains no secret. Configuration values pass through `shown`, and no other audited request
- * has a secret field.
+ * Invariant: a description contains no secret. Free-form values pass through secrets.ts.
  */
-import { isSecretConfig } from '@barnabas/metadata';
 import type { ConfigResource } from '@barnabas/metadata';
 import { CLUSTER_NAME, v1 } from '@barnabas/protocol';
 import { shortened } from './audit-record.js';
 import type { AuditEvent } from './audit-record.js';
+import { HIDDEN, redactedConfigValue, redactedSchemaOptions } from './secrets.js';
 
 export interface Change extends Pick<AuditEvent, 'resourceType' | 'resources' | 'details'> {
   /** Default: the method's name. */
@@ -19,7 +18,6 @@ export interface Change extends Pick<AuditEvent, 'resourceType' | 'resources' | 
 /** Undefined if this request changes nothing. `response` is undefined if the call has failed. */
 type Describe = (request: never, response: never) => Change | undefined;
 
-const HIDDEN = '[hidden]';
 const { ConfigResourceType: Type } = v1;
 
 /** By type: the kind of its keys, its name in records, and the action. */
@@ -35,9 +33,6 @@ const CONFIGS = new Map<v1.ConfigResourceType, readonly [ConfigResource['type'],
   [Type.MIRROR, ['mirror', 'MIRROR', 'AlterClusterLinks']],
 ]);
 
-const formatConfigValue = (kind: ConfigResource['type'] | undefined, key: string, value: string): string =>
-  kind === undefined || isSecretConfig(kind, key) ? HIDDEN : value;
-
 const nameOf = (values: object, value: number): string =>
   Object.entries(values).find(([, one]) => one === value)?.[0] ?? String(value);
 
@@ -50,7 +45,7 @@ function alterConfigs({ resources, validateOnly }: v1.IncrementalAlterConfigsReq
       name: resource.name,
       op: nameOf(v1.AlterConfigOpType, op || v1.AlterConfigOpType.SET),
       key,
-      value: op === v1.AlterConfigOpType.DELETE ? null : formatConfigValue(kind, key, value),
+      value: op === v1.AlterConfigOpType.DELETE ? null : redactedConfigValue(kind, key, value),
     }));
     return { type, action, names: kind === 'acl' ? ops.map(({ key }) => key) : [resource.name], changes };
   });
@@ -97,21 +92,29 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
     const topics = request.topics.map((topic) => ({
       ...topic,
       configs: Object.fromEntries(
-        Object.entries(topic.configs).map(([key, value]) => [key, formatConfigValue('topic', key, value)]),
+        Object.entries(topic.configs).map(([key, value]) => [key, redactedConfigValue('topic', key, value)]),
       ),
     }));
     return changeOf('TOPIC', namesOf(topics), { ...request, topics });
   },
   DeleteTopics: ({ names }: v1.DeleteTopicsRequest) => changeOf('TOPIC', names),
   CreatePartitions: (request: v1.CreatePartitionsRequest) => changeOf('TOPIC', namesOf(request.topics), request),
-  DeleteRecords: (request: v1.DeleteRecordsRequest) => changeOf('TOPIC', topicsOf(request.entries), request),
+  DeleteRecords: (request: v1.DeleteRecordsRequest, response?: v1.DeleteRecordsResponse) =>
+    changeOf('TOPIC', topicsOf(request.entries), {
+      ...request,
+      logStartOffsets: response?.results.map(({ logStartOffset }) => logStartOffset),
+    }),
   IncrementalAlterConfigs: alterConfigs,
   AlterPartitionReassignments: (request: v1.AlterPartitionReassignmentsRequest) =>
     changeOf('TOPIC', topicsOf(request.partitions), request),
-  ElectLeaders: (request: v1.ElectLeadersRequest) =>
+  ElectLeaders: (request: v1.ElectLeadersRequest, response?: v1.ElectLeadersResponse) =>
     changeOf('TOPIC', request.topics.length === 0 ? ['*'] : topicsOf(request.topics), {
       ...request,
       type: nameOf(v1.ElectionType, request.type),
+      validateOnly: request.type === v1.ElectionType.UNCLEAN_DRY_RUN,
+      elected: response?.results.flatMap(({ topic, partition, leader, error }) =>
+        error ? [] : [{ topic, partition, leader }],
+      ),
     }),
   AlterReplicaLogDirs: (request: v1.AlterReplicaLogDirsRequest) =>
     changeOf('TOPIC', topicsOf(request.replicas), request),
@@ -151,8 +154,13 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
 
   RegisterSchema: ({ subject }: v1.RegisterSchemaRequest, response?: v1.RegisterSchemaResponse) =>
     changeOf('SUBJECT', [subject], { id: response?.version?.id, version: response?.version?.version }),
-  DeleteSchemas: (request: v1.DeleteSchemasRequest) => changeOf('SUBJECT', [request.subject], request),
-  AlterSchemaConfig: (request: v1.AlterSchemaConfigRequest) => changeOf('SUBJECT', [request.subject || '*'], request),
+  DeleteSchemas: (request: v1.DeleteSchemasRequest, response?: v1.DeleteSchemasResponse) =>
+    changeOf('SUBJECT', [request.subject], { ...request, versions: response?.versions }),
+  AlterSchemaConfig: (request: v1.AlterSchemaConfigRequest) =>
+    changeOf('SUBJECT', [request.subject || '*'], {
+      ...request,
+      options: request.options && redactedSchemaOptions(request.options),
+    }),
 
   CreateDelegationToken: (request: v1.CreateDelegationTokenRequest, response?: v1.CreateDelegationTokenResponse) =>
     changeOf('DELEGATION_TOKEN', [response?.token?.tokenId ?? ''], request),

@@ -1,59 +1,129 @@
 /**
- * Limits the audit records of events that a client can repeat at will, and counts the rest. Pure; the caller ends each
- * window. A source, which is a principal or an address, cannot use up the records of other sources.
+ * Limits the audit records of one kind of event that a client can repeat at will, and counts the rest. Pure; the caller
+ * ends each window.
+ *
+ * Invariants:
+ *   EL1  a source, which is a principal or an address, cannot use up the allowance of other sources
+ *   EL2  within the topic's retention time, the records and summaries of an unprivileged kind take at most
+ *        2 * RETENTION_SHARE of its retention size: the initial credit, and the credit that accrues
  */
 import type { AuditEvent } from './audit-record.js';
 
 export const WINDOW_MS = 60_000;
-/** Records per source and window. */
+/** Records per source and window, for the kinds that limit their number. */
 export const MAX_PER_SOURCE = 100;
 /** Sources per window. Further ones are counted together. */
 export const MAX_SOURCES = 200;
+const MAX_SOURCE_BYTES = 256 * 1024;
+/** Beyond this, a window admits only the first record of each source. */
+const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
+export const RETENTION_SHARE = 1 / 128;
+/** The part of the remaining credit that one source may use in a window. */
+const SOURCE_SHARE = 1 / 4;
 
-interface Source {
-  readonly isPrincipal: boolean;
-  recorded: number;
+export interface Retention {
+  readonly ms: number;
+  readonly bytes: number;
+}
+
+export interface EventLimitsOptions {
+  /** Per source and window. */
+  readonly maxRecords: number;
+  /** Set if callers need no permission to cause the events, which are then limited in bytes too. */
+  readonly retention?: () => Retention;
+  readonly monotonicMs: () => number;
+}
+
+export type EventSource = { readonly principal: string } | { readonly address: string };
+
+interface Usage {
+  readonly source: EventSource;
+  records: number;
+  bytes: number;
   omitted: number;
+  isExhausted: boolean;
   readonly repeats: Map<string, number>;
 }
 
-export class EventLimits {
-  readonly #sources = new Map<string, Source>();
-  #omittedFromOtherSources = 0;
+const nameOf = (source: EventSource): string => ('principal' in source ? source.principal : source.address);
 
-  /** Whether to record the event. Events with the same source and key are repeats of each other. */
-  admits(event: AuditEvent, name: string, key: string, maxRepeats: number): boolean {
-    const source = this.#sources.get(name) ?? {
-      isPrincipal: name === event.principal,
-      recorded: 0,
-      omitted: 0,
-      repeats: new Map<string, number>(),
-    };
-    if (!this.#sources.has(name) && this.#sources.size >= MAX_SOURCES) {
-      this.#omittedFromOtherSources += 1;
-      return false;
-    }
-    this.#sources.set(name, source);
-    const repeats = source.repeats.get(key) ?? 0;
-    if (repeats >= maxRepeats || source.recorded >= MAX_PER_SOURCE) {
-      source.omitted += 1;
-      return false;
-    }
-    source.repeats.set(key, repeats + 1);
-    source.recorded += 1;
-    return true;
+export class EventLimits {
+  readonly #sources = new Map<string, Usage>();
+  #omittedFromOtherSources = 0;
+  #windowBytes = 0;
+  /** The credit in use, as of `#accruedAtMs`. */
+  #spentBytes = 0;
+  #accruedAtMs = 0;
+
+  constructor(private readonly options: EventLimitsOptions) {}
+
+  /** How many records of this window have the source and the key. */
+  repeats(source: EventSource, key: string): number {
+    return this.#sources.get(nameOf(source))?.repeats.get(key) ?? 0;
   }
 
-  /** Starts a new window. Returns a summary for each source that had events omitted. */
-  endWindow(action: string): readonly AuditEvent[] {
-    const summary = (count: number): AuditEvent => ({ action, outcome: 'omitted', details: { count } });
-    const summaries = [...this.#sources].flatMap(([source, { isPrincipal, omitted }]) => {
-      const origin = isPrincipal ? { principal: source } : { address: source };
-      return omitted === 0 ? [] : [{ ...summary(omitted), ...origin }];
-    });
-    const others = this.#omittedFromOtherSources === 0 ? [] : [summary(this.#omittedFromOtherSources)];
+  /** Returns the record if it is within the limits. Otherwise the caller must `omit` its events. */
+  admit(source: EventSource, keys: readonly string[], format: () => string): string | undefined {
+    const usage = this.#usageOf(source);
+    if (usage === undefined || usage.isExhausted || usage.records >= this.options.maxRecords) return undefined;
+    const record = format();
+    const bytes = Buffer.byteLength(record);
+    usage.isExhausted = !this.#fits(usage, bytes);
+    if (usage.isExhausted) return undefined;
+    for (const key of keys) usage.repeats.set(key, (usage.repeats.get(key) ?? 0) + 1);
+    usage.records += 1;
+    usage.bytes += bytes;
+    this.#windowBytes += bytes;
+    this.#spentBytes += bytes;
+    return record;
+  }
+
+  omit(source: EventSource, count: number): void {
+    const usage = this.#usageOf(source);
+    if (usage === undefined) this.#omittedFromOtherSources += count;
+    else usage.omitted += count;
+  }
+
+  /** Starts a new window. Returns the summaries of omitted events. Without credit, their count is carried over. */
+  endWindow(action: string, format: (summary: AuditEvent) => string): readonly string[] {
+    const summaries: string[] = [];
+    /** Returns the count that remains unreported. */
+    const summarize = (count: number, source?: EventSource): number => {
+      if (count === 0) return 0;
+      const record = format({ action, outcome: 'omitted', details: { count }, ...source });
+      if (Buffer.byteLength(record) > this.#credit()) return count;
+      this.#spentBytes += Buffer.byteLength(record);
+      summaries.push(record);
+      return 0;
+    };
+    let others = this.#omittedFromOtherSources;
+    for (const { omitted, source } of this.#sources.values()) others += summarize(omitted, source);
+    this.#omittedFromOtherSources = summarize(others);
     this.#sources.clear();
-    this.#omittedFromOtherSources = 0;
-    return [...summaries, ...others];
+    this.#windowBytes = 0;
+    return summaries;
+  }
+
+  #fits(usage: Usage, bytes: number): boolean {
+    if (this.options.retention === undefined) return true;
+    if (usage.records > 0 && this.#windowBytes + bytes > MAX_WINDOW_BYTES) return false;
+    return usage.bytes + bytes <= Math.min(MAX_SOURCE_BYTES, this.#credit() * SOURCE_SHARE);
+  }
+
+  #credit(): number {
+    const retention = this.options.retention?.();
+    if (retention === undefined) return Number.POSITIVE_INFINITY;
+    const [share, nowMs] = [retention.bytes * RETENTION_SHARE, this.options.monotonicMs()];
+    const accrued = (share * (nowMs - this.#accruedAtMs)) / retention.ms;
+    this.#spentBytes = Math.min(share, Math.max(0, this.#spentBytes - accrued));
+    this.#accruedAtMs = nowMs;
+    return share - this.#spentBytes;
+  }
+
+  #usageOf(source: EventSource): Usage | undefined {
+    const name = nameOf(source);
+    if (!this.#sources.has(name) && this.#sources.size < MAX_SOURCES)
+      this.#sources.set(name, { source, records: 0, bytes: 0, omitted: 0, isExhausted: false, repeats: new Map() });
+    return this.#sources.get(name);
   }
 }

@@ -6,10 +6,17 @@ import type { AuditEvent } from './audit-record.js';
 export type Result = Pick<AuditEvent, 'outcome' | 'error'> & {
   /** For a partial success: the error of each part of the request in order, or null. */
   readonly errors?: readonly (string | null)[];
+  /** For a partial success: the names in the parts that succeeded. */
+  readonly applied?: readonly string[];
 };
 
 /** After these errors, the change may still have been made. */
-const UNDECIDED: ReadonlySet<ErrorName> = new Set(['REQUEST_TIMED_OUT', 'NETWORK_EXCEPTION', 'UNKNOWN_SERVER_ERROR']);
+const UNDECIDED: ReadonlySet<ErrorName> = new Set([
+  'REQUEST_TIMED_OUT',
+  'NETWORK_EXCEPTION',
+  'UNKNOWN_SERVER_ERROR',
+  'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
+]);
 
 export function resultOfError(error: unknown): Result {
   const { errorName } = toBarnabasError(error);
@@ -18,15 +25,28 @@ export function resultOfError(error: unknown): Result {
 
 interface Part {
   readonly error?: v1.Error | undefined;
+  readonly unchanged?: boolean | undefined;
+  readonly name?: string;
+  readonly topic?: string;
+  readonly groupId?: string;
+  readonly resource?: { readonly name: string } | undefined;
 }
 
-/** A response has an error of its own, or lists of parts that each may have one. */
-export function resultOfResponse(response: Part): Result {
+/** Other lists are not parts of the request: a decommissioning starts even if it reports stuck partitions. */
+type Response = Part & Partial<Record<'results' | 'groups' | 'nodes', readonly Part[]>>;
+
+/** A response has an error of its own, or a list of parts that each may have one. */
+export function resultOfResponse(response: Response): Result {
   if (response.error !== undefined) return resultOfError(errorFromProto(response.error));
-  const parts = Object.values(response).flatMap((value: unknown) => (Array.isArray(value) ? (value as Part[]) : []));
-  const errors = parts.map((part) => (part.error === undefined ? null : errorFromProto(part.error)));
-  const first = errors.find((error) => error !== null);
-  if (first === undefined) return { outcome: 'success' };
-  if (!errors.includes(null)) return resultOfError(first);
-  return { outcome: 'partial', error: first.errorName, errors: errors.map((error) => error?.errorName ?? null) };
+  const parts = response.results ?? response.groups ?? response.nodes ?? [response];
+  const errors = parts.map((part) => (part.error === undefined ? null : errorFromProto(part.error).errorName));
+  const changed = parts.filter((part) => part.error === undefined && !part.unchanged && !response.unchanged);
+  const error = errors.find((name) => name !== null);
+  if (error === undefined) return { outcome: changed.length > 0 ? 'success' : 'unchanged' };
+  if (changed.length === 0)
+    return { outcome: errors.some((name) => name !== null && UNDECIDED.has(name)) ? 'unknown' : 'failure', error };
+  const names = changed.flatMap(
+    ({ name, topic, groupId, resource }) => name || topic || groupId || resource?.name || [],
+  );
+  return { outcome: 'partial', error, errors, ...(names.length > 0 && { applied: [...new Set(names)] }) };
 }

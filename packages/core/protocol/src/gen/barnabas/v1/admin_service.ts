@@ -215,7 +215,11 @@ export interface CreateTopicsResponse {
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
   /** Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one topic. */
@@ -289,7 +293,11 @@ export interface DeleteTopicsResponse {
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
   /** Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one topic. */
@@ -329,7 +337,11 @@ export interface CreatePartitionsResponse {
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
   /** Milliseconds to wait before retrying entries that failed with THROTTLING_QUOTA_EXCEEDED. Absent if none did. */
-  throttleTimeMs?: number | undefined;
+  throttleTimeMs?:
+    | number
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one topic. */
@@ -446,6 +458,8 @@ export interface IncrementalAlterConfigsResponse {
   results: IncrementalAlterConfigsResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one resource. */
@@ -492,6 +506,8 @@ export interface AlterPartitionReassignmentsResponse {
   results: PartitionReassignmentResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one partition. */
@@ -554,6 +570,8 @@ export interface ElectLeadersResponse {
   results: ElectLeadersResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one partition. */
@@ -694,6 +712,8 @@ export interface DecommissionBrokerResponse {
   stuck: PartitionReassignmentResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the removal of a broker's registration. */
@@ -711,6 +731,8 @@ export interface UnregisterBrokerRequest {
 export interface UnregisterBrokerResponse {
   /** The change is visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests a description of the controller quorum. */
@@ -803,6 +825,8 @@ export interface TransferQuorumLeadershipRequest {
 export interface TransferQuorumLeadershipResponse {
   /** The node.id of the current leader. */
   leaderId: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the versions of all nodes. */
@@ -832,7 +856,25 @@ export interface NodeVersion {
    */
   version: string;
   /** The node's disks that have not responded for barnabas.disk.timeout.ms; absent if there are none. */
-  hungDisks?: HungDisks | undefined;
+  hungDisks?:
+    | HungDisks
+    | undefined;
+  /** The failing audit logs that nodes have reported to this one, the active controller. Absent if there are none. */
+  auditFailures?: AuditFailures | undefined;
+}
+
+/** The nodes whose audit log is failing. */
+export interface AuditFailures {
+  /** One for each process. */
+  failures: AuditFailure[];
+}
+
+/** A node whose audit records do not reach the audit topic, or are not kept there. */
+export interface AuditFailure {
+  /** The node's name in audit records. */
+  node: string;
+  /** The cause, for operators. */
+  reason: string;
 }
 
 /** Wraps a list so that it can be absent. */
@@ -898,6 +940,8 @@ export interface FeatureUpdate {
 export interface UpdateFeaturesResponse {
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Changes mirror topics of one link. */
@@ -918,6 +962,8 @@ export interface AlterMirrorsResponse {
   results: AlterMirrorsResult[];
   /** The changes are visible on any node whose metadata has reached this offset. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** The result for one topic. */
@@ -1083,6 +1129,12 @@ export interface BrokerLogDirs {
 export interface CleanupStatus {
   /** Empty if every task makes progress. */
   stalled: StalledCleanup[];
+  /** The number of unused logs that are kept until an operator removes them. Absent from earlier releases. */
+  setAsideLogs?:
+    | number
+    | undefined;
+  /** How many of those are strays, whose partition the metadata does not assign to the broker. */
+  strayLogs?: number | undefined;
 }
 
 /** A replica for which a background task makes no progress. */
@@ -1160,7 +1212,11 @@ export interface AlterReplicaLogDirsResult {
     | ReplicaLogDir
     | undefined;
   /** LOG_DIR_NOT_FOUND and others; absent on success. */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the state of self-healing. */
@@ -1181,6 +1237,14 @@ export interface DescribeHealingResponse {
   problems: string[];
   /** The number of partitions that were placed by hand, and are never moved. */
   manualPartitions: number;
+  /** Internal topics with fewer replicas than configured, although more brokers are available; absent if there are none. */
+  underReplicatedInternalTopics?: InternalTopicNames | undefined;
+}
+
+/** Wraps a list so that it can be absent. */
+export interface InternalTopicNames {
+  /** Topic names. */
+  names: string[];
 }
 
 /** A reassignment that self-healing has started. */
@@ -1213,6 +1277,8 @@ export interface AlterHealingRequest {
 export interface AlterHealingResponse {
   /** A metadata offset from which the change is visible. */
   metadataOffset: number;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the use of memory budgets. */
@@ -1707,7 +1773,7 @@ export const ReplicaAssignment = {
 };
 
 function createBaseCreateTopicsResponse(): CreateTopicsResponse {
-  return { results: [], metadataOffset: 0, throttleTimeMs: undefined };
+  return { results: [], metadataOffset: 0, throttleTimeMs: undefined, unchanged: undefined };
 }
 
 export const CreateTopicsResponse = {
@@ -1720,6 +1786,9 @@ export const CreateTopicsResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(24).int32(message.throttleTimeMs);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -1752,6 +1821,13 @@ export const CreateTopicsResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1769,6 +1845,7 @@ export const CreateTopicsResponse = {
     message.results = object.results?.map((e) => CreateTopicsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -2216,7 +2293,7 @@ export const DeleteTopicsRequest = {
 };
 
 function createBaseDeleteTopicsResponse(): DeleteTopicsResponse {
-  return { results: [], metadataOffset: 0, throttleTimeMs: undefined };
+  return { results: [], metadataOffset: 0, throttleTimeMs: undefined, unchanged: undefined };
 }
 
 export const DeleteTopicsResponse = {
@@ -2229,6 +2306,9 @@ export const DeleteTopicsResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(24).int32(message.throttleTimeMs);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -2261,6 +2341,13 @@ export const DeleteTopicsResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2278,6 +2365,7 @@ export const DeleteTopicsResponse = {
     message.results = object.results?.map((e) => DeleteTopicsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -2484,7 +2572,7 @@ export const NewPartitions = {
 };
 
 function createBaseCreatePartitionsResponse(): CreatePartitionsResponse {
-  return { results: [], metadataOffset: 0, throttleTimeMs: undefined };
+  return { results: [], metadataOffset: 0, throttleTimeMs: undefined, unchanged: undefined };
 }
 
 export const CreatePartitionsResponse = {
@@ -2497,6 +2585,9 @@ export const CreatePartitionsResponse = {
     }
     if (message.throttleTimeMs !== undefined) {
       writer.uint32(24).int32(message.throttleTimeMs);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -2529,6 +2620,13 @@ export const CreatePartitionsResponse = {
 
           message.throttleTimeMs = reader.int32();
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2546,6 +2644,7 @@ export const CreatePartitionsResponse = {
     message.results = object.results?.map((e) => CreatePartitionsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -3259,7 +3358,7 @@ export const AlterConfigOp = {
 };
 
 function createBaseIncrementalAlterConfigsResponse(): IncrementalAlterConfigsResponse {
-  return { results: [], metadataOffset: 0 };
+  return { results: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const IncrementalAlterConfigsResponse = {
@@ -3269,6 +3368,9 @@ export const IncrementalAlterConfigsResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(16).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -3294,6 +3396,13 @@ export const IncrementalAlterConfigsResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3310,6 +3419,7 @@ export const IncrementalAlterConfigsResponse = {
     const message = createBaseIncrementalAlterConfigsResponse();
     message.results = object.results?.map((e) => IncrementalAlterConfigsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -3530,7 +3640,7 @@ export const PartitionReassignment = {
 };
 
 function createBaseAlterPartitionReassignmentsResponse(): AlterPartitionReassignmentsResponse {
-  return { results: [], metadataOffset: 0 };
+  return { results: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const AlterPartitionReassignmentsResponse = {
@@ -3540,6 +3650,9 @@ export const AlterPartitionReassignmentsResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(16).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -3565,6 +3678,13 @@ export const AlterPartitionReassignmentsResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3581,6 +3701,7 @@ export const AlterPartitionReassignmentsResponse = {
     const message = createBaseAlterPartitionReassignmentsResponse();
     message.results = object.results?.map((e) => PartitionReassignmentResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -4003,7 +4124,7 @@ export const ElectLeadersRequest = {
 };
 
 function createBaseElectLeadersResponse(): ElectLeadersResponse {
-  return { results: [], metadataOffset: 0 };
+  return { results: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const ElectLeadersResponse = {
@@ -4013,6 +4134,9 @@ export const ElectLeadersResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(16).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -4038,6 +4162,13 @@ export const ElectLeadersResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4054,6 +4185,7 @@ export const ElectLeadersResponse = {
     const message = createBaseElectLeadersResponse();
     message.results = object.results?.map((e) => ElectLeadersResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -4825,7 +4957,7 @@ export const DecommissionBrokerRequest = {
 };
 
 function createBaseDecommissionBrokerResponse(): DecommissionBrokerResponse {
-  return { remainingPartitions: 0, stuck: [], metadataOffset: 0 };
+  return { remainingPartitions: 0, stuck: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const DecommissionBrokerResponse = {
@@ -4838,6 +4970,9 @@ export const DecommissionBrokerResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(24).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -4870,6 +5005,13 @@ export const DecommissionBrokerResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4887,6 +5029,7 @@ export const DecommissionBrokerResponse = {
     message.remainingPartitions = object.remainingPartitions ?? 0;
     message.stuck = object.stuck?.map((e) => PartitionReassignmentResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -4948,13 +5091,16 @@ export const UnregisterBrokerRequest = {
 };
 
 function createBaseUnregisterBrokerResponse(): UnregisterBrokerResponse {
-  return { metadataOffset: 0 };
+  return { metadataOffset: 0, unchanged: undefined };
 }
 
 export const UnregisterBrokerResponse = {
   encode(message: UnregisterBrokerResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.metadataOffset !== 0) {
       writer.uint32(8).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -4973,6 +5119,13 @@ export const UnregisterBrokerResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4988,6 +5141,7 @@ export const UnregisterBrokerResponse = {
   fromPartial(object: DeepPartial<UnregisterBrokerResponse>): UnregisterBrokerResponse {
     const message = createBaseUnregisterBrokerResponse();
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -5529,13 +5683,16 @@ export const TransferQuorumLeadershipRequest = {
 };
 
 function createBaseTransferQuorumLeadershipResponse(): TransferQuorumLeadershipResponse {
-  return { leaderId: 0 };
+  return { leaderId: 0, unchanged: undefined };
 }
 
 export const TransferQuorumLeadershipResponse = {
   encode(message: TransferQuorumLeadershipResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.leaderId !== 0) {
       writer.uint32(8).int32(message.leaderId);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -5554,6 +5711,13 @@ export const TransferQuorumLeadershipResponse = {
 
           message.leaderId = reader.int32();
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5569,6 +5733,7 @@ export const TransferQuorumLeadershipResponse = {
   fromPartial(object: DeepPartial<TransferQuorumLeadershipResponse>): TransferQuorumLeadershipResponse {
     const message = createBaseTransferQuorumLeadershipResponse();
     message.leaderId = object.leaderId ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -5653,7 +5818,7 @@ export const DescribeNodesResponse = {
 };
 
 function createBaseNodeVersion(): NodeVersion {
-  return { role: 0, id: 0, address: "", version: "", hungDisks: undefined };
+  return { role: 0, id: 0, address: "", version: "", hungDisks: undefined, auditFailures: undefined };
 }
 
 export const NodeVersion = {
@@ -5672,6 +5837,9 @@ export const NodeVersion = {
     }
     if (message.hungDisks !== undefined) {
       HungDisks.encode(message.hungDisks, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.auditFailures !== undefined) {
+      AuditFailures.encode(message.auditFailures, writer.uint32(122).fork()).ldelim();
     }
     return writer;
   },
@@ -5718,6 +5886,13 @@ export const NodeVersion = {
 
           message.hungDisks = HungDisks.decode(reader, reader.uint32());
           continue;
+        case 15:
+          if (tag !== 122) {
+            break;
+          }
+
+          message.auditFailures = AuditFailures.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5739,6 +5914,110 @@ export const NodeVersion = {
     message.hungDisks = (object.hungDisks !== undefined && object.hungDisks !== null)
       ? HungDisks.fromPartial(object.hungDisks)
       : undefined;
+    message.auditFailures = (object.auditFailures !== undefined && object.auditFailures !== null)
+      ? AuditFailures.fromPartial(object.auditFailures)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseAuditFailures(): AuditFailures {
+  return { failures: [] };
+}
+
+export const AuditFailures = {
+  encode(message: AuditFailures, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.failures) {
+      AuditFailure.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AuditFailures {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAuditFailures();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.failures.push(AuditFailure.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AuditFailures>): AuditFailures {
+    return AuditFailures.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AuditFailures>): AuditFailures {
+    const message = createBaseAuditFailures();
+    message.failures = object.failures?.map((e) => AuditFailure.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseAuditFailure(): AuditFailure {
+  return { node: "", reason: "" };
+}
+
+export const AuditFailure = {
+  encode(message: AuditFailure, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.node !== "") {
+      writer.uint32(10).string(message.node);
+    }
+    if (message.reason !== "") {
+      writer.uint32(18).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AuditFailure {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAuditFailure();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.node = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.reason = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AuditFailure>): AuditFailure {
+    return AuditFailure.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AuditFailure>): AuditFailure {
+    const message = createBaseAuditFailure();
+    message.node = object.node ?? "";
+    message.reason = object.reason ?? "";
     return message;
   },
 };
@@ -6136,13 +6415,16 @@ export const FeatureUpdate = {
 };
 
 function createBaseUpdateFeaturesResponse(): UpdateFeaturesResponse {
-  return { metadataOffset: 0 };
+  return { metadataOffset: 0, unchanged: undefined };
 }
 
 export const UpdateFeaturesResponse = {
   encode(message: UpdateFeaturesResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.metadataOffset !== 0) {
       writer.uint32(8).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -6161,6 +6443,13 @@ export const UpdateFeaturesResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6176,6 +6465,7 @@ export const UpdateFeaturesResponse = {
   fromPartial(object: DeepPartial<UpdateFeaturesResponse>): UpdateFeaturesResponse {
     const message = createBaseUpdateFeaturesResponse();
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -6259,7 +6549,7 @@ export const AlterMirrorsRequest = {
 };
 
 function createBaseAlterMirrorsResponse(): AlterMirrorsResponse {
-  return { results: [], metadataOffset: 0 };
+  return { results: [], metadataOffset: 0, unchanged: undefined };
 }
 
 export const AlterMirrorsResponse = {
@@ -6269,6 +6559,9 @@ export const AlterMirrorsResponse = {
     }
     if (message.metadataOffset !== 0) {
       writer.uint32(16).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -6294,6 +6587,13 @@ export const AlterMirrorsResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6310,6 +6610,7 @@ export const AlterMirrorsResponse = {
     const message = createBaseAlterMirrorsResponse();
     message.results = object.results?.map((e) => AlterMirrorsResult.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -7426,13 +7727,19 @@ export const BrokerLogDirs = {
 };
 
 function createBaseCleanupStatus(): CleanupStatus {
-  return { stalled: [] };
+  return { stalled: [], setAsideLogs: undefined, strayLogs: undefined };
 }
 
 export const CleanupStatus = {
   encode(message: CleanupStatus, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.stalled) {
       StalledCleanup.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.setAsideLogs !== undefined) {
+      writer.uint32(16).int32(message.setAsideLogs);
+    }
+    if (message.strayLogs !== undefined) {
+      writer.uint32(24).int32(message.strayLogs);
     }
     return writer;
   },
@@ -7451,6 +7758,20 @@ export const CleanupStatus = {
 
           message.stalled.push(StalledCleanup.decode(reader, reader.uint32()));
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.setAsideLogs = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.strayLogs = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7466,6 +7787,8 @@ export const CleanupStatus = {
   fromPartial(object: DeepPartial<CleanupStatus>): CleanupStatus {
     const message = createBaseCleanupStatus();
     message.stalled = object.stalled?.map((e) => StalledCleanup.fromPartial(e)) || [];
+    message.setAsideLogs = object.setAsideLogs ?? undefined;
+    message.strayLogs = object.strayLogs ?? undefined;
     return message;
   },
 };
@@ -7895,7 +8218,7 @@ export const AlterReplicaLogDirsResponse = {
 };
 
 function createBaseAlterReplicaLogDirsResult(): AlterReplicaLogDirsResult {
-  return { replica: undefined, error: undefined };
+  return { replica: undefined, error: undefined, unchanged: undefined };
 }
 
 export const AlterReplicaLogDirsResult = {
@@ -7905,6 +8228,9 @@ export const AlterReplicaLogDirsResult = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -7930,6 +8256,13 @@ export const AlterReplicaLogDirsResult = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7948,6 +8281,7 @@ export const AlterReplicaLogDirsResult = {
       ? ReplicaLogDir.fromPartial(object.replica)
       : undefined;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -7987,7 +8321,15 @@ export const DescribeHealingRequest = {
 };
 
 function createBaseDescribeHealingResponse(): DescribeHealingResponse {
-  return { mode: 0, status: "", moves: [], recentMoves: [], problems: [], manualPartitions: 0 };
+  return {
+    mode: 0,
+    status: "",
+    moves: [],
+    recentMoves: [],
+    problems: [],
+    manualPartitions: 0,
+    underReplicatedInternalTopics: undefined,
+  };
 }
 
 export const DescribeHealingResponse = {
@@ -8009,6 +8351,9 @@ export const DescribeHealingResponse = {
     }
     if (message.manualPartitions !== 0) {
       writer.uint32(48).int32(message.manualPartitions);
+    }
+    if (message.underReplicatedInternalTopics !== undefined) {
+      InternalTopicNames.encode(message.underReplicatedInternalTopics, writer.uint32(58).fork()).ldelim();
     }
     return writer;
   },
@@ -8062,6 +8407,13 @@ export const DescribeHealingResponse = {
 
           message.manualPartitions = reader.int32();
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.underReplicatedInternalTopics = InternalTopicNames.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -8082,6 +8434,55 @@ export const DescribeHealingResponse = {
     message.recentMoves = object.recentMoves?.map((e) => HealingMove.fromPartial(e)) || [];
     message.problems = object.problems?.map((e) => e) || [];
     message.manualPartitions = object.manualPartitions ?? 0;
+    message.underReplicatedInternalTopics =
+      (object.underReplicatedInternalTopics !== undefined && object.underReplicatedInternalTopics !== null)
+        ? InternalTopicNames.fromPartial(object.underReplicatedInternalTopics)
+        : undefined;
+    return message;
+  },
+};
+
+function createBaseInternalTopicNames(): InternalTopicNames {
+  return { names: [] };
+}
+
+export const InternalTopicNames = {
+  encode(message: InternalTopicNames, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): InternalTopicNames {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseInternalTopicNames();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<InternalTopicNames>): InternalTopicNames {
+    return InternalTopicNames.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InternalTopicNames>): InternalTopicNames {
+    const message = createBaseInternalTopicNames();
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };
@@ -8278,13 +8679,16 @@ export const AlterHealingRequest = {
 };
 
 function createBaseAlterHealingResponse(): AlterHealingResponse {
-  return { metadataOffset: 0 };
+  return { metadataOffset: 0, unchanged: undefined };
 }
 
 export const AlterHealingResponse = {
   encode(message: AlterHealingResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.metadataOffset !== 0) {
       writer.uint32(8).int64(message.metadataOffset);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -8303,6 +8707,13 @@ export const AlterHealingResponse = {
 
           message.metadataOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -8318,6 +8729,7 @@ export const AlterHealingResponse = {
   fromPartial(object: DeepPartial<AlterHealingResponse>): AlterHealingResponse {
     const message = createBaseAlterHealingResponse();
     message.metadataOffset = object.metadataOffset ?? 0;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };

@@ -792,7 +792,11 @@ export interface DeleteOffsetsResponse {
   /** In request order. GROUP_SUBSCRIBED_TO_TOPIC for partitions that members may be reading. */
   results: CommittedOffsetResult[];
   /** Set if the whole request failed, for example with GROUP_ID_NOT_FOUND. */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests a list of groups. */
@@ -4401,7 +4405,7 @@ export const DeleteOffsetsRequest = {
 };
 
 function createBaseDeleteOffsetsResponse(): DeleteOffsetsResponse {
-  return { results: [], error: undefined };
+  return { results: [], error: undefined, unchanged: undefined };
 }
 
 export const DeleteOffsetsResponse = {
@@ -4411,6 +4415,9 @@ export const DeleteOffsetsResponse = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -4436,6 +4443,13 @@ export const DeleteOffsetsResponse = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4452,6 +4466,7 @@ export const DeleteOffsetsResponse = {
     const message = createBaseDeleteOffsetsResponse();
     message.results = object.results?.map((e) => CommittedOffsetResult.fromPartial(e)) || [];
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };

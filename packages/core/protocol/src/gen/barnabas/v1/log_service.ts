@@ -64,7 +64,15 @@ export interface ProduceRequest {
    * With `request_id`: lets partitions forget the earlier requests of the series, instead of keeping each id for 10
    * minutes. Use it only after a response with `accepts_series`, and keep it unchanged in retries.
    */
-  series?: RequestSeries | undefined;
+  series?:
+    | RequestSeries
+    | undefined;
+  /**
+   * With `request_id`: the codec of the batches that the server builds from the records. One of none (the default),
+   * gzip, snappy, lz4 and zstd; any other is UNSUPPORTED_COMPRESSION_TYPE. An older server ignores this field, so check
+   * `compressed` in the response. To compress the request itself, use gRPC's gzip encoding.
+   */
+  compression?: string | undefined;
 }
 
 /** Requests of one client, each of which is sent only when the previous one will no longer be retried. */
@@ -159,7 +167,11 @@ export interface ProduceResponse {
     | number
     | undefined;
   /** For a request with `request_id`: all nodes understand `series`, which requires metadata.version 11. */
-  acceptsSeries?: boolean | undefined;
+  acceptsSeries?:
+    | boolean
+    | undefined;
+  /** The server has applied the codec that the request names in `compression`. */
+  compressed?: boolean | undefined;
 }
 
 /** The result of one entry. */
@@ -712,7 +724,11 @@ export interface DeleteRecordsResult {
    * The number of deleted records that were delayed queue messages not yet due. They will never be delivered. Absent if
    * there were none.
    */
-  waitingRecords?: number | undefined;
+  waitingRecords?:
+    | number
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Requests the records of one key. */
@@ -762,6 +778,7 @@ function createBaseProduceRequest(): ProduceRequest {
     requestId: undefined,
     registersPartitions: undefined,
     series: undefined,
+    compression: undefined,
   };
 }
 
@@ -787,6 +804,9 @@ export const ProduceRequest = {
     }
     if (message.series !== undefined) {
       RequestSeries.encode(message.series, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.compression !== undefined) {
+      writer.uint32(66).string(message.compression);
     }
     return writer;
   },
@@ -847,6 +867,13 @@ export const ProduceRequest = {
 
           message.series = RequestSeries.decode(reader, reader.uint32());
           continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.compression = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -870,6 +897,7 @@ export const ProduceRequest = {
     message.series = (object.series !== undefined && object.series !== null)
       ? RequestSeries.fromPartial(object.series)
       : undefined;
+    message.compression = object.compression ?? undefined;
     return message;
   },
 };
@@ -1246,7 +1274,7 @@ export const RecordList = {
 };
 
 function createBaseProduceResponse(): ProduceResponse {
-  return { results: [], throttleTimeMs: undefined, acceptsSeries: undefined };
+  return { results: [], throttleTimeMs: undefined, acceptsSeries: undefined, compressed: undefined };
 }
 
 export const ProduceResponse = {
@@ -1259,6 +1287,9 @@ export const ProduceResponse = {
     }
     if (message.acceptsSeries !== undefined) {
       writer.uint32(24).bool(message.acceptsSeries);
+    }
+    if (message.compressed !== undefined) {
+      writer.uint32(32).bool(message.compressed);
     }
     return writer;
   },
@@ -1291,6 +1322,13 @@ export const ProduceResponse = {
 
           message.acceptsSeries = reader.bool();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.compressed = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1308,6 +1346,7 @@ export const ProduceResponse = {
     message.results = object.results?.map((e) => ProduceResult.fromPartial(e)) || [];
     message.throttleTimeMs = object.throttleTimeMs ?? undefined;
     message.acceptsSeries = object.acceptsSeries ?? undefined;
+    message.compressed = object.compressed ?? undefined;
     return message;
   },
 };
@@ -3746,7 +3785,14 @@ export const DeleteRecordsResponse = {
 };
 
 function createBaseDeleteRecordsResult(): DeleteRecordsResult {
-  return { topic: "", partition: 0, logStartOffset: 0, error: undefined, waitingRecords: undefined };
+  return {
+    topic: "",
+    partition: 0,
+    logStartOffset: 0,
+    error: undefined,
+    waitingRecords: undefined,
+    unchanged: undefined,
+  };
 }
 
 export const DeleteRecordsResult = {
@@ -3765,6 +3811,9 @@ export const DeleteRecordsResult = {
     }
     if (message.waitingRecords !== undefined) {
       writer.uint32(40).int64(message.waitingRecords);
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -3811,6 +3860,13 @@ export const DeleteRecordsResult = {
 
           message.waitingRecords = longToNumber(reader.int64() as Long);
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3830,6 +3886,7 @@ export const DeleteRecordsResult = {
     message.logStartOffset = object.logStartOffset ?? 0;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
     message.waitingRecords = object.waitingRecords ?? undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };

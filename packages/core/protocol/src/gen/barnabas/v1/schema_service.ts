@@ -92,7 +92,11 @@ export interface RegisterSchemaResponse {
     | SchemaVersion
     | undefined;
   /** The schema as stored. */
-  schema: Schema | undefined;
+  schema:
+    | Schema
+    | undefined;
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 /** Looks up a schema under a subject. */
@@ -274,6 +278,8 @@ export interface AlterSchemaConfigRequest {
 
 /** The settings have been changed. */
 export interface AlterSchemaConfigResponse {
+  /** True if nothing was changed. Absent otherwise, and from earlier releases. */
+  unchanged?: boolean | undefined;
 }
 
 function createBaseSchemaReference(): SchemaReference {
@@ -591,7 +597,7 @@ export const RegisterSchemaRequest = {
 };
 
 function createBaseRegisterSchemaResponse(): RegisterSchemaResponse {
-  return { version: undefined, schema: undefined };
+  return { version: undefined, schema: undefined, unchanged: undefined };
 }
 
 export const RegisterSchemaResponse = {
@@ -601,6 +607,9 @@ export const RegisterSchemaResponse = {
     }
     if (message.schema !== undefined) {
       Schema.encode(message.schema, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
     }
     return writer;
   },
@@ -626,6 +635,13 @@ export const RegisterSchemaResponse = {
 
           message.schema = Schema.decode(reader, reader.uint32());
           continue;
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -646,6 +662,7 @@ export const RegisterSchemaResponse = {
     message.schema = (object.schema !== undefined && object.schema !== null)
       ? Schema.fromPartial(object.schema)
       : undefined;
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };
@@ -1667,11 +1684,14 @@ export const AlterSchemaConfigRequest = {
 };
 
 function createBaseAlterSchemaConfigResponse(): AlterSchemaConfigResponse {
-  return {};
+  return { unchanged: undefined };
 }
 
 export const AlterSchemaConfigResponse = {
-  encode(_: AlterSchemaConfigResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+  encode(message: AlterSchemaConfigResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.unchanged !== undefined) {
+      writer.uint32(120).bool(message.unchanged);
+    }
     return writer;
   },
 
@@ -1682,6 +1702,13 @@ export const AlterSchemaConfigResponse = {
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
+        case 15:
+          if (tag !== 120) {
+            break;
+          }
+
+          message.unchanged = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1694,8 +1721,9 @@ export const AlterSchemaConfigResponse = {
   create(base?: DeepPartial<AlterSchemaConfigResponse>): AlterSchemaConfigResponse {
     return AlterSchemaConfigResponse.fromPartial(base ?? {});
   },
-  fromPartial(_: DeepPartial<AlterSchemaConfigResponse>): AlterSchemaConfigResponse {
+  fromPartial(object: DeepPartial<AlterSchemaConfigResponse>): AlterSchemaConfigResponse {
     const message = createBaseAlterSchemaConfigResponse();
+    message.unchanged = object.unchanged ?? undefined;
     return message;
   },
 };

@@ -17,6 +17,8 @@ export interface DescribeSecurityResponse {
   requiresCredentials: boolean;
   /** Whether GET /metrics, which names all topics and groups, requires credentials (http.metrics.require.credentials). */
   metricsRequireCredentials: boolean;
+  /** Whether a listener of the node accepts OAuth tokens without sasl.oauthbearer.expected.audience. */
+  acceptsAnyAudience?: boolean | undefined;
 }
 
 /** An event at the REST API of a Connect worker. Longer strings are truncated to 1,000 characters. */
@@ -83,7 +85,7 @@ export const DescribeSecurityRequest = {
 };
 
 function createBaseDescribeSecurityResponse(): DescribeSecurityResponse {
-  return { requiresCredentials: false, metricsRequireCredentials: false };
+  return { requiresCredentials: false, metricsRequireCredentials: false, acceptsAnyAudience: undefined };
 }
 
 export const DescribeSecurityResponse = {
@@ -93,6 +95,9 @@ export const DescribeSecurityResponse = {
     }
     if (message.metricsRequireCredentials !== false) {
       writer.uint32(16).bool(message.metricsRequireCredentials);
+    }
+    if (message.acceptsAnyAudience !== undefined) {
+      writer.uint32(24).bool(message.acceptsAnyAudience);
     }
     return writer;
   },
@@ -118,6 +123,13 @@ export const DescribeSecurityResponse = {
 
           message.metricsRequireCredentials = reader.bool();
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.acceptsAnyAudience = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -134,6 +146,7 @@ export const DescribeSecurityResponse = {
     const message = createBaseDescribeSecurityResponse();
     message.requiresCredentials = object.requiresCredentials ?? false;
     message.metricsRequireCredentials = object.metricsRequireCredentials ?? false;
+    message.acceptsAnyAudience = object.acceptsAnyAudience ?? undefined;
     return message;
   },
 };

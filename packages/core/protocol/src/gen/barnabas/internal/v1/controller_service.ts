@@ -161,7 +161,27 @@ export interface BrokerHeartbeatRequest {
     | number
     | undefined;
   /** The disks that are not responsive. Absent if there are none, or if the broker does not report this. */
-  stalledDisks?: StalledDisks | undefined;
+  stalledDisks?:
+    | StalledDisks
+    | undefined;
+  /** How the broker is configured to replicate the coordinators' topics. Absent from earlier releases. */
+  internalTopics?: InternalTopicGoals | undefined;
+}
+
+/** Wraps a list so that it can be absent. */
+export interface InternalTopicGoals {
+  /** One entry per topic, whether or not it exists. */
+  goals: InternalTopicGoal[];
+}
+
+/** The replication of an internal topic in a cluster with enough brokers. */
+export interface InternalTopicGoal {
+  /** The topic name. */
+  name: string;
+  /** The number of replicas of each partition. */
+  replicationFactor: number;
+  /** The topic's min.insync.replicas; 0 if the default for all topics applies. */
+  minInSyncReplicas: number;
 }
 
 /** The disks of a broker that are not responsive. */
@@ -643,7 +663,7 @@ export interface DiskReports {
 
 /** The disk of a log directory. */
 export interface DiskReport {
-  /** The size of the file system in bytes. */
+  /** The used and usable bytes of the file system, without the free space that it reserves. */
   totalBytes: number;
   /** The free bytes. */
   usableBytes: number;
@@ -671,6 +691,36 @@ export interface ScrubMetadataLogRequest {
 export interface ScrubMetadataLogResponse {
   /** One entry, for metadata.log.dir. */
   disks: DiskScrub[];
+}
+
+/** The state of one process's audit log. */
+export interface ReportAuditStatusRequest {
+  /** New at each start of the process. */
+  incarnationId: string;
+  /** The node's name in audit records. */
+  node: string;
+  /** Why the audit log is failing; empty if it has recovered. */
+  reason: string;
+}
+
+/** The report has been noted. */
+export interface ReportAuditStatusResponse {
+}
+
+/** An entry that all gateways share. */
+export interface StoreSessionStateRequest {
+  /** KIND/ID. */
+  key: string;
+  /** The same in all requests for one key. */
+  value: string;
+  /** In epoch milliseconds. The latest expiry of a key applies. */
+  expiresAtMs: number;
+}
+
+/** The entry has been committed. */
+export interface StoreSessionStateResponse {
+  /** The metadata offset from which the entry is visible. */
+  metadataOffset: number;
 }
 
 function createBaseWatchBrokerRequest(): WatchBrokerRequest {
@@ -1218,6 +1268,7 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     disks: undefined,
     timeMs: undefined,
     stalledDisks: undefined,
+    internalTopics: undefined,
   };
 }
 
@@ -1261,6 +1312,9 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.stalledDisks !== undefined) {
       StalledDisks.encode(message.stalledDisks, writer.uint32(402).fork()).ldelim();
+    }
+    if (message.internalTopics !== undefined) {
+      InternalTopicGoals.encode(message.internalTopics, writer.uint32(442).fork()).ldelim();
     }
     return writer;
   },
@@ -1363,6 +1417,13 @@ export const BrokerHeartbeatRequest = {
 
           message.stalledDisks = StalledDisks.decode(reader, reader.uint32());
           continue;
+        case 55:
+          if (tag !== 442) {
+            break;
+          }
+
+          message.internalTopics = InternalTopicGoals.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1398,6 +1459,121 @@ export const BrokerHeartbeatRequest = {
     message.stalledDisks = (object.stalledDisks !== undefined && object.stalledDisks !== null)
       ? StalledDisks.fromPartial(object.stalledDisks)
       : undefined;
+    message.internalTopics = (object.internalTopics !== undefined && object.internalTopics !== null)
+      ? InternalTopicGoals.fromPartial(object.internalTopics)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseInternalTopicGoals(): InternalTopicGoals {
+  return { goals: [] };
+}
+
+export const InternalTopicGoals = {
+  encode(message: InternalTopicGoals, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.goals) {
+      InternalTopicGoal.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): InternalTopicGoals {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseInternalTopicGoals();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.goals.push(InternalTopicGoal.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<InternalTopicGoals>): InternalTopicGoals {
+    return InternalTopicGoals.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InternalTopicGoals>): InternalTopicGoals {
+    const message = createBaseInternalTopicGoals();
+    message.goals = object.goals?.map((e) => InternalTopicGoal.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseInternalTopicGoal(): InternalTopicGoal {
+  return { name: "", replicationFactor: 0, minInSyncReplicas: 0 };
+}
+
+export const InternalTopicGoal = {
+  encode(message: InternalTopicGoal, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.replicationFactor !== 0) {
+      writer.uint32(16).int32(message.replicationFactor);
+    }
+    if (message.minInSyncReplicas !== 0) {
+      writer.uint32(24).int32(message.minInSyncReplicas);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): InternalTopicGoal {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseInternalTopicGoal();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.replicationFactor = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.minInSyncReplicas = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<InternalTopicGoal>): InternalTopicGoal {
+    return InternalTopicGoal.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<InternalTopicGoal>): InternalTopicGoal {
+    const message = createBaseInternalTopicGoal();
+    message.name = object.name ?? "";
+    message.replicationFactor = object.replicationFactor ?? 0;
+    message.minInSyncReplicas = object.minInSyncReplicas ?? 0;
     return message;
   },
 };
@@ -4576,6 +4752,219 @@ export const ScrubMetadataLogResponse = {
   },
 };
 
+function createBaseReportAuditStatusRequest(): ReportAuditStatusRequest {
+  return { incarnationId: "", node: "", reason: "" };
+}
+
+export const ReportAuditStatusRequest = {
+  encode(message: ReportAuditStatusRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.incarnationId !== "") {
+      writer.uint32(10).string(message.incarnationId);
+    }
+    if (message.node !== "") {
+      writer.uint32(18).string(message.node);
+    }
+    if (message.reason !== "") {
+      writer.uint32(26).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReportAuditStatusRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReportAuditStatusRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.incarnationId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.node = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.reason = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReportAuditStatusRequest>): ReportAuditStatusRequest {
+    return ReportAuditStatusRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReportAuditStatusRequest>): ReportAuditStatusRequest {
+    const message = createBaseReportAuditStatusRequest();
+    message.incarnationId = object.incarnationId ?? "";
+    message.node = object.node ?? "";
+    message.reason = object.reason ?? "";
+    return message;
+  },
+};
+
+function createBaseReportAuditStatusResponse(): ReportAuditStatusResponse {
+  return {};
+}
+
+export const ReportAuditStatusResponse = {
+  encode(_: ReportAuditStatusResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReportAuditStatusResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReportAuditStatusResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReportAuditStatusResponse>): ReportAuditStatusResponse {
+    return ReportAuditStatusResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<ReportAuditStatusResponse>): ReportAuditStatusResponse {
+    const message = createBaseReportAuditStatusResponse();
+    return message;
+  },
+};
+
+function createBaseStoreSessionStateRequest(): StoreSessionStateRequest {
+  return { key: "", value: "", expiresAtMs: 0 };
+}
+
+export const StoreSessionStateRequest = {
+  encode(message: StoreSessionStateRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    if (message.expiresAtMs !== 0) {
+      writer.uint32(24).int64(message.expiresAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StoreSessionStateRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStoreSessionStateRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.expiresAtMs = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StoreSessionStateRequest>): StoreSessionStateRequest {
+    return StoreSessionStateRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StoreSessionStateRequest>): StoreSessionStateRequest {
+    const message = createBaseStoreSessionStateRequest();
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    message.expiresAtMs = object.expiresAtMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseStoreSessionStateResponse(): StoreSessionStateResponse {
+  return { metadataOffset: 0 };
+}
+
+export const StoreSessionStateResponse = {
+  encode(message: StoreSessionStateResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.metadataOffset !== 0) {
+      writer.uint32(8).int64(message.metadataOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StoreSessionStateResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStoreSessionStateResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.metadataOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StoreSessionStateResponse>): StoreSessionStateResponse {
+    return StoreSessionStateResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StoreSessionStateResponse>): StoreSessionStateResponse {
+    const message = createBaseStoreSessionStateResponse();
+    message.metadataOffset = object.metadataOffset ?? 0;
+    return message;
+  },
+};
+
 /**
  * The controller API for brokers and gateways. Controllers also serve barnabas.v1.AdminService for forwarded requests.
  * Only the active controller handles these RPCs, except FollowMetadata and DescribeQuorum; other controllers return
@@ -4714,6 +5103,27 @@ export const ControllerServiceDefinition = {
       requestType: GatewayHeartbeatRequest,
       requestStream: false,
       responseType: GatewayHeartbeatResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Reports that a node's audit log is failing, or has recovered. Nothing is persisted, and a report expires after 15 s. */
+    reportAuditStatus: {
+      name: "ReportAuditStatus",
+      requestType: ReportAuditStatusRequest,
+      requestStream: false,
+      responseType: ReportAuditStatusResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Stores an entry about console sessions until it expires. Errors: UNSUPPORTED_VERSION, INVALID_REQUEST,
+     * POLICY_VIOLATION (too much state).
+     */
+    storeSessionState: {
+      name: "StoreSessionState",
+      requestType: StoreSessionStateRequest,
+      requestStream: false,
+      responseType: StoreSessionStateResponse,
       responseStream: false,
       options: {},
     },

@@ -1,0 +1,212 @@
+"""JSON payloads through pydantic. Bytes are standard base64, as in the other libraries."""
+
+from __future__ import annotations
+
+import base64
+import enum
+import functools
+import json
+import math
+from collections.abc import Callable
+from typing import Any
+
+from ._codecs import Source, members, nodes_in, optional_module
+from .v1 import schema_service_pb2 as schemas
+
+Node = dict[str, Any]
+
+
+class JsonCodec:
+    type = schemas.SCHEMA_TYPE_JSON
+
+    def __init__(self, kind: Any) -> None:
+        self._adapter = optional_module("pydantic", "json").TypeAdapter(kind)
+        self._core = optional_module("pydantic_core", "json")
+        self._schema: Node = self._adapter.json_schema(mode="serialization")
+        self.name: str | None = _branches(self._schema, self._schema)[0].get("title")
+        # Only a closed object can gain an optional property without breaking backward compatibility.
+        for one in (self._schema, *self._schema.get("$defs", {}).values()):
+            if "properties" in one:
+                one.setdefault("additionalProperties", False)
+        self._has_bytes = any(_is_text_bytes(node) for node in nodes_in(self._schema))
+        self._has_json_serializers = any(
+            "function" in node and str(node.get("when_used")).startswith("json")
+            for node in nodes_in(self._adapter.core_schema)
+        )
+        self._is_one_way = any(_is_one_way(node) for node in nodes_in(self._adapter.core_schema))
+
+    def for_events(self) -> JsonCodec:
+        """Readers find the event type in the title of the root, which the schema of a recursive class lacks."""
+        self._schema["title"] = self.name
+        return self
+
+    def source(self) -> Source:
+        schema = json.loads(json.dumps(self._schema))
+        for node in [node for node in nodes_in(schema) if isinstance(node.get("default"), str)]:
+            if any(_is_text_bytes(one) for one in _branches(schema, node)):
+                node["default"] = base64.b64encode(node["default"].encode()).decode()
+        for node in filter(_is_text_bytes, nodes_in(schema)):
+            for keyword in ("format", "minLength", "maxLength"):
+                node.pop(keyword, None)
+            node["contentEncoding"] = "base64"
+        return Source(json.dumps({"$schema": "https://json-schema.org/draft/2020-12/schema", **schema}))
+
+    def encode(self, value: Any) -> bytes:
+        if self._has_bytes:
+            payload = self._core.to_json(_convert(self._schema, self._schema, self._dump(value), _to_base64))
+        else:
+            payload = self._adapter.dump_json(value, by_alias=True, warnings="error")
+        # pydantic does not validate when it serializes, so read the payload as a consumer would.
+        try:
+            received = self._read(payload)
+        except ValueError:
+            _check_unchanged(value, value, "value")
+            if not self._is_one_way:
+                raise
+        else:
+            _check_unchanged(value, received, "value")
+        return bytes(payload)
+
+    def decode(self, payload: bytes, writer: str) -> Any:
+        has_text_bytes = _describe(writer)[1]
+        try:
+            return self._read(payload, has_text_bytes)
+        except ValueError:
+            # Go writes null for an empty slice.
+            filled = _convert(self._schema, self._schema, json.loads(payload), _empty_for_null)
+        return self._read(json.dumps(filled).encode(), has_text_bytes)
+
+    def written_name(self, payload: bytes, writer: str) -> str | None:
+        return _describe(writer)[0]
+
+    def _dump(self, value: Any) -> Any:
+        try:
+            return self._adapter.dump_python(value, mode="json", by_alias=True, warnings="error")
+        except ValueError as error:
+            # JSON mode fails for bytes that are not UTF-8. Python mode keeps them, but skips JSON-only serializers.
+            if self._has_json_serializers:
+                raise ValueError(f"{error}. Next to JSON-only serializers, declare bytes as Base64Bytes") from error
+            return self._adapter.dump_python(value, by_alias=True, warnings="error")
+
+    def _read(self, payload: bytes, has_text_bytes: bool = False) -> Any:
+        if has_text_bytes or not self._has_bytes:
+            return self._adapter.validate_json(payload)
+        plain = _convert(self._schema, self._schema, json.loads(payload), _from_base64)
+        return self._adapter.validate_python(plain, strict=False)
+
+
+@functools.lru_cache(maxsize=1024)
+def _describe(writer: str) -> tuple[str | None, bool]:
+    """Returns a schema's title, and whether its records have bytes as UTF-8 text, as pydantic itself writes them."""
+    schema = json.loads(writer)
+    title = schema.get("title") if isinstance(schema, dict) else None
+    return title, any(_is_text_bytes(node) for node in nodes_in(schema))
+
+
+def _is_text_bytes(node: Node) -> bool:
+    return node.get("format") == "binary" and "contentEncoding" not in node
+
+
+def _is_one_way(node: Node) -> bool:
+    """Whether this part of a core schema may write a form that its own validation rejects."""
+    serialization = node.get("serialization")
+    return bool(
+        node.get("serialization_exclude")
+        or node.get("computed_fields")
+        or node.get("serialization_alias") != node.get("validation_alias")
+        or node.get("type") in ("function-before", "function-plain", "json")
+        or (isinstance(serialization, dict) and "function" in serialization)
+    )
+
+
+def _check_unchanged(sent: Any, received: Any, path: str) -> None:
+    """Compares the parts that JSON loses silently. Other differences come from the class's own validators."""
+    if isinstance(sent, str) and isinstance(received, bytes):
+        raise ValueError(f"{path} is text, but would be read as bytes")
+    if type(sent) in (str, int, bool) or sent is None:
+        return
+    if isinstance(sent, float) and not math.isfinite(sent):
+        raise ValueError(f"{path} is {sent}, which JSON cannot represent")
+    if isinstance(sent, bytes) and isinstance(received, str):
+        raise ValueError(f"{path} has bytes, but would be read as text. Declare it as bytes")
+    if isinstance(sent, bytes) and isinstance(received, bytes) and sent != received:
+        raise ValueError(f"{path} would be read as other bytes")
+    own, other = members(sent), members(received)
+    if own is not None and other is not None:
+        is_other_class = _origin(sent) is not _origin(received)
+    else:
+        is_other_class = (
+            isinstance(sent, enum.Enum) and isinstance(received, enum.Enum) and type(sent) is not type(received)
+        )
+    if is_other_class:
+        raise ValueError(
+            f"{path} is a {type(sent).__name__}, but would be read as a {type(received).__name__}."
+            " Use a union whose classes differ in a Literal field, or a list of event types"
+        )
+    sent, received = sent if own is None else own, received if other is None else other
+    if isinstance(sent, dict):
+        for key, one in sent.items():
+            _check_unchanged(one, received.get(key, one) if isinstance(received, dict) else one, f"{path}.{key}")
+    elif isinstance(sent, list | tuple | set | frozenset):
+        is_aligned = isinstance(received, list | tuple) and len(received) == len(sent)
+        for index, one in enumerate(sent):
+            _check_unchanged(one, received[index] if is_aligned else one, f"{path}[{index}]")
+
+
+def _origin(value: Any) -> Any:
+    """The class of a value, without the parameters of a generic model."""
+    return getattr(value, "__pydantic_generic_metadata__", {}).get("origin") or type(value)
+
+
+def _branches(root: Node, node: Any) -> list[Node]:
+    """The alternatives of a node, with references followed."""
+    if not isinstance(node, dict):
+        return [{}]
+    if "$ref" in node:
+        return _branches(root, root.get("$defs", {}).get(node["$ref"].rpartition("/")[2]))
+    alternatives = node.get("anyOf") or node.get("oneOf") or node.get("allOf")
+    return [one for branch in alternatives for one in _branches(root, branch)] if alternatives else [node]
+
+
+def _fit(node: Node, value: dict[str, Any]) -> tuple[bool, bool, int]:
+    properties = node.get("properties", {})
+    shared = properties.keys() & value.keys()
+    has_constants = all(properties[name].get("const", value[name]) == value[name] for name in shared)
+    return has_constants, all(name in value for name in node.get("required", ())), len(shared)
+
+
+def _convert(root: Node, node: Any, value: Any, scalar: Callable[[list[Node], Any], Any]) -> Any:
+    """Applies `scalar` to each scalar of a value, with the schemas that it may have."""
+    branches = _branches(root, node)
+    if isinstance(value, dict):
+        objects = (one for one in branches if one.get("type") == "object")
+        own: Node = max(objects, key=lambda one: _fit(one, value), default={})
+        properties = own.get("properties", {})
+        others = next(iter(own.get("patternProperties", {}).values()), own.get("additionalProperties"))
+        return {key: _convert(root, properties.get(key, others), one, scalar) for key, one in value.items()}
+    if isinstance(value, list | tuple | set | frozenset):
+        own = next((one for one in branches if one.get("type") == "array"), {})
+        first = dict(enumerate(own.get("prefixItems", ())))
+        return [_convert(root, first.get(index, own.get("items")), one, scalar) for index, one in enumerate(value)]
+    return scalar(branches, value)
+
+
+def _means_bytes(branches: list[Node]) -> bool:
+    return {_is_text_bytes(one) for one in branches if one.get("type") == "string"} == {True}
+
+
+def _to_base64(branches: list[Node], value: Any) -> Any:
+    if not isinstance(value, str | bytes) or not _means_bytes(branches):
+        return value
+    return base64.b64encode(value.encode() if isinstance(value, str) else value).decode()
+
+
+def _from_base64(branches: list[Node], value: Any) -> Any:
+    return base64.b64decode(value, validate=True) if isinstance(value, str) and _means_bytes(branches) else value
+
+
+def _empty_for_null(branches: list[Node], value: Any) -> Any:
+    if value is not None or len(branches) > 1 or "properties" in branches[0]:
+        return value
+    empty: dict[str, Any] = {"array": [], "object": {}}
+    return "" if _means_bytes(branches) else empty.get(str(branches[0].get("type")))

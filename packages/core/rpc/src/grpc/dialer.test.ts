@@ -1,0 +1,68 @@
+import { Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { VirtualTime } from '@barnabas/common';
+import { Dialer } from './dialer.js';
+import type { HandshakeTimes } from './dialer.js';
+
+const OLD = '127.0.0.2';
+const NEW = '127.0.0.3';
+
+/** A host without a handshake time drops all packets. No socket is really connected. */
+function network(
+  handshakeMs: Record<string, number>,
+  lookup: (nowMs: number) => Promise<string[]>,
+  shared: HandshakeTimes = { fastestMs: 0 },
+) {
+  const time = new VirtualTime();
+  const sockets = new Map<Socket, string>();
+  let nowMs = 0;
+  const dialer = new Dialer('broker:1', { connectTimeoutMs: 10_000 }, shared, {
+    timers: time,
+    nowMs: () => nowMs,
+    lookup: () => lookup(nowMs),
+    connect({ host = '' }) {
+      const socket = new Socket();
+      sockets.set(socket, host);
+      const ms = handshakeMs[host];
+      if (ms !== undefined) time.after(ms, () => void (socket.destroyed || socket.emit('connect')));
+      return socket;
+    },
+  });
+  const dial = async (): Promise<string> => {
+    const outcomes: string[] = [];
+    dialer.connect({ host: OLD, port: 1 }).then(
+      (socket) => outcomes.push(`${sockets.get(socket)}`),
+      () => outcomes.push('failed'),
+    );
+    for (await nextTurn(); outcomes.length === 0; await nextTurn()) {
+      nowMs += 10;
+      time.advance(10);
+    }
+    return `${outcomes[0]} at ${nowMs}`;
+  };
+  return { dial, open: () => [...sockets].filter(([socket]) => !socket.destroyed).map(([, host]) => host) };
+}
+
+test('an address that DNS no longer lists is not used, even if another server has it now', async () => {
+  expect(await network({ [OLD]: 10, [NEW]: 20 }, async () => [NEW]).dial()).toBe(`${NEW} at 20`);
+});
+
+test('a silent address fails early, and the retry follows DNS', async () => {
+  const { dial, open } = network({ [NEW]: 10 }, async (nowMs) => [nowMs < 2_000 ? OLD : NEW]);
+  expect([await dial(), await dial(), open()]).toEqual(['failed at 300', `${NEW} at 2060`, [NEW]]);
+});
+
+test('a link that is slower than the others fails only once', async () => {
+  const { dial } = network({ [OLD]: 2_000 }, async () => [OLD]);
+  expect([await dial(), await dial(), await dial()]).toEqual(['failed at 300', `${OLD} at 2300`, `${OLD} at 4300`]);
+});
+
+test('a uniformly slow network never fails', async () => {
+  const { dial } = network({ [OLD]: 2_000 }, async () => [OLD], {});
+  expect([await dial(), await dial()]).toEqual([`${OLD} at 2000`, `${OLD} at 4000`]);
+});
+
+test('the known address is used while DNS fails or hangs', async () => {
+  expect(await network({ [OLD]: 10 }, () => Promise.reject(new Error('ENOTFOUND'))).dial()).toBe(`${OLD} at 10`);
+  expect(await network({ [OLD]: 10 }, () => new Promise(() => {})).dial()).toBe(`${OLD} at 110`);
+});

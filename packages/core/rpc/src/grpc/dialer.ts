@@ -1,0 +1,185 @@
+/**
+ * Opens the TCP connections of one channel. A replaced pod keeps its name, while its old address silently drops packets.
+ *
+ *   D1  the name is resolved for every attempt, and repeatedly during it; a new address is tried alongside the old one
+ *   D2  an attempt fails once its handshake is overdue, so that the waiting calls can go to another node
+ *   D3  the attempt after a failure gets the full timeout, so a slow link still connects; no calls wait for that attempt
+ *   D4  the server must also send data within the timeout, because the kernel accepts connections for a hung process
+ */
+import { promises as dns } from 'node:dns';
+import { connect, isIP } from 'node:net';
+import type { Socket, TcpSocketConnectOpts } from 'node:net';
+import { deferred } from '@barnabas/common';
+import type { Timer, Timers } from '@barnabas/common';
+import type { ClientLimits } from '../limits.js';
+
+/** How long an attempt waits for DNS before it uses the address that the channel already has. */
+const LOOKUP_WAIT_MS = 100;
+const LOOKUP_INTERVAL_MS = 250;
+/** A handshake is overdue after twice its expected duration plus this margin. */
+const HANDSHAKE_MARGIN_MS = 300;
+/** Longer than the channel's reconnect backoff. */
+const RETRY_WINDOW_MS = 5_000;
+
+export interface DialerSystem {
+  readonly timers: Pick<Timers, 'after'>;
+  nowMs(): number;
+  lookup(name: string): Promise<readonly string[]>;
+  connect(address: TcpSocketConnectOpts): Socket;
+}
+
+/** Shared by the channels of a connector, to estimate the handshake with a node that is contacted for the first time. */
+export interface HandshakeTimes {
+  fastestMs?: number;
+}
+
+const SYSTEM: DialerSystem = {
+  timers: {
+    // After a stall, the event loop must poll the sockets before a timeout counts.
+    after(ms, callback) {
+      let immediate: NodeJS.Immediate | undefined;
+      const timeout = setTimeout(() => (immediate = setImmediate(callback)), ms).unref();
+      return {
+        cancel() {
+          clearTimeout(timeout);
+          clearImmediate(immediate);
+        },
+      };
+    },
+  },
+  nowMs: () => performance.now(),
+  lookup: async (name) => (await dns.lookup(name, { all: true })).map(({ address }) => address),
+  connect: (address) => connect(address),
+};
+
+export class Dialer {
+  /** Undefined if the channel's address has no host name. */
+  readonly #name: string | undefined;
+  readonly #limits: Pick<ClientLimits, 'connectTimeoutMs' | 'firstHandshakeMs'>;
+  readonly #shared: HandshakeTimes;
+  readonly #system: DialerSystem;
+  readonly #attempts = new Set<Attempt>();
+  #failedAtMs = -Infinity;
+  /** The last handshake's duration, if this link has proved slower than the connector's others. */
+  #slowHandshakeMs: number | undefined;
+
+  constructor(
+    address: string,
+    limits: Pick<ClientLimits, 'connectTimeoutMs' | 'firstHandshakeMs'>,
+    shared: HandshakeTimes,
+    system: DialerSystem = SYSTEM,
+  ) {
+    const host = /^([^:/]+):\d+$/.exec(address)?.[1];
+    this.#name = host !== undefined && isIP(host) === 0 ? host : undefined;
+    this.#limits = limits;
+    this.#shared = shared;
+    this.#system = system;
+  }
+
+  async connect(address: TcpSocketConnectOpts): Promise<Socket> {
+    const { connectTimeoutMs, firstHandshakeMs = connectTimeoutMs } = this.#limits;
+    const isRetry = this.#system.nowMs() - this.#failedAtMs < RETRY_WINDOW_MS;
+    const expectedMs = this.#slowHandshakeMs ?? this.#shared.fastestMs;
+    const overdueMs = expectedMs === undefined ? firstHandshakeMs : Math.round(2 * expectedMs) + HANDSHAKE_MARGIN_MS;
+    const timeoutMs = isRetry ? connectTimeoutMs : Math.min(connectTimeoutMs, overdueMs);
+    const attempt = new Attempt(this.#name, address, timeoutMs, this.#system);
+    this.#attempts.add(attempt);
+    try {
+      const { socket, handshakeMs } = await attempt.result.promise;
+      this.#failedAtMs = -Infinity;
+      this.#shared.fastestMs = Math.min(this.#shared.fastestMs ?? Infinity, handshakeMs);
+      if (isRetry || this.#slowHandshakeMs !== undefined) this.#slowHandshakeMs = handshakeMs;
+      const silence = this.#system.timers.after(Math.max(0, connectTimeoutMs - handshakeMs), () => {
+        if (socket.bytesRead === 0) socket.destroy(noResponse(connectTimeoutMs));
+      });
+      return socket.once('close', () => silence.cancel());
+    } catch (error) {
+      this.#failedAtMs = this.#system.nowMs();
+      throw error;
+    } finally {
+      this.#attempts.delete(attempt);
+    }
+  }
+
+  /** Aborts the attempts in progress, which would keep the process alive. */
+  close(): void {
+    for (const attempt of this.#attempts) attempt.fail(new Error('the channel was closed'));
+  }
+}
+
+/** One connection attempt. The first of its sockets to connect wins. */
+class Attempt {
+  readonly result = deferred<{ readonly socket: Socket; readonly handshakeMs: number }>();
+  readonly #sockets = new Map<string | undefined, Socket>();
+  readonly #timers: Timer[] = [];
+  #isOver = false;
+
+  constructor(
+    name: string | undefined,
+    private readonly address: TcpSocketConnectOpts,
+    private readonly timeoutMs: number,
+    private readonly system: DialerSystem,
+  ) {
+    if (name === undefined) {
+      this.#open(address);
+      return;
+    }
+    this.#after(LOOKUP_WAIT_MS, () => {
+      if (this.#sockets.size === 0) this.#open(address);
+    });
+    void this.#resolve(name);
+  }
+
+  fail(error: Error): void {
+    if (this.#isOver) return;
+    this.#end();
+    this.result.reject(error);
+  }
+
+  async #resolve(name: string): Promise<void> {
+    // The known address may still work while DNS does not.
+    const hosts = await this.system.lookup(name).catch((): readonly string[] => []);
+    if (this.#isOver) return;
+    const { host: known = '' } = this.address;
+    const current = hosts.find((host) => host === known) ?? hosts.find((host) => isIP(host) === isIP(known));
+    this.#open({ ...this.address, host: current ?? known });
+    this.#after(LOOKUP_INTERVAL_MS, () => void this.#resolve(name));
+  }
+
+  #open(address: TcpSocketConnectOpts): void {
+    if (this.#sockets.has(address.host)) return;
+    if (this.#sockets.size === 0) this.#after(this.timeoutMs, () => this.fail(noResponse(this.timeoutMs)));
+    const startMs = this.system.nowMs();
+    let socket: Socket;
+    try {
+      socket = this.system.connect(address);
+    } catch (error) {
+      this.fail(error as Error);
+      return;
+    }
+    this.#sockets.set(address.host, socket);
+    // The listener stays: until a session takes over, an error event without one would end the process.
+    socket.on('error', (error) => {
+      if ([...this.#sockets.values()].every(({ destroyed }) => destroyed)) this.fail(error);
+    });
+    socket.once('connect', () => {
+      this.#sockets.delete(address.host);
+      this.#end();
+      this.result.resolve({ socket, handshakeMs: this.system.nowMs() - startMs });
+    });
+  }
+
+  #after(ms: number, callback: () => void): void {
+    if (!this.#isOver) this.#timers.push(this.system.timers.after(ms, callback));
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    for (const timer of this.#timers) timer.cancel();
+    for (const socket of this.#sockets.values()) socket.destroy();
+  }
+}
+
+function noResponse(timeoutMs: number): Error {
+  return new Error(`no response within ${timeoutMs} ms`);
+}

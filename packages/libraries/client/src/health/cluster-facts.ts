@@ -1,0 +1,82 @@
+/** Collects the cluster state that diagnose.ts evaluates. A failed request is recorded as part of that state. */
+import { toBarnabasError } from '@barnabas/protocol';
+import type { BarnabasError } from '@barnabas/protocol';
+import type { AdminCallOptions } from '../admin/admin-types.js';
+import type { TopicDescription } from '../admin/cluster-types.js';
+import type { Admin } from '../admin/admin.js';
+import { listOfflinePartitions } from '../admin/offline-partitions.js';
+import type { ClusterFacts } from './diagnose.js';
+
+/** An unhealthy cluster responds late or not at all. */
+const OPTIONS = { timeoutMs: 8_000 };
+/** An older release lacks some calls, and a missing permission has a finding of its own. */
+const EXPECTED_ERRORS: readonly string[] = ['UNSUPPORTED_VERSION', 'CLUSTER_AUTHORIZATION_FAILED'];
+
+export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { readonly clusterId: string }> {
+  const [{ clusterId, brokers }, topics] = await Promise.all([
+    admin.describeCluster(OPTIONS),
+    admin.listTopics({ ...OPTIONS, internal: true }),
+  ]);
+  const unfenced = brokers.filter(({ fenced }) => !fenced).map(({ id }) => id);
+  const [quorum, nodes, healing, offline, logDirs, minIsr] = await Promise.all([
+    attempt(admin.describeQuorum(OPTIONS)),
+    attempt(admin.describeNodes(OPTIONS)),
+    attempt(admin.describeHealing(OPTIONS)),
+    attempt(listOfflinePartitions(admin, OPTIONS)),
+    unfenced.length === 0
+      ? undefined
+      : attempt(admin.describeLogDirs({ ...OPTIONS, brokers: unfenced, cleanupOnly: true })),
+    // A failure hides no partition, because one below its minimum is also under-replicated.
+    attempt(minIsrOf(admin, topics, OPTIONS)),
+  ]);
+  const reports = logDirs?.value ?? [];
+  const queries = [
+    { subject: 'controllers', error: quorum.error === undefined ? (nodes.error ?? healing.error) : undefined },
+    { subject: 'partition leaders', error: offline.error },
+    { subject: 'log directories', error: logDirs?.error },
+    ...reports.map(({ brokerId, error }) => ({ subject: `broker ${brokerId}`, error })),
+  ];
+  return {
+    clusterId,
+    brokers,
+    topics,
+    quorum: quorum.value,
+    quorumError: quorum.error?.message,
+    isUnauthorized: quorum.error?.errorName === 'CLUSTER_AUTHORIZATION_FAILED',
+    nodes: nodes.value ?? [],
+    healing: healing.value,
+    minIsr: minIsr.value ?? new Map<string, number>(),
+    offline: offline.value ?? [],
+    stalled: reports.flatMap(({ brokerId, cleanup }) =>
+      (cleanup?.stalled ?? []).map((task) => ({ ...task, brokerId })),
+    ),
+    kept: reports.map(({ brokerId, cleanup }) => ({
+      brokerId,
+      setAsideLogs: cleanup?.setAsideLogs ?? 0,
+      strayLogs: cleanup?.strayLogs ?? 0,
+    })),
+    failedQueries: queries.flatMap(({ subject, error }) =>
+      error === undefined || EXPECTED_ERRORS.includes(error.errorName) ? [] : [{ subject, reason: error.message }],
+    ),
+  };
+}
+
+/** min.insync.replicas of each topic. */
+export async function minIsrOf(
+  admin: Admin,
+  topics: readonly TopicDescription[],
+  options: AdminCallOptions = {},
+): Promise<ReadonlyMap<string, number>> {
+  if (topics.length === 0) return new Map();
+  const resources = topics.map(({ name }) => ({ type: 'topic', name }) as const);
+  const described = await admin.describeConfigs(resources, { ...options, keys: ['min.insync.replicas'] });
+  return new Map(described.map(({ resource, entries }) => [resource.name, Number(entries[0]?.value ?? 1)]));
+}
+
+async function attempt<T>(query: Promise<T>): Promise<{ readonly value?: T; readonly error?: BarnabasError }> {
+  try {
+    return { value: await query };
+  } catch (error) {
+    return { error: toBarnabasError(error) };
+  }
+}

@@ -1,0 +1,305 @@
+/**
+ * The definition of cluster health, which `cluster health`, `doctor` and the console share. Pure: it turns the state that
+ * the nodes report (cluster-facts.ts) into problems with remedies. The gauges behind the alerts read the same state.
+ *
+ * Invariants, once the cluster has settled (checked by the simulator's `healing` scenario):
+ *   H1  without findings, every partition accepts writes at full replication
+ *   H2  every finding is real
+ */
+import { isUnderReplicated, machineOf, requiredIsrOf } from '@barnabas/common';
+import type {
+  BrokerDescription,
+  HealingDescription,
+  NodeDescription,
+  OfflinePartition,
+  PartitionDescription,
+  QuorumDescription,
+  TopicDescription,
+} from '../admin/cluster-types.js';
+import type { StalledCleanup } from '../admin/log-dirs.js';
+import { about, isCritical } from './findings.js';
+import type { Finding } from './findings.js';
+
+/** Each check, and the chart's alert for the same condition. Null if Prometheus has no equivalent. */
+export const ALERT_BY_CHECK = {
+  quorum: 'BarnabasNoActiveController',
+  controllers: 'BarnabasControllerDown',
+  'fenced-brokers': 'BarnabasBrokerFenced',
+  'offline-partitions': 'BarnabasPartitionsOffline',
+  'under-min-isr': 'BarnabasPartitionsUnderMinIsr',
+  'under-replicated': 'BarnabasPartitionsUnderReplicated',
+  'internal-topics': 'BarnabasInternalTopicsUnderReplicated',
+  'healing-stuck': 'BarnabasHealingStuck',
+  'stray-logs': 'BarnabasStrayLogs',
+  'set-aside-logs': 'BarnabasDataSetAside',
+  'audit-log': 'BarnabasAuditLogFailing',
+  'hung-disks': 'BarnabasDiskHung',
+  'retention-stalled': 'BarnabasCleanupStalled',
+  'compaction-stalled': 'BarnabasCleanupStalled',
+  'tiering-stalled': 'BarnabasCleanupStalled',
+  brokers: null,
+  'one-machine': null,
+  incomplete: null,
+  unauthorized: null,
+} as const;
+
+export interface ClusterFacts {
+  readonly brokers: readonly BrokerDescription[];
+  /** Undefined if the controllers could not be queried; `quorumError` gives the reason. */
+  readonly quorum: QuorumDescription | undefined;
+  readonly quorumError: string | undefined;
+  readonly topics: readonly TopicDescription[];
+  /** Each topic's min.insync.replicas. Empty if it could not be queried. */
+  readonly minIsr: ReadonlyMap<string, number>;
+  /** Partitions that their leaders report as offline. Absent if the leaders could not be queried. */
+  readonly offline?: readonly OfflinePartition[];
+  /** The nodes with their hung disks. Absent if the controllers could not be queried. */
+  readonly nodes?: readonly NodeDescription[];
+  /** Stalled background work. Absent if the brokers could not be queried. */
+  readonly stalled?: readonly (StalledCleanup & { readonly brokerId: number })[];
+  /** The logs that each broker keeps because they may be the last copy. `setAsideLogs` includes the strays. */
+  readonly kept?: readonly { readonly brokerId: number; readonly setAsideLogs: number; readonly strayLogs: number }[];
+  /** Absent if the controllers could not be queried. */
+  readonly healing?: Pick<HealingDescription, 'problems' | 'underReplicatedInternalTopics'> | undefined;
+  /** The queries that failed, and may therefore hide a problem. */
+  readonly failedQueries?: readonly { readonly subject: string; readonly reason: string }[];
+  /** The caller may not describe the cluster, and sees only the brokers and its own topics. */
+  readonly isUnauthorized?: boolean;
+}
+
+/** A controller that has been silent for this long counts as down. */
+const SILENT_MS = 10_000;
+
+/** Returns the findings, most severe first. */
+export function diagnose(facts: ClusterFacts): readonly Finding[] {
+  const { brokers, topics, minIsr } = facts;
+  const partitions = topics.flatMap(({ name, partitions: all }) =>
+    all.map((partition) => ({
+      name: `${name}-${partition.partition}`,
+      partition,
+      requiredIsr: requiredIsrOf(minIsr.get(name) ?? 1, partition),
+    })),
+  );
+  const named = (isWrong: (partition: PartitionDescription, requiredIsr: number) => boolean) =>
+    partitions.filter(({ partition, requiredIsr }) => isWrong(partition, requiredIsr)).map(({ name }) => name);
+  const leaderless = new Set(named(isOffline));
+  const unwritable = (facts.offline ?? []).filter((item) => !leaderless.has(`${item.topic}-${item.partition}`));
+  const findings = [
+    ...hungDiskFindings(facts),
+    ...auditFindings(facts),
+    ...(facts.isUnauthorized === true ? [unauthorized] : quorumFindings(facts)),
+    ...(brokers.length > 0 ? [] : [noBrokers]),
+    ...about([...leaderless], 'partition', {
+      check: 'offline-partitions',
+      severity: 'critical',
+      text: 'without a leader: reads and writes fail',
+      advice: 'start the brokers that host their replicas',
+    }),
+    ...about(
+      unwritable.map(({ topic, partition }) => `${topic}-${partition}`),
+      'partition',
+      {
+        check: 'offline-partitions',
+        severity: 'critical',
+        text: `offline: writes fail (${unwritable[0]?.reason.message ?? ''})`,
+        advice:
+          'free up space on the leaders\' disks, or repair the disks; see "barnabas topics describe --unavailable"',
+      },
+    ),
+    ...about(
+      named((one, requiredIsr) => !isOffline(one) && one.isr.length < requiredIsr),
+      'partition',
+      {
+        check: 'under-min-isr',
+        severity: 'critical',
+        text: 'with fewer in-sync replicas than min.insync.replicas: writes with acks=all are rejected',
+        advice: 'start the brokers that host their replicas',
+      },
+    ),
+    ...about(
+      named((one) => !isOffline(one) && isUnderReplicated(one)),
+      'partition',
+      {
+        check: 'under-replicated',
+        severity: 'warning',
+        text: 'with out-of-sync replicas',
+        advice:
+          'wait for the replicas to catch up, or start their brokers; see "barnabas topics describe --under-replicated"',
+      },
+    ),
+    ...keptLogFindings(facts),
+    ...healingFindings(facts),
+    ...stallFindings(facts),
+    ...about(named(sharesMachine(brokers)), 'partition', {
+      check: 'one-machine',
+      severity: 'warning',
+      text: 'with all replicas on one machine, although other machines are available: one failure takes all replicas offline',
+      advice: 'spread the replicas with "barnabas reassign generate" and "barnabas reassign execute"',
+    }),
+    ...about(
+      brokers.filter(({ fenced }) => fenced).map(({ id }) => String(id)),
+      'broker',
+      {
+        check: 'fenced-brokers',
+        severity: 'warning',
+        text: 'fenced: not sending heartbeats, or not ready yet',
+        advice: 'start the brokers, or remove permanently lost ones with "barnabas brokers unregister"',
+      },
+    ),
+    ...failedQueryFindings(facts),
+  ];
+  return [...findings.filter(isCritical), ...findings.filter((item) => !isCritical(item))];
+}
+
+const noBrokers: Finding = {
+  check: 'brokers',
+  severity: 'critical',
+  text: 'no broker has registered: reads and writes fail',
+  advice: 'start one with "barnabas start --role broker"',
+  items: [],
+};
+
+const unauthorized: Finding = {
+  check: 'unauthorized',
+  severity: 'warning',
+  text: 'controllers and disks were not checked: you are not authorized to describe the cluster',
+  advice: 'authenticate as a user with the DESCRIBE permission on the cluster',
+  items: [],
+};
+
+function isOffline({ leader }: PartitionDescription): boolean {
+  return leader < 0;
+}
+
+/** Tests whether all replicas of a partition are on one machine although the cluster has several. */
+function sharesMachine(brokers: readonly BrokerDescription[]): (partition: PartitionDescription) => boolean {
+  const machines = new Map(brokers.map((broker) => [broker.id, machineOf(broker)]));
+  const hasOthers = new Set(machines.values()).size > 1;
+  return ({ replicas }) => {
+    const used = replicas.map((id) => machines.get(id) ?? `broker ${id}`);
+    return hasOthers && used.length > 1 && used.every((machine) => machine === used[0]);
+  };
+}
+
+function auditFindings({ nodes = [] }: ClusterFacts): readonly Finding[] {
+  const failures = nodes.flatMap(({ auditFailures = [] }) => auditFailures);
+  return about(
+    failures.map(({ node }) => node),
+    'node',
+    {
+      check: 'audit-log',
+      severity: 'critical',
+      text: `cannot write the audit log: ${failures[0]?.reason}`,
+      advice: 'restore the topic __audit_log before restarting these nodes, which queue its records in memory',
+    },
+  );
+}
+
+function hungDiskFindings({ nodes = [], quorum }: ClusterFacts): readonly Finding[] {
+  const hung = nodes.filter(({ hungDisks = [] }) => hungDisks.length > 0);
+  const disks = hung.flatMap(({ role, id, hungDisks = [] }) => hungDisks.map((disk) => ({ ...disk, role, id })));
+  const isHung = (voterId: number): boolean => hung.some(({ role, id }) => role === 'controller' && id === voterId);
+  const blocksQuorum =
+    quorum !== undefined &&
+    (isHung(quorum.leaderId) || quorum.voters.filter(({ id }) => isHung(id)).length >= quorum.voters.length / 2);
+  const seconds = Math.round(Math.max(...disks.map(({ stalledMs }) => stalledMs)) / 1000);
+  return about(
+    disks.map(({ directory, role, id }) => `${directory} on ${role} ${id}`),
+    'disk',
+    {
+      check: 'hung-disks',
+      severity: blocksQuorum ? 'critical' : 'warning',
+      text: `hung: no response for ${seconds} s${blocksQuorum ? ', so topics and leaders cannot change' : ''}`,
+      advice: 'check the disks and the kernel log; a node recovers automatically when its disk responds',
+    },
+  );
+}
+
+function keptLogFindings({ kept = [] }: ClusterFacts): readonly Finding[] {
+  const idsOf = (brokers: typeof kept): string[] => brokers.map(({ brokerId }) => String(brokerId));
+  return [
+    ...about(idsOf(kept.filter(({ strayLogs }) => strayLogs > 0)), 'broker', {
+      check: 'stray-logs',
+      severity: 'warning',
+      text: 'with stray logs that may be the last copy of their records: clients cannot read them',
+      advice: 'if topics are missing, recover the metadata; see docs/runbooks.md#barnabasstraylogs',
+    }),
+    ...about(idsOf(kept.filter(({ setAsideLogs, strayLogs }) => setAsideLogs > strayLogs)), 'broker', {
+      check: 'set-aside-logs',
+      severity: 'warning',
+      text: 'with truncated or damaged logs that were set aside, and may be the last copy of their records',
+      advice: 'inspect them, and then delete them; see docs/runbooks.md#barnabasdatasetaside',
+    }),
+  ];
+}
+
+function healingFindings({ healing }: ClusterFacts): readonly Finding[] {
+  const findings = about(healing?.underReplicatedInternalTopics ?? [], 'internal topic', {
+    check: 'internal-topics',
+    severity: 'warning',
+    text: 'with fewer replicas than configured, although more brokers are available',
+    advice: 'self-healing adds the replicas; "barnabas healing status" shows when, or why it cannot',
+  });
+  const [problem] = healing?.problems ?? [];
+  if (problem === undefined) return findings;
+  const text = `self-healing is stuck: ${problem}`;
+  const advice = 'run "barnabas healing status" for all of its problems';
+  return [...findings, { check: 'healing-stuck', severity: 'warning', text, advice, items: [] }];
+}
+
+function failedQueryFindings({ failedQueries = [] }: ClusterFacts): readonly Finding[] {
+  return about(
+    failedQueries.map(({ subject }) => subject),
+    'component',
+    {
+      check: 'incomplete',
+      severity: 'warning',
+      text: `could not be checked: ${failedQueries[0]?.reason ?? ''}`,
+      advice: 'retry, and check that the nodes are running and can reach each other',
+    },
+  );
+}
+
+function stallFindings({ stalled = [] }: ClusterFacts): readonly Finding[] {
+  return [...new Set(stalled.map(({ task }) => task))].flatMap((task) => {
+    const replicas = stalled.filter((item) => item.task === task).sort((a, b) => b.stalledMs - a.stalledMs);
+    const names = replicas.map(({ topic, partition, brokerId }) => `${topic}-${partition} on broker ${brokerId}`);
+    return about(names, 'replica', {
+      check: `${task}-stalled`,
+      severity: 'warning',
+      text: `where ${task} is stalled, so disk space is not freed`,
+      advice: `${names[0] ?? ''}: ${replicas[0]?.reason ?? ''}`,
+    });
+  });
+}
+
+function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding[] {
+  if (quorum === undefined || quorum.leaderId < 0) {
+    const reason = quorumError === undefined ? '' : ` (${quorumError})`;
+    const text = `the controllers have no leader or do not respond${reason}: topics and leaders cannot change`;
+    return [
+      {
+        check: 'quorum',
+        severity: 'critical',
+        text,
+        advice: 'start controllers until a majority is running',
+        items: [],
+      },
+    ];
+  }
+  const silent = quorum.voters.filter(
+    ({ id, lastContactMs }) => id !== quorum.leaderId && (lastContactMs < 0 || lastContactMs > SILENT_MS),
+  );
+  const needed = Math.floor(quorum.voters.length / 2) + 1;
+  const isLast = quorum.voters.length - silent.length <= needed;
+  return about(
+    silent.map(({ id }) => String(id)),
+    'controller',
+    {
+      check: 'controllers',
+      severity: 'warning',
+      text: `unresponsive for ${SILENT_MS / 1000} s${isLast ? '; one more failure would lose the quorum' : ''}`,
+      advice: 'start the controllers, or remove them from the quorum with "barnabas quorum remove-voter"',
+    },
+  );
+}

@@ -1,0 +1,30 @@
+/** The entries about console sessions in the controller's state. */
+import type { internal } from '@barnabas/protocol';
+import { stateRecord } from './controller-state.js';
+import { CREDENTIALS_METADATA_VERSION, METADATA_VERSION } from './features.js';
+import type { MetadataImage } from './image.js';
+
+export const SESSION_PREFIX = 'session/';
+
+export interface SessionEntry {
+  readonly value: string;
+  readonly expiresAtMs: number;
+}
+
+export function hasCredentialState({ features }: Pick<MetadataImage, 'features'>): boolean {
+  return (features.get(METADATA_VERSION) ?? 0) >= CREDENTIALS_METADATA_VERSION;
+}
+
+export function sessionRecord(key: string, { value, expiresAtMs }: SessionEntry): internal.MetadataRecord {
+  return stateRecord(SESSION_PREFIX + key, `${expiresAtMs} ${value}`);
+}
+
+export function sessionEntryOf(
+  { controllerState }: Pick<MetadataImage, 'controllerState'>,
+  key: string,
+): SessionEntry | undefined {
+  const text = controllerState.get(SESSION_PREFIX + key);
+  if (text === undefined) return undefined;
+  const space = text.indexOf(' ');
+  return { value: text.slice(space + 1), expiresAtMs: Number(text.slice(0, space)) };
+}

@@ -1,0 +1,66 @@
+import { silentLogger } from '@barnabas/common';
+import { MetadataDelta, emptyImage } from '@barnabas/metadata';
+import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
+import { internal } from '@barnabas/protocol';
+import { BrokerReadiness } from './readiness.js';
+
+/** Broker 1 with one partition. `waits` collects the timeouts of waits that would block. */
+function broker(state: Partial<internal.PartitionRecord>, fenced = false) {
+  const delta = new MetadataDelta(emptyImage);
+  delta.replay({ record: { $case: 'topic', topic: { name: 't', topicId: 'id' } } });
+  const partition = internal.PartitionRecord.create({ topicId: 'id', replicas: [1, 2, 3], leader: 2, ...state });
+  delta.replay({ record: { $case: 'partition', partition } });
+  const image = {
+    ...delta.apply({ offset: 1, term: 1 }),
+    brokers: emptyImage.brokers.set(1, { fenced } as BrokerImage),
+  };
+  const waits: number[] = [];
+  const waitFor = async (isMet: (now: MetadataImage) => boolean, ms: number): Promise<boolean> => {
+    if (!isMet(image)) waits.push(ms);
+    return true;
+  };
+  const time = { nowMs: 0 };
+  const readiness = new BrokerReadiness({
+    nodeId: 1,
+    source: { image, waitFor },
+    minIsrOf: () => 2,
+    hasUsableDisk: () => true,
+    isolation: async () => undefined,
+    catchUpTimeoutMs: 100,
+    clock: { monotonic: () => time.nowMs },
+    logger: silentLogger,
+  });
+  return { readiness, waits, time };
+}
+
+test('a fenced broker is not ready', async () => {
+  expect(await broker({ isr: [2, 3] }, true).readiness.check()).toEqual({ reason: 'the broker is fenced' });
+});
+
+test('a lagging broker is not ready, until the timeout, if the partition cannot lose another replica', async () => {
+  expect(await broker({ replicas: [1, 2, 3, 4], isr: [2, 3, 4] }).readiness.check()).toBeUndefined();
+  expect(await broker({ isr: [2, 3], addingReplicas: [1] }).readiness.check()).toBeUndefined();
+  const { readiness, time } = broker({ isr: [2, 3] });
+  expect(await readiness.check()).toMatchObject({ servesClients: true });
+  time.nowMs = 100;
+  expect(await readiness.check()).toBeUndefined();
+});
+
+test.each([
+  [[2, 3], [30]],
+  [[2], []],
+])('with ISR %j, a restarted broker waits %j for DNS caches', async (isr, expected) => {
+  const { readiness, waits } = broker({ isr });
+  await readiness.waitForDnsCaches(30);
+  expect(waits).toEqual(expected);
+});
+
+test.each([
+  [[1, 2], [50]],
+  [[1, 2, 3], []],
+  [[2, 3], []],
+])('with ISR %j, a stopping broker waits %j', async (isr, expected) => {
+  const { readiness, waits } = broker({ isr });
+  await readiness.waitUntilSafeToStop(50);
+  expect(waits).toEqual(expected);
+});

@@ -1,0 +1,46 @@
+/** A controller's part in a rolling restart: whether the quorum can rely on it, and the handover before it stops. */
+import type { Logger } from '@barnabas/common';
+import { internal, toBarnabasError } from '@barnabas/protocol';
+import type { RaftNode, RaftStatus } from '@barnabas/raft';
+import type { Connector } from '@barnabas/rpc';
+
+const CALL_TIMEOUT_MS = 1_000;
+
+export class QuorumReadiness {
+  /** The leader's commit index when this controller last made contact with the quorum. */
+  #targetIndex: number | undefined;
+
+  constructor(private readonly connector: Connector) {}
+
+  /** Returns why the controller is not ready, or undefined if it is. */
+  async check({ role, leaderId, voters, appliedIndex }: RaftStatus): Promise<string | undefined> {
+    if (role === 'leader') return undefined;
+    const leader = voters.find(({ id }) => id === leaderId);
+    if (leader === undefined) {
+      this.#targetIndex = undefined;
+      return 'the controller is not in contact with a quorum leader';
+    }
+    try {
+      const client = this.connector.channel(leader.endpoint).client(internal.ControllerServiceDefinition);
+      this.#targetIndex ??= (await client.describeQuorum({}, { timeoutMs: CALL_TIMEOUT_MS })).committedOffset - 1;
+    } catch (error) {
+      return `the quorum leader is unreachable: ${toBarnabasError(error).message}`;
+    }
+    return appliedIndex >= this.#targetIndex ? undefined : 'the controller is catching up with the metadata log';
+  }
+}
+
+/** Spares the cluster an election timeout. Does nothing unless the remaining voters form a majority. */
+export async function handOverBeforeStop(raft: RaftNode, graceMs: number, logger: Logger): Promise<void> {
+  const { role, voters, nodeId } = raft.status;
+  const live = voters.filter(
+    ({ id, lastContactMs }) => id !== nodeId && lastContactMs >= 0 && lastContactMs < CALL_TIMEOUT_MS,
+  );
+  if (role !== 'leader' || live.length <= voters.length / 2) return;
+  const [successor] = live.sort((a, b) => b.matchIndex - a.matchIndex);
+  try {
+    await raft.transferLeadership(successor?.id, { timeoutMs: Math.min(graceMs, CALL_TIMEOUT_MS) });
+  } catch (error) {
+    logger.info('Stopping without a leadership handover', { error: toBarnabasError(error).message });
+  }
+}

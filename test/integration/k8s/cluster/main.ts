@@ -1,0 +1,157 @@
+/**
+ * `npm run suite -- k8s:cluster`: operates the chart on a real Kubernetes cluster under continuous load, with TLS,
+ * passwords and ACLs, in its own namespaces at the restricted Pod Security level. See `--help` and k8s/README.md.
+ */
+import { execFileSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { chosen, endWith, withDataDirectory } from '../../../support/suite-helpers.js';
+import { RELEASE, createCredentials } from './credentials.js';
+import { Load, log } from './load.js';
+import { Namespace } from './namespace.js';
+import { Release } from './release.js';
+import type { Version } from './release.js';
+import { backup } from './scenarios/backup.js';
+import { eviction, volumes } from './scenarios/disruptions.js';
+import { install } from './scenarios/installation.js';
+import { roll, upgrade } from './scenarios/rollouts.js';
+import { certificates, passwords } from './scenarios/rotation.js';
+import { controllers, rollback, scale } from './scenarios/scaling.js';
+import type { Scenario } from './scenarios/scenario.js';
+import { startTokenProducer, TOKEN_VALUES, tokens } from './scenarios/service-accounts.js';
+
+const SCENARIOS = {
+  install,
+  roll,
+  scale,
+  rollback,
+  controllers,
+  eviction,
+  volumes,
+  passwords,
+  certificates,
+  backup,
+  tokens,
+  upgrade,
+} satisfies Record<string, Scenario>;
+type ScenarioName = keyof typeof SCENARIOS;
+const NAMES = Object.keys(SCENARIOS) as ScenarioName[];
+
+const HELP = `npm run suite -- k8s:cluster --kubeconfig FILE --image NAME:TAG [options]
+
+  --kubeconfig FILE     the cluster; required, because the suite never uses a default kubeconfig
+  --image NAME:TAG      the image of this checkout, which the cluster must have or be able to pull
+  --old-image NAME:TAG  the image of an earlier release, for the upgrade scenario
+  --old-chart DIR       the chart of that release
+  --helm PROGRAM        Helm 3 or 4 (default: helm); kubectl must be on the PATH
+  --scenarios a,b       run only these, in this order, but upgrade always last (default: all)
+  --rolls N             number of rolling restarts (default: 10)
+  --interval-ms N       time between writes to each of nine partitions, which counts towards a pause (default: 200)
+  --namespace NAME      the namespace to create (default: a random name); also uses NAME-upgrade and NAME-other
+  --keep                keep the namespace and its release afterwards
+  --reuse               upgrade the release that --keep left in --namespace, instead of installing one
+  --data-dir DIR        keep the pods' logs here (default: a temporary directory, removed after a successful run)
+
+scenarios: ${NAMES.join(', ')}`;
+
+const { values: options } = parseArgs({
+  options: {
+    kubeconfig: { type: 'string' },
+    image: { type: 'string' },
+    'old-image': { type: 'string' },
+    'old-chart': { type: 'string' },
+    helm: { type: 'string', default: 'helm' },
+    scenarios: { type: 'string', default: NAMES.join(',') },
+    rolls: { type: 'string', default: '10' },
+    namespace: { type: 'string', default: `barnabas-${randomUUID().slice(0, 6)}` },
+    'interval-ms': { type: 'string', default: '200' },
+    keep: { type: 'boolean', default: false },
+    reuse: { type: 'boolean', default: false },
+    'data-dir': { type: 'string' },
+    help: { type: 'boolean', default: false },
+  },
+});
+
+function required(
+  name: 'kubeconfig' | 'image' | 'old-image' | 'old-chart' | 'rolls' | 'interval-ms',
+  format = /./,
+): string {
+  const value = options[name];
+  if (value !== undefined && format.test(value)) return value;
+  console.error(`--${name} is ${value === undefined ? 'required' : `not valid: "${value}"`}. Usage:\n\n${HELP}`);
+  return process.exit(2);
+}
+
+const problems: string[] = [];
+
+function onProblem(problem: string): void {
+  log(`FAILED ${problem}`);
+  problems.push(problem);
+}
+
+/** Runs scenarios on one release, which starts at the `earlier` version if there is one. An exception skips the rest. */
+async function run(release: Release, names: readonly ScenarioName[], earlier?: Version): Promise<void> {
+  const { namespace } = release;
+  const count = (name: 'rolls' | 'interval-ms') => Number(required(name, /^[1-9]\d*$/));
+  const [rolls, intervalMs] = [count('rolls'), count('interval-ms')];
+  const isReused = options.reuse && earlier === undefined;
+  await (isReused ? namespace.reuse() : namespace.create());
+  let step = 'setup';
+  try {
+    log(`preparing the release in namespace ${namespace.name}`);
+    if (!isReused) await createCredentials(namespace);
+    if (earlier !== undefined) await new Release(namespace, RELEASE, earlier).install();
+    else if (isReused) await release.upgrade(TOKEN_VALUES);
+    else await release.install(TOKEN_VALUES);
+    const context = { namespace, release, load: new Load(release, onProblem), rolls };
+    await context.load.start(intervalMs);
+    if (names.includes('tokens')) await startTokenProducer(context);
+    for (const name of names) {
+      step = name;
+      await SCENARIOS[name](context);
+    }
+  } catch (error) {
+    onProblem(
+      `${step}, so the remaining scenarios did not run: ${error instanceof Error ? error.stack : String(error)}`,
+    );
+    console.log(await namespace.kubectl('get', 'pods,pvc'));
+  } finally {
+    if (options.keep) await namespace.kubectl('delete', 'pod', 'load', 'token-producer', '--ignore-not-found');
+    else await namespace.delete();
+  }
+}
+
+async function main(): Promise<number> {
+  if (options.help) {
+    console.log(HELP);
+    return 0;
+  }
+  const tagged = /^[^@]+:[\w.-]+$/;
+  const kubeconfig = path.resolve(required('kubeconfig'));
+  const current = { chart: 'k8s/chart', image: required('image', tagged) };
+  const names = chosen(options.scenarios, NAMES, 'scenario');
+  const earlier = names.includes('upgrade')
+    ? { chart: path.resolve(required('old-chart')), image: required('old-image', tagged) }
+    : undefined;
+  log(`${current.image}, Helm ${execFileSync(options.helm, ['version', '--short'], { encoding: 'utf8' }).trim()}`);
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    process.once(signal, () => {
+      console.error(`Interrupted. Uninstall the releases in the namespaces ${options.namespace}*, and delete them.`);
+      process.exit(1);
+    });
+  }
+  return withDataDirectory(options['data-dir'], 'kubernetes', async (directory) => {
+    const releaseIn = (name: string) =>
+      new Release(new Namespace(name, { kubeconfig, helm: options.helm, directory }), RELEASE, current);
+    const others = names.filter((name) => name !== 'upgrade');
+    if (others.length > 0 || earlier === undefined) await run(releaseIn(options.namespace), others);
+    if (earlier !== undefined) await run(releaseIn(`${options.namespace}-upgrade`), ['upgrade'], earlier);
+    log(
+      problems.length === 0 ? `passed: ${names.join(', ')}` : `${problems.length} problems; logs are in ${directory}`,
+    );
+    return problems.length === 0 ? 0 : 1;
+  });
+}
+
+endWith(main);

@@ -1,0 +1,52 @@
+/** Evictions, as by `kubectl drain`, and lost volumes. */
+import assert from 'node:assert/strict';
+import type { ClusterDescription } from '@barnabas/client';
+import { waitFor } from '../../../../support/until.js';
+import type { Namespace } from '../namespace.js';
+import { POLLING } from '../release.js';
+import type { Context } from './scenario.js';
+
+/** Returns false if the disruption budget rejects the eviction. */
+async function tryEvict(namespace: Namespace, name: string): Promise<boolean> {
+  const request = JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } });
+  try {
+    await namespace.pipe(
+      request,
+      'create',
+      '--raw',
+      `/api/v1/namespaces/${namespace.name}/pods/${name}/eviction`,
+      '-f',
+      '-',
+    );
+    return true;
+  } catch (error) {
+    if (String(error).includes('disruption budget')) return false;
+    throw error;
+  }
+}
+
+/** Evicts every pod as soon as its disruption budget allows. */
+export async function eviction({ namespace, release, load }: Context): Promise<void> {
+  const evictAll = async (role: string): Promise<void> => {
+    for (const [index, pod] of (await release.pods(role)).entries()) {
+      if (index > 0) assert.equal(await tryEvict(namespace, pod), false, `Two ${role} pods were evicted at once`);
+      await waitFor(`the eviction of ${pod}`, () => tryEvict(namespace, pod), { intervalMs: 2_000 });
+    }
+  };
+  await Promise.all(['controller', 'broker', 'gateway', 'connect'].map(evictAll));
+  await load.check('eviction of every pod');
+}
+
+/** Gateways and Connect workers have only emptyDir volumes, which every eviction deletes. */
+export async function volumes({ namespace, release, load }: Context): Promise<void> {
+  const { controllerId } = await release.json<ClusterDescription>('cluster describe');
+  for (const pod of [`${release.name}-controller-${controllerId}`, `${release.name}-broker-0`]) {
+    const claim = `pvc/data-${pod}`;
+    const volume = await namespace.field(claim, '.spec.volumeName');
+    await namespace.kubectl('delete', claim, `pod/${pod}`);
+    const isReplaced = async () => !['', volume].includes(await namespace.field(claim, '.spec.volumeName'));
+    await waitFor(`a new volume for ${pod}`, isReplaced, POLLING);
+    await load.check(`deleted volume of ${pod}`);
+  }
+  assert.equal((await release.json<ClusterDescription>('cluster describe')).controllers.length, 3, 'voters');
+}

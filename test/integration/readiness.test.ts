@@ -1,0 +1,71 @@
+/** The readiness of each role through a broker restart and a quorum loss. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { BarnabasClient } from '@barnabas/client';
+import { silentLogger } from '@barnabas/common';
+import { startNode } from '@barnabas/node';
+import type { RunningNode } from '@barnabas/node';
+import { reservePorts } from '../support/ports.js';
+import { until } from '../support/until.js';
+
+const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-readiness-'));
+const nodes: RunningNode[] = [];
+let client: BarnabasClient | undefined;
+
+afterAll(async () => {
+  await client?.close();
+  await Promise.all(nodes.map((node) => node.stop(0)));
+  rmSync(directory, { recursive: true });
+});
+
+const probe = async (node: RunningNode): Promise<string> =>
+  (await fetch(`http://127.0.0.1:${node.http?.port}/readyz`)).text();
+const reports = (node: RunningNode, text: string) =>
+  until(async () => (await probe(node)).includes(text), { what: text, timeoutMs: 60_000 });
+
+test('a quorum loss makes only the controllers unready, and a restarted broker waits for DNS caches', async () => {
+  const ports = await reservePorts(3);
+  const start = async (role: 'controller' | 'broker' | 'gateway', id: number, own: Record<string, unknown> = {}) => {
+    const config = {
+      'node.id': id,
+      'cluster.id': 'Q2FzZXNDYXNlc0Nhc2VzMQ',
+      'controller.quorum.voters': ports.map((port, voter) => `${voter}@localhost:${port}`).join(),
+      [role === 'broker' ? 'listeners' : `${role}.listeners`]:
+        role === 'controller' ? `CONTROLLER://127.0.0.1:${ports[id]}` : 'CLIENT://127.0.0.1:0',
+      [role === 'gateway' ? 'http.port' : `${role}.http.port`]: 0,
+      'broker.heartbeat.interval.ms': 200,
+      ...own,
+    };
+    const node = await startNode({
+      roles: [role],
+      dataDir: path.join(directory, `${id}`),
+      config,
+      logger: silentLogger,
+    });
+    nodes.push(node);
+    return node;
+  };
+  const [first, second, third, broker, gateway] = await Promise.all([
+    start('controller', 0),
+    start('controller', 1),
+    start('controller', 2),
+    start('broker', 3),
+    start('gateway', 4),
+  ]);
+  for (const node of nodes) await reports(node, '"ready"');
+  client = new BarnabasClient({ bootstrap: [gateway.bootstrap ?? ''] });
+  const admin = client.admin();
+
+  await Promise.all([first.stop(5_000), second.stop(5_000)]);
+  await reports(third, 'not in contact with a quorum leader');
+  await expect(admin.createTopics([{ name: 'rejected' }])).rejects.toThrow('needs the controller quorum');
+  expect([broker.notReady, gateway.notReady]).toEqual([undefined, undefined]);
+  await reports(await start('controller', 0), '"ready"');
+  await reports(third, '"ready"');
+
+  // It has the only replica, so it serves at once.
+  await admin.createTopics([{ name: 'orders' }]);
+  await broker.stop(5_000);
+  await reports(await start('broker', 3, { 'barnabas.dns.cache.ms': 3_600_000 }), 'waiting for DNS caches');
+}, 120_000);
