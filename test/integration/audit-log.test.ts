@@ -221,6 +221,7 @@ test('each change in the console writes one audit record', async () => {
     'abort-transaction': ['AbortTransaction', { id: 'none' }],
     'abort-hanging': ['AbortTransaction', { ...topicPartition, producerId: 5 }],
     'set-password': ['AlterUsers', { name: 'carl', password: 'carl-secret' }],
+    'group-members': ['AlterUsers', { group: 'staff', add: ['carl', 'dora'] }],
     'delete-user': ['AlterUsers', { name: 'carl' }],
     'add-rule': ['AlterAcls', { rule, allow: true }],
     'delete-rule': ['AlterAcls', { rule }],
