@@ -36,8 +36,7 @@ func TestCodecsRejectValuesThatWouldChange(t *testing.T) {
 		"note is set":     avroError(`{"type": "record", "name": "Order", "fields": []}`, order{Note: "a"}),
 		"Go type uint8":   errorOf(must(must(avrocodec.New[uint8](`"int"`)).Decoder(`"int"`))([]byte{1})),
 		"Use []byte":      errorOf(must(jsoncodec.New[order]()).Encode(order{Note: "\xff"})),
-		`"id" is missing`: errorOf(fromJSON[[]order](`[{}]`)),
-		"null is not":     errorOf(fromJSON[order](`{"id": null}`)),
+		`"id" is missing`: errorOf(fromJSON[order](`{}`)),
 	} {
 		if err == nil || !strings.Contains(err.Error(), reason) {
 			t.Errorf("expected an error with %q, but got %v", reason, err)
@@ -77,6 +76,10 @@ func TestJSONSchemaOfPlainTypesIsThatOfTheLibrary(t *testing.T) {
 	schema := must(jsonschema.For[value](nil))
 	schema.Schema = "https://json-schema.org/draft/2020-12/schema"
 	equal(t, must(jsoncodec.New[value]()).Schema().Text, string(must(json.Marshal(schema))))
+}
+
+func TestJSONDecodingLeavesZeroValuesForNullAndMissingNestedFields(t *testing.T) {
+	equal(t, must(fromJSON[[]order](`[{}, {"id": null}]`)), []order{{}, {}})
 }
 
 func TestJSONDecodingKeepsValues(t *testing.T) {

@@ -67,7 +67,8 @@ func (c codec[T]) Encode(value T) ([]byte, error) {
 	return payload, nil
 }
 
-// Decoder ignores unknown fields, which a newer writer may have added, but not missing ones.
+// Decoder ignores unknown fields, which a newer writer may have added, but not missing ones at the top level. As in
+// encoding/json, null or a missing nested field leaves the zero value.
 func (c codec[T]) Decoder(string) (func([]byte) (T, error), error) {
 	return func(payload []byte) (value T, err error) {
 		if payload, err = conformed(c.schema, payload); err != nil {

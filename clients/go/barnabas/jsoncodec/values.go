@@ -63,7 +63,7 @@ func conformed(schema *jsonschema.Schema, payload []byte) ([]byte, error) {
 	if err := unmarshalExactly(payload, &tree); err != nil {
 		return nil, err
 	}
-	var c conformer
+	c := conformer{root: schema}
 	tree, err := c.conform(schema, tree)
 	if err != nil || !c.isChanged {
 		return payload, err
@@ -83,7 +83,10 @@ func unmarshalExactly(payload []byte, target any) error {
 
 // conformer replaces null maps by empty ones and integers such as 1.0 by 1, and removes unknown properties that
 // encoding/json would take for known ones because it ignores case.
-type conformer struct{ isChanged bool }
+type conformer struct {
+	root      *jsonschema.Schema
+	isChanged bool
+}
 
 func (c *conformer) conform(schema *jsonschema.Schema, tree any) (_ any, err error) {
 	isMap := schema.AdditionalProperties != nil && schema.AdditionalProperties.Not == nil
@@ -92,8 +95,8 @@ func (c *conformer) conform(schema *jsonschema.Schema, tree any) (_ any, err err
 		if schema.Type != "" && isMap {
 			c.isChanged = true
 			return map[string]any{}, nil
-		} else if schema.Type != "" {
-			return nil, fmt.Errorf("null is not a value of type %s. Use a pointer", schema.Type)
+		} else if schema == c.root && len(schema.Required) > 0 {
+			return nil, fmt.Errorf("the required field %q is missing", schema.Required[0])
 		}
 	case json.Number:
 		if whole, ok := strings.CutSuffix(string(node), ".0"); ok && (schema.Type == "integer" || slices.Contains(schema.Types, "integer")) {
@@ -101,7 +104,7 @@ func (c *conformer) conform(schema *jsonschema.Schema, tree any) (_ any, err err
 			return json.Number(whole), nil
 		}
 	case []any:
-		if schema.MaxItems != nil && len(node) != *schema.MaxItems {
+		if schema.MaxItems != nil && len(node) > *schema.MaxItems {
 			return nil, fmt.Errorf("an array has %d items instead of %d", len(node), *schema.MaxItems)
 		}
 		for i := 0; schema.Items != nil && i < len(node) && err == nil; i++ {
@@ -142,8 +145,10 @@ func (c *conformer) conformStruct(schema *jsonschema.Schema, node map[string]any
 		if node[name] == nil && !slices.Contains(schema.Required, name) {
 			continue
 		}
-		if !exists {
+		if !exists && schema == c.root {
 			return fmt.Errorf("the required field %q is missing", name)
+		} else if !exists {
+			continue
 		}
 		if node[name], err = c.conform(schema.Properties[name], node[name]); err != nil {
 			return fmt.Errorf("field %s: %w", name, err)

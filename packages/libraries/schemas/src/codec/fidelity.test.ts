@@ -46,6 +46,14 @@ test.each<[name: string, codec: ValueCodec, value: unknown]>([
   expect(codec.decode(codec.encode(value))).toEqual(value);
 });
 
+test('an unset proto2 field reads as its default, and stays unset until it is assigned', () => {
+  const codec = proto('optional int32 a = 1 [default = 5];');
+  const value = codec.decode(codec.encode({})) as { a: number };
+  expect([value.a, codec.encode(value)]).toEqual([5, codec.encode({})]);
+  value.a++;
+  expect(codec.decode(codec.encode(value))).toEqual({ a: 6 });
+});
+
 test('a reader schema rejects a record that it cannot represent', () => {
   const paid = avroCodec(source([record('Paid'), record('Refunded')]), source(record('Paid')));
   expect(paid.decode(paid.encode({ Paid: { amount: 1 } }))).toEqual({ amount: 1 });

@@ -207,13 +207,20 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
   }
 }
 
-/** Unset fields are omitted if they track presence. Other fields get their default value. */
+/**
+ * Unset fields are omitted if they track presence, and other fields get their default value. The default of an unset
+ * proto2 scalar can be read but is not enumerable, so the field stays unset if the value is encoded again.
+ */
 function fromMessage(type: Type, message: Fields): unknown {
   if (type.fullName === '.google.protobuf.Timestamp') return fromTimestamp(message);
+  const defaults: Field[] = [];
   const entries = type.fieldsArray.flatMap((field) => {
     const isSet = Object.hasOwn(message, field.name) && message[field.name] !== null;
     const hasPresence = !field.repeated && !field.map && (field.hasPresence || field.resolvedType instanceof Type);
-    if (!isSet && hasPresence) return [];
+    if (!isSet && hasPresence) {
+      if (field.partOf === null && !(field.resolvedType instanceof Type)) defaults.push(field);
+      return [];
+    }
     const value = message[field.name];
     if (field.map) {
       const items = Object.entries((value ?? {}) as Fields).map(([key, item]) => [
@@ -225,7 +232,17 @@ function fromMessage(type: Type, message: Fields): unknown {
     if (!field.repeated) return [[field.name, fromValue(field, value)] as const];
     return [[field.name, ((value ?? []) as readonly unknown[]).map((item) => fromValue(field, item))] as const];
   });
-  return Object.fromEntries(entries);
+  const fields = Object.fromEntries(entries);
+  for (const field of defaults) defineDefault(fields, field.name, fromValue(field, message[field.name]));
+  return fields;
+}
+
+function defineDefault(fields: object, name: string, fallback: unknown): void {
+  Object.defineProperty(fields, name, {
+    configurable: true,
+    get: () => fallback,
+    set: (value: unknown) => void Object.defineProperty(fields, name, { value, enumerable: true, writable: true }),
+  });
 }
 
 function fromValue({ type, resolvedType }: Field, value: unknown): unknown {
