@@ -10,7 +10,7 @@ export const scrubKeys = {
   }),
   'barnabas.scrub.bytes.per.second': key(long({ min: 1024 }), {
     default: 8 * 1024 * 1024,
-    doc: 'Maximum bytes per second that the scrubber reads from each disk. The default covers 5 TB in a week.',
+    doc: 'Maximum bytes per second that the scrubber reads from each disk. The default covers up to 5 TB in a week.',
   }),
 };
 

@@ -19,6 +19,7 @@ class Disk {
     logger: silentLogger,
   });
   responds = Promise.resolve();
+  isBusy = false;
   stored: ScrubProgress | undefined;
   offline: string | undefined;
 
@@ -57,6 +58,7 @@ class Disk {
     const scrub = async (offset: number) => {
       const began = this.monitor.begin();
       await this.responds;
+      if (this.isBusy) await new Promise<void>((resolve) => void this.time.after(1000, resolve));
       this.monitor.end(began, false);
       this.steps.push(`${topic}${offset}`);
       return { nextOffset: offset + 1, verifiedBytes: MIB, repairedBytes: 0 };
@@ -80,6 +82,19 @@ it('a scrub is throttled, and resumes after a restart', async () => {
   expect(disk.steps.length).toBeLessThan(10);
   expect(second.status()).toMatchObject({ isRunning: false, verifiedBytes: 20 * MIB, problems: [] });
   expect(second.status().lastVerifiedMs).toBeGreaterThan(0);
+});
+
+it('a scheduled scrub slows down on a busy broker, and a requested one does not', async () => {
+  const disk = new Disk();
+  disk.isBusy = true;
+  const scrubber = await disk.start();
+  await disk.pass(SCRUB_CHECK_INTERVAL_MS + 50_000);
+  expect(scrubber.status().isRunning).toBe(true);
+  await disk.pass(50_000);
+  expect(disk.steps.splice(0)).toHaveLength(20);
+  scrubber.restart();
+  await disk.pass(50_000);
+  expect(disk.steps).toHaveLength(20);
 });
 
 it('a scrub reports a hung disk instead of progress, and resumes when the disk responds', async () => {

@@ -34,6 +34,9 @@ const STORE_INTERVAL_MS = 5_000;
 const MIN_STEP_BYTES = 64 * 1024;
 /** Damage can take a log offline until it is reopened or copied. It is tried once a second meanwhile. */
 const MAX_ATTEMPTS = 30;
+/** A step takes longer if the disk or the event loop is busy. A scheduled scrub then pauses for longer, too. */
+const MAX_BUSY_SHARE = 0.1;
+const MAX_SLOWDOWN = 4;
 
 export class DiskScrubber {
   readonly #metrics: ScrubMetrics;
@@ -43,6 +46,7 @@ export class DiskScrubber {
   #storedAtMs = 0;
   /** Each restart abandons the pass in progress. */
   #pass = 0;
+  #cause: 'request' | 'schedule' = 'schedule';
   #state: 'new' | 'started' | 'stopped' = 'new';
   #timer: Timer | undefined;
 
@@ -62,8 +66,9 @@ export class DiskScrubber {
   }
 
   /** Starts from the first log, because the part that a running scrub has verified may have been damaged since. */
-  restart(): void {
+  restart(cause: 'request' | 'schedule' = 'request'): void {
     this.#checkStarted();
+    this.#cause = cause;
     const { lastVerifiedMs } = this.#progress;
     const startedMs = this.options.environment.clock.now();
     this.#update({ ...NEVER, lastVerifiedMs, startedMs, position: { log: '', offset: 0 } });
@@ -102,7 +107,7 @@ export class DiskScrubber {
       const { position, startedMs } = this.#progress;
       // A clock that was once far ahead must not postpone the next scrub.
       const isDue = startedMs === 0 || Math.abs(environment.clock.now() - startedMs) >= intervalMs;
-      if (position === undefined && isDue) this.restart();
+      if (position === undefined && isDue) this.restart('schedule');
       this.#schedule();
     });
   }
@@ -144,7 +149,9 @@ export class DiskScrubber {
         const log = await replica.open();
         if (log === undefined) return;
         endOffset ??= log.stableEndOffset;
+        const startMs = environment.clock.monotonic();
         const step = await log.scrub(offset);
+        const tookMs = environment.clock.monotonic() - startMs;
         if (isOver()) return;
         offset = Math.min(step.nextOffset, endOffset);
         if (step.problem !== undefined && !isReported) this.#report(step.problem);
@@ -156,7 +163,7 @@ export class DiskScrubber {
           repairedBytes: this.#progress.repairedBytes + step.repairedBytes,
         });
         if (environment.clock.monotonic() - this.#storedAtMs >= STORE_INTERVAL_MS) await this.#store();
-        await this.#pacer.take(step.verifiedBytes === 0 ? 0 : Math.max(MIN_STEP_BYTES, step.verifiedBytes));
+        await this.#pacer.take(this.#costOf(step.verifiedBytes, tookMs));
       } catch (error) {
         if (isOver() || error instanceof InvariantError) throw error;
         if (endOffset === undefined || ++failures >= MAX_ATTEMPTS) {
@@ -166,6 +173,14 @@ export class DiskScrubber {
         await this.#pacer.take(bytesPerSecond);
       }
     }
+  }
+
+  /** The bytes for which a step counts against the rate limit. */
+  #costOf(verifiedBytes: number, tookMs: number): number {
+    const bytes = verifiedBytes === 0 ? 0 : Math.max(MIN_STEP_BYTES, verifiedBytes);
+    if (this.#cause === 'request') return bytes;
+    const byTime = (this.options.bytesPerSecond * tookMs) / 1000 / MAX_BUSY_SHARE;
+    return Math.min(Math.max(bytes, byTime), MAX_SLOWDOWN * bytes);
   }
 
   #report(problem: string): void {
