@@ -73,20 +73,26 @@ export class HealingHistory {
   /** Times the offline replicas. Only the active controller does so, because it takes a scan. */
   observeOfflineReplicas({ topics }: MetadataImage, withFailedDisks: ReadonlySet<number>, nowMs: number): void {
     const sinceMs = new Map<string, number>();
+    let open: ReadonlySet<string> | undefined;
     for (const { id: topicId, partitions } of topics.values()) {
       for (const [partition, { offlineReplicas }] of partitions.entries()) {
         for (const id of offlineReplicas) {
           // A replica that is being copied again stays listed as offline until it is in sync.
-          // A broker without a working disk sends no new report.
-          const disks = withFailedDisks.has(id) ? [] : (this.disks.get(id) ?? []);
-          const open = disks.flatMap(({ replicas }) => replicas);
-          if (open.some((log) => log.topicId === topicId && log.partition === partition)) continue;
           const key = `${moveKey({ topicId, partition })}/${id}`;
+          if ((open ??= this.#openReplicas(withFailedDisks)).has(key)) continue;
           sinceMs.set(key, this.#offlineSinceMs.get(key) ?? nowMs);
         }
       }
     }
     this.#offlineSinceMs = sinceMs;
+  }
+
+  #openReplicas(withFailedDisks: ReadonlySet<number>): ReadonlySet<string> {
+    // A broker without a working disk sends no new report.
+    const current = [...this.disks].filter(([id]) => !withFailedDisks.has(id));
+    return new Set(
+      current.flatMap(([id, disks]) => disks.flatMap(({ replicas }) => replicas.map((log) => `${moveKey(log)}/${id}`))),
+    );
   }
 
   /** How long the broker's replica of the partition with this `moveKey` has been offline. */
