@@ -73,11 +73,11 @@ groups:
           summary: "Replicas are repeatedly leaving and rejoining the ISR."
           runbook: docs/runbooks.md#barnabasinsyncsetsunsteady
       - alert: BarnabasReplicasOffline
-        expr: barnabas_offline_replicas > 0
+        expr: barnabas_offline_replicas > 0 or barnabas_log_offline_directories > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} replica(s) on {{ $labels.instance }} are offline because their logs have failed."
+          summary: "Replicas or a log directory on {{ $labels.instance }} are offline because of disk errors."
           runbook: docs/runbooks.md#barnabasreplicasoffline
       - alert: BarnabasBrokerFenced
         expr: max by (namespace) (barnabas_controller_fenced_broker_count) > 0

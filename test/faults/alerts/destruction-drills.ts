@@ -49,6 +49,7 @@ export const destructionDrills: readonly Drill[] = [
       await until(async () => (await client.admin().startScrub()).every(({ error }) => error === undefined));
     },
     remedy: async (drillCluster, runbook) => {
+      expectText(await runbook.run('barnabas cluster health', {}, true), 'could not read or repair');
       await drillCluster.stop('b1');
       const log = findLog(drillCluster.dataDir('b1'), 'rot-0.');
       rmSync(log, { recursive: true });

@@ -6241,9 +6241,11 @@ type CleanupStatus struct {
 	// The number of unused logs that are kept until an operator removes them. Absent from earlier releases.
 	SetAsideLogs *int32 `protobuf:"varint,2,opt,name=set_aside_logs,json=setAsideLogs,proto3,oneof" json:"set_aside_logs,omitempty"`
 	// How many of those are strays, whose partition the metadata does not assign to the broker.
-	StrayLogs     *int32 `protobuf:"varint,3,opt,name=stray_logs,json=strayLogs,proto3,oneof" json:"stray_logs,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StrayLogs *int32 `protobuf:"varint,3,opt,name=stray_logs,json=strayLogs,proto3,oneof" json:"stray_logs,omitempty"`
+	// The number of log directories whose disk returns I/O errors.
+	FailedDirectories *int32 `protobuf:"varint,4,opt,name=failed_directories,json=failedDirectories,proto3,oneof" json:"failed_directories,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CleanupStatus) Reset() {
@@ -6293,6 +6295,13 @@ func (x *CleanupStatus) GetSetAsideLogs() int32 {
 func (x *CleanupStatus) GetStrayLogs() int32 {
 	if x != nil && x.StrayLogs != nil {
 		return *x.StrayLogs
+	}
+	return 0
+}
+
+func (x *CleanupStatus) GetFailedDirectories() int32 {
+	if x != nil && x.FailedDirectories != nil {
+		return *x.FailedDirectories
 	}
 	return 0
 }
@@ -8339,14 +8348,16 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x05error\x18\x03 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x129\n" +
 	"\acleanup\x18\x04 \x01(\v2\x1a.barnabas.v1.CleanupStatusH\x00R\acleanup\x88\x01\x01B\n" +
 	"\n" +
-	"\b_cleanup\"\xb7\x01\n" +
+	"\b_cleanup\"\x82\x02\n" +
 	"\rCleanupStatus\x125\n" +
 	"\astalled\x18\x01 \x03(\v2\x1b.barnabas.v1.StalledCleanupR\astalled\x12)\n" +
 	"\x0eset_aside_logs\x18\x02 \x01(\x05H\x00R\fsetAsideLogs\x88\x01\x01\x12\"\n" +
 	"\n" +
-	"stray_logs\x18\x03 \x01(\x05H\x01R\tstrayLogs\x88\x01\x01B\x11\n" +
+	"stray_logs\x18\x03 \x01(\x05H\x01R\tstrayLogs\x88\x01\x01\x122\n" +
+	"\x12failed_directories\x18\x04 \x01(\x05H\x02R\x11failedDirectories\x88\x01\x01B\x11\n" +
 	"\x0f_set_aside_logsB\r\n" +
-	"\v_stray_logs\"\x8f\x01\n" +
+	"\v_stray_logsB\x15\n" +
+	"\x13_failed_directories\"\x8f\x01\n" +
 	"\x0eStalledCleanup\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +

@@ -16,6 +16,11 @@ export function sampleLogs(metrics: Metrics, stats: () => LogManagerStats): void
   gauge('barnabas_log_tail_cache_bytes', 'Bytes of recent batches in memory.', (now) => now.tailCacheBytes);
   gauge('barnabas_log_offline_partitions', 'Partition logs that are offline.', (now) => now.offlineLogs);
   gauge(
+    'barnabas_log_offline_directories',
+    'Log directories whose disk returns I/O errors (OfflineLogDirectoryCount).',
+    (now) => now.failedDirectories,
+  );
+  gauge(
     'barnabas_log_set_aside_copies',
     'Unused copies of partition logs that are kept until an operator removes them.',
     (now) => now.setAsideLogs,

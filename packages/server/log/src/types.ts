@@ -378,6 +378,8 @@ export interface LogManagerStats {
   readonly setAsideLogs: number;
   /** Those of them whose partition is not assigned to this broker. */
   readonly strayLogs: number;
+  /** Log directories whose latest write has failed with an I/O error, even if they no longer have replicas. */
+  readonly failedDirectories: number;
 }
 
 export type { AcceptedLoss };

@@ -41,8 +41,8 @@ export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: Log
       }));
     },
     cleanup: () => {
-      const { setAsideLogs, strayLogs } = requireLogManager().stats();
-      return { stalled: [...stalls()], setAsideLogs, strayLogs };
+      const { setAsideLogs, strayLogs, failedDirectories } = requireLogManager().stats();
+      return { stalled: [...stalls()], setAsideLogs, strayLogs, failedDirectories };
     },
     move: ({ topic, partition, logDir }) => {
       const topicId = source.image.topics.named(topic)?.id;

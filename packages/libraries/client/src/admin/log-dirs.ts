@@ -18,6 +18,8 @@ export interface BrokerLogDirs {
         readonly setAsideLogs?: number | undefined;
         /** How many of those belong to partitions that are not assigned to the broker. */
         readonly strayLogs?: number | undefined;
+        /** The number of log directories whose disk returns I/O errors. */
+        readonly failedDirectories?: number | undefined;
       }
     | undefined;
 }

@@ -2,9 +2,11 @@
 import { toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { AdminCallOptions } from '../admin/admin-types.js';
-import type { TopicDescription } from '../admin/cluster-types.js';
+import type { QuorumDescription, TopicDescription } from '../admin/cluster-types.js';
 import type { Admin } from '../admin/admin.js';
 import { listOfflinePartitions } from '../admin/offline-partitions.js';
+import type { NodeScrub } from '../admin/scrub.js';
+import { isSilent } from './diagnose.js';
 import type { ClusterFacts } from './diagnose.js';
 
 /** An unhealthy cluster responds late or not at all. */
@@ -18,8 +20,10 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
     admin.listTopics({ ...OPTIONS, internal: true }),
   ]);
   const unfenced = brokers.filter(({ fenced }) => !fenced).map(({ id }) => id);
-  const [quorum, nodes, healing, offline, logDirs, minIsr] = await Promise.all([
-    attempt(admin.describeQuorum(OPTIONS)),
+  const quorumQuery = attempt(admin.describeQuorum(OPTIONS));
+  const [quorum, scrubs, nodes, healing, offline, logDirs, minIsr] = await Promise.all([
+    quorumQuery,
+    quorumQuery.then(({ value }) => value && attempt(scrubsOf(admin, unfenced, value))),
     attempt(admin.describeNodes(OPTIONS)),
     attempt(admin.describeHealing(OPTIONS)),
     attempt(listOfflinePartitions(admin, OPTIONS)),
@@ -34,6 +38,7 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
     { subject: 'controllers', error: quorum.error === undefined ? (nodes.error ?? healing.error) : undefined },
     { subject: 'partition leaders', error: offline.error },
     { subject: 'log directories', error: logDirs?.error },
+    { subject: 'scrubbers', error: scrubs?.error },
     ...reports.map(({ brokerId, error }) => ({ subject: `broker ${brokerId}`, error })),
   ];
   return {
@@ -55,10 +60,20 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
       setAsideLogs: cleanup?.setAsideLogs ?? 0,
       strayLogs: cleanup?.strayLogs ?? 0,
     })),
+    withFailedDisks: reports.flatMap(({ brokerId, cleanup }) =>
+      (cleanup?.failedDirectories ?? 0) > 0 ? [brokerId] : [],
+    ),
+    scrubs: scrubs?.value ?? [],
     failedQueries: queries.flatMap(({ subject, error }) =>
       error === undefined || EXPECTED_ERRORS.includes(error.errorName) ? [] : [{ subject, reason: error.message }],
     ),
   };
+}
+
+/** Skips the nodes that are known to be down, which would delay the response. */
+function scrubsOf(admin: Admin, brokers: readonly number[], quorum: QuorumDescription): Promise<readonly NodeScrub[]> {
+  const controllers = quorum.voters.filter((voter) => !isSilent(voter, quorum)).map(({ id }) => id);
+  return admin.describeScrub({ ...OPTIONS, nodes: [...new Set([...brokers, ...controllers])] });
 }
 
 /** min.insync.replicas of each topic. */

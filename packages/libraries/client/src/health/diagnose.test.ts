@@ -131,3 +131,11 @@ test('a cluster that could not be checked is neither healthy nor said to have lo
   expect(checks({ failedQueries: [{ subject: 'broker 1', reason: 'timeout' }] })).toEqual(['warning incomplete']);
   expect(checks({ quorum: undefined, isUnauthorized: true })).toEqual(['warning unauthorized']);
 });
+
+test('a failed disk and unrepaired damage are reported although every partition is in sync', () => {
+  const disk = { path: '/d', isRunning: false, lastVerifiedMs: 1, verifiedBytes: 1, totalBytes: 1, repairedBytes: 0 };
+  const scrubbed = (problems: string[]) =>
+    checks({ scrubs: [{ role: 'broker', nodeId: 1, disks: [{ ...disk, problems }], error: undefined }] });
+  expect([scrubbed([]), scrubbed(['t-0: bad checksum'])]).toEqual([[], ['warning damaged-logs']]);
+  expect(checks({ withFailedDisks: [1] })).toEqual(['warning failed-disks']);
+});

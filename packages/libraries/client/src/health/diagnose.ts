@@ -14,9 +14,11 @@ import type {
   OfflinePartition,
   PartitionDescription,
   QuorumDescription,
+  QuorumReplica,
   TopicDescription,
 } from '../admin/cluster-types.js';
 import type { StalledCleanup } from '../admin/log-dirs.js';
+import type { NodeScrub } from '../admin/scrub.js';
 import { about, isCritical } from './findings.js';
 import type { Finding } from './findings.js';
 
@@ -33,6 +35,8 @@ export const ALERT_BY_CHECK = {
   'stray-logs': 'BarnabasStrayLogs',
   'set-aside-logs': 'BarnabasDataSetAside',
   'audit-log': 'BarnabasAuditLogFailing',
+  'failed-disks': 'BarnabasReplicasOffline',
+  'damaged-logs': 'BarnabasScrubProblems',
   'hung-disks': 'BarnabasDiskHung',
   'retention-stalled': 'BarnabasCleanupStalled',
   'compaction-stalled': 'BarnabasCleanupStalled',
@@ -61,6 +65,9 @@ export interface ClusterFacts {
   readonly kept?: readonly { readonly brokerId: number; readonly setAsideLogs: number; readonly strayLogs: number }[];
   /** Absent if the controllers could not be queried. */
   readonly healing?: Pick<HealingDescription, 'problems' | 'underReplicatedInternalTopics'> | undefined;
+  /** The brokers that have a log directory with I/O errors. */
+  readonly withFailedDisks?: readonly number[];
+  readonly scrubs?: readonly NodeScrub[];
   /** The queries that failed, and may therefore hide a problem. */
   readonly failedQueries?: readonly { readonly subject: string; readonly reason: string }[];
   /** The caller may not describe the cluster, and sees only the brokers and its own topics. */
@@ -69,6 +76,10 @@ export interface ClusterFacts {
 
 /** A controller that has been silent for this long counts as down. */
 const SILENT_MS = 10_000;
+
+export function isSilent({ id, lastContactMs }: QuorumReplica, { leaderId }: QuorumDescription): boolean {
+  return id !== leaderId && (lastContactMs < 0 || lastContactMs > SILENT_MS);
+}
 
 /** Returns the findings, most severe first. */
 export function diagnose(facts: ClusterFacts): readonly Finding[] {
@@ -127,6 +138,7 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
           'wait for the replicas to catch up, or start their brokers; see "barnabas topics describe --under-replicated"',
       },
     ),
+    ...damageFindings(facts),
     ...keptLogFindings(facts),
     ...healingFindings(facts),
     ...stallFindings(facts),
@@ -215,6 +227,31 @@ function hungDiskFindings({ nodes = [], quorum }: ClusterFacts): readonly Findin
   );
 }
 
+function damageFindings({ withFailedDisks = [], scrubs = [], nodes = [] }: ClusterFacts): readonly Finding[] {
+  // A scrubber also lists a hung disk, which has a finding of its own.
+  const isHung = ({ role, nodeId }: NodeScrub): boolean =>
+    nodes.some((node) => node.role === role && node.id === nodeId && (node.hungDisks?.length ?? 0) > 0);
+  const damaged = scrubs
+    .filter((scrub) => !isHung(scrub))
+    .flatMap(({ role, nodeId, disks }) =>
+      disks.filter(({ problems }) => problems.length > 0).map(({ path }) => `${path} on ${role} ${nodeId}`),
+    );
+  return [
+    ...about(withFailedDisks.map(String), 'broker', {
+      check: 'failed-disks',
+      severity: 'warning',
+      text: 'with a disk that returns I/O errors',
+      advice: 'replace the disk; see docs/runbooks.md#barnabasreplicasoffline',
+    }),
+    ...about(damaged, 'disk', {
+      check: 'damaged-logs',
+      severity: 'warning',
+      text: 'with logs that the latest scrub could not read or repair',
+      advice: '"barnabas scrub status" names them; after a repair, run "barnabas scrub start"',
+    }),
+  ];
+}
+
 function keptLogFindings({ kept = [] }: ClusterFacts): readonly Finding[] {
   const idsOf = (brokers: typeof kept): string[] => brokers.map(({ brokerId }) => String(brokerId));
   return [
@@ -287,9 +324,7 @@ function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding
       },
     ];
   }
-  const silent = quorum.voters.filter(
-    ({ id, lastContactMs }) => id !== quorum.leaderId && (lastContactMs < 0 || lastContactMs > SILENT_MS),
-  );
+  const silent = quorum.voters.filter((voter) => isSilent(voter, quorum));
   const needed = Math.floor(quorum.voters.length / 2) + 1;
   const isLast = quorum.voters.length - silent.length <= needed;
   return about(

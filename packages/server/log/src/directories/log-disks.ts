@@ -267,6 +267,7 @@ class LogDisks implements LogManager {
       tailCacheBytes: sum(({ tailCacheBytes }) => tailCacheBytes),
       offlineLogs: sum(({ offlineLogs }) => offlineLogs),
       setAsideLogs: sum(({ setAsideLogs }) => setAsideLogs),
+      failedDirectories: sum(({ failedDirectories }) => failedDirectories),
       strayLogs: sum(({ strayLogs }) => strayLogs),
     };
   }

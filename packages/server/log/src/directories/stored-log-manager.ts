@@ -287,6 +287,7 @@ export class StoredLogManager {
       offlineLogs: this.logs().filter((log) => log.offline !== undefined).length,
       setAsideLogs: this.deleted.setAside.count,
       strayLogs: this.deleted.setAside.strayCount,
+      failedDirectories: this.checkpoints.failure === 'io' ? 1 : 0,
     };
   }
 

@@ -98,6 +98,7 @@ barnabas_isr_shrinks_total counter ISR shrinks (IsrShrinksPerSec).
 barnabas_leader_partitions gauge Partitions that this broker leads (LeaderCount).
 barnabas_log_cleanup_stalled_partitions{task} gauge Replicas for which retention, compaction or tiering makes no progress (uncleanable-partitions-count).
 barnabas_log_end_offset{topic,partition} gauge Log end offset of a partition, for the 1000 largest logs on this broker (LogEndOffset).
+barnabas_log_offline_directories gauge Log directories whose disk returns I/O errors (OfflineLogDirectoryCount).
 barnabas_log_offline_partitions gauge Partition logs that are offline.
 barnabas_log_open_databases gauge Open partition databases.
 barnabas_log_read_bytes_total{from} counter Bytes of record batches read from partition logs, by source: memory, disk or remote storage.

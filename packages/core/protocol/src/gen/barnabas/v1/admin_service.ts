@@ -1134,7 +1134,11 @@ export interface CleanupStatus {
     | number
     | undefined;
   /** How many of those are strays, whose partition the metadata does not assign to the broker. */
-  strayLogs?: number | undefined;
+  strayLogs?:
+    | number
+    | undefined;
+  /** The number of log directories whose disk returns I/O errors. */
+  failedDirectories?: number | undefined;
 }
 
 /** A replica for which a background task makes no progress. */
@@ -7727,7 +7731,7 @@ export const BrokerLogDirs = {
 };
 
 function createBaseCleanupStatus(): CleanupStatus {
-  return { stalled: [], setAsideLogs: undefined, strayLogs: undefined };
+  return { stalled: [], setAsideLogs: undefined, strayLogs: undefined, failedDirectories: undefined };
 }
 
 export const CleanupStatus = {
@@ -7740,6 +7744,9 @@ export const CleanupStatus = {
     }
     if (message.strayLogs !== undefined) {
       writer.uint32(24).int32(message.strayLogs);
+    }
+    if (message.failedDirectories !== undefined) {
+      writer.uint32(32).int32(message.failedDirectories);
     }
     return writer;
   },
@@ -7772,6 +7779,13 @@ export const CleanupStatus = {
 
           message.strayLogs = reader.int32();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.failedDirectories = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7789,6 +7803,7 @@ export const CleanupStatus = {
     message.stalled = object.stalled?.map((e) => StalledCleanup.fromPartial(e)) || [];
     message.setAsideLogs = object.setAsideLogs ?? undefined;
     message.strayLogs = object.strayLogs ?? undefined;
+    message.failedDirectories = object.failedDirectories ?? undefined;
     return message;
   },
 };
