@@ -1,6 +1,7 @@
 /** The audit log and group rights on separate nodes, whose brokers have one listener for clients and nodes alike. */
 import type { AuditRecord } from '@barnabas/node';
 import { clusterFacts, diagnose } from '@barnabas/client/health';
+import { readAuditEvents } from '@barnabas/client/internals';
 import { AUDIT_TOPIC } from '@barnabas/metadata';
 import type { RunningNode } from '@barnabas/node';
 import { addressOf, Nodes, readAll, until } from '../support/nodes.js';
@@ -96,4 +97,21 @@ test('the ACLs of a user group apply at gateways and brokers, and user groups pr
   await expect(admin.updateFeatures([{ name: 'metadata.version', level: 6, allowDowngrade: true }])).rejects.toThrow(
     /users have groups/,
   );
+}, 120_000);
+
+test('a node that disables the audit log leaves a record, and fails the health check unless that is confirmed', async () => {
+  const client = clientAs('admin');
+  const disabled = { ...shared, 'audit.log.enable': false };
+  await nodes.start({
+    name: 'confirmed',
+    roles: ['gateway'],
+    config: { ...disabled, 'audit.log.disabled.alert': false },
+  });
+  await nodes.start({ name: 'silent', roles: ['gateway'], config: disabled });
+  const finding = await until(
+    async () => diagnose(await clusterFacts(client.admin())).find(({ check }) => check === 'audit-log'),
+    { intervalMs: 200 },
+  );
+  expect(finding.text).toMatch(/^1 node .*audit.log.enable=false/);
+  await until(async () => (await readAuditEvents(client, { action: 'DisableAuditLog' })).events.length === 2);
 }, 120_000);

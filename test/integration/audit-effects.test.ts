@@ -393,6 +393,15 @@ test('a direct write to the registry topic names its author, and a drop is recor
   expect(JSON.stringify(events)).not.toContain('-secret');
 });
 
+test('Connect’s topics are recognized as a set of three', async () => {
+  const names = ['etl-configs', 'etl-offsets', 'etl-status', 'order-status'];
+  await admin().createTopics(names.map((name) => ({ name, partitions: 1 })));
+  const events = await eventsOf(async () => {
+    for (const name of names) await call('Produce', produce(name), 'ann');
+  });
+  expect(events.flatMap(({ resources }) => resources)).toEqual(names.slice(0, 3));
+});
+
 test.each(['admin', 'bob'])('the events of %s contain no secrets of schema rules and URLs', async (user) => {
   const rule = { name: 'encrypt', kind: 'TRANSFORM', type: 'ENCRYPT', mode: 'WRITEREAD', params: { name: 'a-secret' } };
   const options = JSON.stringify({

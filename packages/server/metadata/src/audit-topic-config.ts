@@ -19,6 +19,18 @@ const FIXED: Values = {
 
 export const AUDIT_RETENTION = { ms: 90 * 86_400_000, bytes: 10 * 1024 ** 3 } as const;
 
+/**
+ * The audit topic keeps this fraction more than its retention.bytes. Denials and other events that need no permission
+ * are limited to this reserve, so retention.bytes of changes remain.
+ */
+export const AUDIT_RESERVE = 1 / 4;
+
+/** The size to which retention reduces a log of the topic, or -1 for no limit. */
+export function retainedBytes(topic: string, retentionBytes: number): number {
+  if (topic !== AUDIT_TOPIC || retentionBytes < 0) return retentionBytes;
+  return Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(retentionBytes * (1 + AUDIT_RESERVE)));
+}
+
 /** For the audit topic, these values take the place of the brokers' defaults. */
 export const AUDIT_TOPIC_DEFAULTS: Values = {
   ...FIXED,

@@ -23,7 +23,7 @@ export { clientMetricsConfig } from './client-metrics-config.js';
 export * from './tenants.js';
 export * from './topic-config.js';
 export * from './topic-name.js';
-export { AUDIT_RETENTION, checkAuditTopicConfig } from './audit-topic-config.js';
+export { AUDIT_RESERVE, AUDIT_RETENTION, checkAuditTopicConfig, retainedBytes } from './audit-topic-config.js';
 export * from './uuid.js';
 export { isWanted, mergeSubscriptions } from './client-metrics-config.js';
 export type { QuotaKey } from './quota-config.js';

@@ -8,6 +8,7 @@ import {
   AUDIT_RETENTION,
   AUDIT_TOPIC,
   METADATA_VERSION,
+  SHARED_TOPIC_REPLICATION,
   effectiveTopicValue,
   nodeEndpointOf,
 } from '@barnabas/metadata';
@@ -34,10 +35,10 @@ const MIN_RETENTION = [
 const TOPIC = {
   name: AUDIT_TOPIC,
   partitions: 1,
-  replicationFactor: 3,
+  replicationFactor: SHARED_TOPIC_REPLICATION.replicationFactor,
   configs: {
     'cleanup.policy': 'delete',
-    'min.insync.replicas': '2',
+    'min.insync.replicas': String(SHARED_TOPIC_REPLICATION.minInSyncReplicas),
     'max.message.bytes': String(1024 * 1024),
     'retention.ms': String(AUDIT_RETENTION.ms),
     'retention.bytes': String(AUDIT_RETENTION.bytes),

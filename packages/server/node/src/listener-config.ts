@@ -299,9 +299,13 @@ export const nodeConfig = defineConfig({
     default: null,
     doc: 'Whether this node records changes, denials and failed logins in the topic __audit_log (docs/audit.md). If not set, it does when authorizer.class.name is set.',
   }),
+  'audit.log.disabled.alert': key(boolean(), {
+    default: true,
+    doc: 'Whether health checks and an alert report audit.log.enable=false on this node, if the cluster has an audit log.',
+  }),
   'audit.log.connect.topics': key(list(string({ minLength: 1 })), {
     default: [],
-    doc: 'Connect’s configuration, offset and status topics, so that the audit log records writes to them. Names such as connect-configs or prod-connect-cluster-status need not be listed.',
+    doc: 'Connect’s configuration, offset and status topics, so that the audit log records writes to them. Usual names need not be listed (docs/audit.md#actions).',
   }),
   'encryption.keys.location': key(string({ minLength: 1 }), {
     default: null,

@@ -125,6 +125,7 @@ export class NodeSecurity {
     const { config, logger } = options;
     this.audit = new AuditLog({
       isEnabled: config['audit.log.enable'] ?? config['authorizer.class.name'] !== null,
+      isExpected: config['audit.log.enable'] === false && config['audit.log.disabled.alert'],
       node: options.nodeName ?? hostname(),
       sink: this.auditTopic,
       connectTopics: config['audit.log.connect.topics'],
@@ -178,6 +179,7 @@ export class NodeSecurity {
     this.#isFollowing = true;
     this.users.follow(source);
     source.addPublisher?.({ name: 'access', publish: () => this.#access.reviewStreams() });
+    source.addPublisher?.({ name: 'audit-disabled', publish: () => this.audit.recordIfDisabled() });
   }
 
   /** Throws a ConfigError that says what is missing. */

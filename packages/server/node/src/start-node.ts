@@ -259,7 +259,7 @@ async function startRoles(
       interBrokerListener: node['inter.broker.listener.name'] ?? undefined,
     };
     const { routes } = security.auditTopic;
-    if (routes && audit.isEnabled)
+    if (routes && (audit.isEnabled || node['audit.log.enable'] === false))
       stopAuditReports = reportAuditStatus(audit, nodeNameOf(config), routes.controller, environment);
     if (routes && !audit.isEnabled && node['authorizer.class.name'] !== null)
       logger.warn('The audit log is disabled on this node', {

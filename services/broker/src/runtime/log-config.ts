@@ -1,8 +1,9 @@
 /** Converts a topic's configuration to the form that its logs use. */
 import type { LogConfig } from '@barnabas/log';
+import { retainedBytes } from '@barnabas/metadata';
 import type { TopicConfig } from '@barnabas/metadata';
 
-export function logConfigOf(config: TopicConfig): LogConfig {
+export function logConfigOf(topic: string, config: TopicConfig): LogConfig {
   return {
     cleanupPolicy: config['cleanup.policy'],
     compressionType: config['compression.type'],
@@ -25,7 +26,7 @@ export function logConfigOf(config: TopicConfig): LogConfig {
     remoteLogDeleteOnDisable: config['remote.log.delete.on.disable'],
     localRetentionBytes: config['local.retention.bytes'],
     localRetentionMs: config['local.retention.ms'],
-    retentionBytes: config['retention.bytes'],
+    retentionBytes: retainedBytes(topic, config['retention.bytes']),
     retentionMs: config['retention.ms'],
     segmentBytes: config['segment.bytes'],
     segmentMs: config['segment.ms'],

@@ -84,7 +84,7 @@ export class TopicConfigs {
   }
 
   logConfigIn(image: MetadataImage, topic: string): LogConfig {
-    return logConfigOf(effectiveTopicConfig(image, topic, this.broker));
+    return logConfigOf(topic, effectiveTopicConfig(image, topic, this.broker));
   }
 
   /** Makes logs retain what a forgotten configuration retained. */
@@ -102,7 +102,7 @@ export class TopicConfigs {
       follower: new Set(config['follower.replication.throttled.replicas']),
     };
     const hold = this.#holds[this.#image.topics.named(topic)?.id ?? ''];
-    const fresh = { topic: config, log: withHold(logConfigOf(config), hold), throttled };
+    const fresh = { topic: config, log: withHold(logConfigOf(topic, config), hold), throttled };
     this.#known.set(topic, fresh);
     return fresh;
   }

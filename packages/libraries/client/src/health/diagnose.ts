@@ -201,8 +201,9 @@ function auditFindings({ nodes = [] }: ClusterFacts): readonly Finding[] {
     {
       check: 'audit-log',
       severity: 'critical',
-      text: `cannot write the audit log: ${failures[0]?.reason}`,
-      advice: 'restore the topic __audit_log before restarting these nodes, which queue its records in memory',
+      text: `cannot write the audit log: ${[...new Set(failures.map(({ reason }) => reason))].join('; ')}`,
+      advice:
+        'fix the cause; if __audit_log is unavailable, do not restart these nodes, which queue its records in memory',
     },
   );
 }

@@ -5,11 +5,10 @@
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { unescape } from 'node:querystring';
-import type { TLSSocket } from 'node:tls';
 import type { BarnabasClient } from '@barnabas/client';
 import type { Logger } from '@barnabas/common';
 import { toBarnabasError, v1 } from '@barnabas/protocol';
-import { REQUEST_ID_HEADER } from '@barnabas/rpc';
+import { certificateFacts, REQUEST_ID_HEADER } from '@barnabas/rpc';
 
 /** By method and path of the route. Null for a route that changes nothing. */
 export const ACTIONS: Readonly<Record<string, string | null>> = {
@@ -92,10 +91,9 @@ export class AuditReports {
   #describe(action: string, { request, route, name = '', body = '', status }: RestEvent): v1.ReportConnectEventRequest {
     const basic = Buffer.from(request.headers.authorization?.replace(/^basic +/i, '') ?? '', 'base64').toString();
     const user = this.hasLogins ? /^([^:]+):/.exec(basic)?.[1] : undefined;
-    const certified =
-      (request.socket as Partial<TLSSocket>).authorized === true ? (request.socket as TLSSocket) : undefined;
-    // A certificate that has only alternative names has no subject.
-    const subject = certified?.getPeerX509Certificate()?.subject?.split('\n').reverse().join(',');
+    const { certificate } = certificateFacts(request.socket);
+    // A SPIFFE certificate has only alternative names.
+    const subject = certificate?.isTrusted === true ? certificate.subject || certificate.names?.[0]?.value : undefined;
     const ownCaller = {
       principal: `User:${user ?? subject ?? 'ANONYMOUS'}`,
       address: request.socket.remoteAddress?.replace(/^::ffff:/, '') ?? '',

@@ -121,20 +121,24 @@ test('denials and failures during an outage leave the whole queue to changes', a
   expect((await written(10_000)).filter(({ outcome }) => outcome === 'success')).toHaveLength(fitting);
 });
 
-test.each([1, 50])('a flood from %d sources takes a bounded share of the retention size', (sources) => {
-  const retention = { ms: 100 * WINDOW_MS, bytes: 10 * 1024 * 1024 };
-  let [nowMs, bytes] = [0, 0];
-  const limits = new EventLimits({ maxRecords: 1_000, retention: () => retention, monotonicMs: () => nowMs });
-  const record = (): string => 'x'.repeat(300);
-  for (; nowMs < retention.ms; nowMs += WINDOW_MS) {
-    for (let index = 0; index < sources; index++) {
-      const source = { address: String(index) };
-      while (limits.admit(source, [], record) !== undefined) bytes += record().length;
-      limits.omit(source, 1);
+test.each([1, 5, 50])(
+  'a flood from %d sources takes a bounded share of the retention size, and silences no other source',
+  (sources) => {
+    const retention = { ms: 100 * WINDOW_MS, bytes: 10 * 1024 * 1024 };
+    let [nowMs, bytes] = [0, 0];
+    const limits = new EventLimits({ maxRecords: 1_000, retention: () => retention, monotonicMs: () => nowMs });
+    const record = (): string => 'x'.repeat(300);
+    for (; nowMs < retention.ms; nowMs += WINDOW_MS) {
+      for (let index = 0; index < sources; index++) {
+        const source = { address: String(index) };
+        while (limits.admit(source, [], record) !== undefined) bytes += record().length;
+        limits.omit(source, 1);
+      }
+      bytes += limits.endWindow('Authorize', record).join('').length;
     }
-    bytes += limits.endWindow('Authorize', record).join('').length;
-  }
-  expect(bytes).toBeGreaterThan(retention.bytes * RETENTION_SHARE);
-  expect(bytes).toBeLessThanOrEqual(2 * retention.bytes * RETENTION_SHARE);
-  if (sources === 1) expect(limits.admit({ address: 'other' }, [], record)).toBeDefined();
-});
+    expect(bytes).toBeGreaterThan((retention.bytes * RETENTION_SHARE) / 2);
+    expect(bytes).toBeLessThanOrEqual(2 * retention.bytes * RETENTION_SHARE);
+    const others = Array.from({ length: sources < 50 ? 20 : 1 }, () => limits.admit({ address: 'other' }, [], record));
+    expect(others).not.toContain(undefined);
+  },
+);

@@ -41,6 +41,8 @@ import type { Result } from './outcomes.js';
 
 export interface AuditLogOptions {
   readonly isEnabled: boolean;
+  /** Whether it is a failure that the log is disabled, if the cluster has an audit topic. */
+  readonly isExpected?: boolean;
   /** The node's name in records. */
   readonly node: string;
   readonly sink: AuditSink;
@@ -74,6 +76,7 @@ type Kind = keyof typeof KINDS;
 /** Leaves room for the other fields of a small record. A longer list continues in further records. */
 const MAX_DENIED_NAMES_BYTES = 2_000;
 const MAX_REMEMBERED = 10_000;
+const DISABLED = 'audit.log.enable=false; remove that setting, or confirm it with audit.log.disabled.alert=false';
 
 export class AuditLog {
   readonly #queue: AuditQueue;
@@ -86,12 +89,16 @@ export class AuditLog {
   readonly #recorded = new Set<string>();
   #window: Timer | undefined;
   #isClosed = false;
+  /** The log is disabled on this node, although the cluster has an audit topic. */
+  #isSilenced = false;
 
   constructor(private readonly options: AuditLogOptions) {
     const { sink, timers, logger, metrics, node, clock } = options;
     this.#lines = logger.child({ log: 'audit-record' });
-    this.#writes = new DirectWrites(options.connectTopics ?? [], (caller, write) =>
-      this.#attempt(() => this.#written(caller, write)),
+    this.#writes = new DirectWrites(
+      options.connectTopics ?? [],
+      (topic) => options.image()?.topics.named(topic) !== undefined,
+      (caller, write) => this.#attempt(() => this.#written(caller, write)),
     );
     this.#queue = new AuditQueue({
       sink,
@@ -126,9 +133,17 @@ export class AuditLog {
     return this.options.isEnabled;
   }
 
-  /** Why the log does not work. Undefined if it works or is disabled. */
+  /** Why the log does not work. Undefined if it works, or is not expected to. */
   get failure(): string | undefined {
-    return this.isEnabled ? (this.#queue.failure ?? this.options.sink.misconfiguration?.()) : undefined;
+    if (this.isEnabled) return this.#queue.failure ?? this.options.sink.misconfiguration?.();
+    return this.#isSilenced && this.options.isExpected === true ? DISABLED : undefined;
+  }
+
+  /** Call it when the metadata has changed. Marks in an existing audit topic, once, that this node records nothing. */
+  recordIfDisabled(): void {
+    if (this.isEnabled || this.#isSilenced || this.options.image()?.topics.named(AUDIT_TOPIC) === undefined) return;
+    this.#isSilenced = true;
+    this.#write(this.#format({ action: 'DisableAuditLog', outcome: 'omitted' }));
   }
 
   /** Wraps a service so that its changes are recorded. */
@@ -414,12 +429,18 @@ function kindOf({ action, outcome, resourceType, resources = [] }: AuditEvent): 
   return action === 'Produce' && resources.every(isProgressTopic) ? action : undefined;
 }
 
-/** The default takes the place of an unlimited retention, so that denials cannot fill the disk. */
+/**
+ * The retention time, and the retention size per broker, so that more nodes do not write more denials. The default takes
+ * the place of an unlimited retention, so that denials cannot fill the disk.
+ */
 function retentionOf(image: MetadataImage | undefined): Retention {
   if (image === undefined) return AUDIT_RETENTION;
   const ms = effectiveTopicValue(image, AUDIT_TOPIC, 'retention.ms');
   const bytes = effectiveTopicValue(image, AUDIT_TOPIC, 'retention.bytes');
-  return { ms: ms > 0 ? ms : AUDIT_RETENTION.ms, bytes: bytes > 0 ? bytes : AUDIT_RETENTION.bytes };
+  return {
+    ms: ms > 0 ? ms : AUDIT_RETENTION.ms,
+    bytes: (bytes > 0 ? bytes : AUDIT_RETENTION.bytes) / Math.max(1, image.brokers.size),
+  };
 }
 
 function originOf(caller: Caller, { details }: Pick<Change, 'details'>): Partial<AuditEvent> {

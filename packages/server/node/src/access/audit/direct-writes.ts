@@ -28,11 +28,23 @@ export const isFromNode = ({ isNode, gateway }: Caller): boolean => isNode === t
 /** Whether Connect workers write to this state topic all the time. */
 export const isProgressTopic = (topic: string): boolean => /(offsets?|status(es)?)$/.test(topic);
 
-/** The default names, and their usual variants such as `prod-connect-cluster-configs`. */
-const hasConnectName = (topic: string): boolean =>
-  topic.includes('connect') &&
-  /(^|[._-])connect[._-]/.test(topic) &&
-  /[._-](configs?|offsets?|status(es)?)$/.test(topic);
+const CONNECT_SUFFIXES = [
+  ['configs', 'config'],
+  ['offsets', 'offset'],
+  ['status', 'statuses'],
+] as const;
+const CONNECT_SUFFIX = new RegExp(`[._-](?:${CONNECT_SUFFIXES.flat().join('|')})$`);
+
+/** Names such as `prod-connect-cluster-configs`, and sets of three such as `etl-configs`, `etl-offsets` and `etl-status`. */
+function hasConnectName(topic: string, exists: (topic: string) => boolean): boolean {
+  const separator = topic.search(CONNECT_SUFFIX);
+  if (separator < 0) return false;
+  const prefix = topic.slice(0, separator + 1);
+  return (
+    /(^|[._-])connect[._-]/.test(prefix) ||
+    CONNECT_SUFFIXES.every((forms) => forms.some((form) => exists(prefix + form)))
+  );
+}
 
 interface Pending {
   readonly topics: ReadonlySet<string>;
@@ -49,6 +61,7 @@ export class DirectWrites {
   /** `report` must not throw. */
   constructor(
     connectTopics: readonly string[],
+    private readonly exists: (topic: string) => boolean,
     private readonly report: (caller: Caller, write: DirectWrite) => void,
   ) {
     this.#named = [SCHEMAS_TOPIC, SQL_TOPIC, ...connectTopics];
@@ -92,7 +105,7 @@ export class DirectWrites {
   }
 
   #holdsState(topic: string): boolean {
-    return this.#named.includes(topic) || hasConnectName(topic);
+    return this.#named.includes(topic) || hasConnectName(topic, this.exists);
   }
 
   #pendingOf({ entries, transactionalId }: v1.ProduceRequest): Pending | undefined {

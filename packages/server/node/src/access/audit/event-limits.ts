@@ -3,10 +3,11 @@
  * ends each window.
  *
  * Invariants:
- *   EL1  a source, which is a principal or an address, cannot use up the allowance of other sources
+ *   EL1  a source, which is a principal or an address, cannot use up the allowance of other sources, however long it tries
  *   EL2  within the topic's retention time, the records and summaries of an unprivileged kind take at most
  *        2 * RETENTION_SHARE of its retention size: the initial credit, and the credit that accrues
  */
+import { AUDIT_RESERVE } from '@barnabas/metadata';
 import type { AuditEvent } from './audit-record.js';
 
 export const WINDOW_MS = 60_000;
@@ -17,9 +18,13 @@ export const MAX_SOURCES = 200;
 const MAX_SOURCE_BYTES = 256 * 1024;
 /** Beyond this, a window admits only the first record of each source. */
 const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
-export const RETENTION_SHARE = 1 / 128;
-/** The part of the remaining credit that one source may use in a window. */
+/** Four unprivileged kinds share the reserve, with twice their credit each (EL2), on a broker and three gateways. */
+export const RETENTION_SHARE = AUDIT_RESERVE / (4 * 2 * 4);
+/** The part of the remaining credit that one source may use within the retention time. */
 const SOURCE_SHARE = 1 / 4;
+const MAX_REMEMBERED_SOURCES = 10_000;
+/** The name under which the summaries without a source are charged. */
+const OTHER_SOURCES = '';
 
 export interface Retention {
   readonly ms: number;
@@ -49,6 +54,8 @@ const nameOf = (source: EventSource): string => ('principal' in source ? source.
 
 export class EventLimits {
   readonly #sources = new Map<string, Usage>();
+  /** The credit that each source has used, least recent first. It decays over the retention time. */
+  readonly #history = new Map<string, { readonly bytes: number; readonly atMs: number }>();
   #omittedFromOtherSources = 0;
   #windowBytes = 0;
   /** The credit in use, as of `#accruedAtMs`. */
@@ -74,7 +81,7 @@ export class EventLimits {
     usage.records += 1;
     usage.bytes += bytes;
     this.#windowBytes += bytes;
-    this.#spentBytes += bytes;
+    this.#charge(nameOf(source), bytes);
     return record;
   }
 
@@ -91,8 +98,9 @@ export class EventLimits {
     const summarize = (count: number, source?: EventSource): number => {
       if (count === 0) return 0;
       const record = format({ action, outcome: 'omitted', details: { count }, ...source });
-      if (Buffer.byteLength(record) > this.#credit()) return count;
-      this.#spentBytes += Buffer.byteLength(record);
+      const [name, bytes] = [source === undefined ? OTHER_SOURCES : nameOf(source), Buffer.byteLength(record)];
+      if (!this.#hasCredit(name, bytes, true)) return count;
+      this.#charge(name, bytes);
       summaries.push(record);
       return 0;
     };
@@ -107,7 +115,30 @@ export class EventLimits {
   #fits(usage: Usage, bytes: number): boolean {
     if (this.options.retention === undefined) return true;
     if (usage.records > 0 && this.#windowBytes + bytes > MAX_WINDOW_BYTES) return false;
-    return usage.bytes + bytes <= Math.min(MAX_SOURCE_BYTES, this.#credit() * SOURCE_SHARE);
+    return usage.bytes + bytes <= MAX_SOURCE_BYTES && this.#hasCredit(nameOf(usage.source), bytes, usage.records === 0);
+  }
+
+  /** While half of the credit remains, even a source that has used its part gets a window's first record and summary. */
+  #hasCredit(name: string, bytes: number, isPreferred: boolean): boolean {
+    const credit = this.#credit();
+    if (isPreferred && credit - bytes >= this.#spentBytes + bytes) return true;
+    return this.#usedBy(name) + bytes <= credit * SOURCE_SHARE;
+  }
+
+  #charge(name: string, bytes: number): void {
+    if (this.options.retention === undefined) return;
+    const used = { bytes: this.#usedBy(name) + bytes, atMs: this.options.monotonicMs() };
+    this.#spentBytes += bytes;
+    this.#history.delete(name);
+    this.#history.set(name, used);
+    const [oldest = name] = this.#history.keys();
+    if (this.#history.size > MAX_REMEMBERED_SOURCES) this.#history.delete(oldest);
+  }
+
+  #usedBy(name: string): number {
+    const [used, retention] = [this.#history.get(name), this.options.retention?.()];
+    if (used === undefined || retention === undefined) return 0;
+    return used.bytes * Math.exp((used.atMs - this.options.monotonicMs()) / retention.ms);
   }
 
   #credit(): number {
