@@ -120,6 +120,16 @@ test('with manual commits, filtered records are committed once the matches befor
   await until(() => committed(0) === 9);
 });
 
+test('with manual commits and no filter, the consumer commits nothing by itself', async () => {
+  append(0, 1);
+  const from = consumer({ enableAutoCommit: false, autoCommitIntervalMs: 100 });
+  from.subscribe('t');
+  await harness.run(from.poll(60_000));
+  await pass(500);
+  await harness.run(from.close());
+  expect([committed(0), committed(1)]).toEqual([undefined, undefined]);
+});
+
 test('other keys overtake a slow key until 10,000 records wait, and commits stop at it', async () => {
   for (let batch = 0; batch < 12; batch++) append(0, 1_001, (index) => (index === 0 ? 'fast' : 'slow'));
   const [from, blocker] = [member(), gate()];

@@ -10,7 +10,9 @@
  *   CMR2  with manual commits, the consumer itself commits only records that the filter skipped
  */
 import type { Position } from '../group/core/partition-progress.js';
+import type { ResolvedConsumerOptions } from '../options/consumer-options.js';
 import type { AssignedPartition } from './assigned-partition.js';
+import { toWireFilter } from './record-filter.js';
 
 /**
  * The holder of the last delivery. It is `none` during a run and while a batch is collected.
@@ -19,6 +21,19 @@ import type { AssignedPartition } from './assigned-partition.js';
  * `after-loop`: with auto-commit, `commit()` after a `break` is the documented way to confirm the last record.
  */
 export type Holder = 'loop-body' | 'poll' | 'after-loop' | 'abandoned' | 'none';
+
+/**
+ * A transaction covers a loop's last item, because it contains that item's output: omitting it would duplicate the
+ * output. A failure aborts the transaction instead.
+ */
+export function holderInTransaction(holder: Holder): Holder {
+  return holder === 'abandoned' ? 'after-loop' : holder;
+}
+
+/** Whether CR2 applies. The default filter is an object without conditions. */
+export function commitsSkippedRecords({ groupId, enableAutoCommit, filter }: ResolvedConsumerOptions): boolean {
+  return groupId !== '' && !enableAutoCommit && toWireFilter(filter) !== undefined;
+}
 
 /** Returns the position for `commit()`, `commitAsync()` and `sendOffsets(consumer)`. */
 export function requestedPosition(assigned: AssignedPartition, holder: Holder, isInListener: boolean): Position {

@@ -23,7 +23,13 @@ import type { TopicPartition } from '../records.js';
 import type { AssignedPartition } from './assigned-partition.js';
 import { CommitQueue, toOffsetOfMember } from './commit-queue.js';
 import type { CommitEntry, Committer, CommitTarget } from './commit-queue.js';
-import { processedPosition, requestedPosition, skippedPosition } from './commit-rule.js';
+import {
+  commitsSkippedRecords,
+  holderInTransaction,
+  processedPosition,
+  requestedPosition,
+  skippedPosition,
+} from './commit-rule.js';
 import type { Holder } from './commit-rule.js';
 import { InterceptorChain } from './interceptor-chain.js';
 
@@ -82,8 +88,7 @@ export class Commits {
   }
 
   get #commitsInBackground(): boolean {
-    const { enableAutoCommit, filter, groupId } = this.#options;
-    return groupId !== '' && (enableAutoCommit || filter !== undefined);
+    return this.isAutomatic || commitsSkippedRecords(this.#options);
   }
 
   /** Starts the periodic commits of processed or filtered records, if there are to be any. */
@@ -118,7 +123,9 @@ export class Commits {
         'This consumer commits offsets automatically, outside the transaction. Create it with enableAutoCommit: false.';
       throw new BarnabasError('INVALID_REQUEST', reason);
     }
-    const entries = offsets === undefined ? this.#positions() : offsets.map((offset) => this.#explicitEntry(offset));
+    const holder = holderInTransaction(this.#ports.holder());
+    const entries =
+      offsets === undefined ? this.#positions(holder) : offsets.map((offset) => this.#explicitEntry(offset));
     const partitions = entries.flatMap(({ target, position }) => {
       const assigned = this.#ports.find(target);
       if (assigned !== target) return [];
@@ -217,10 +224,9 @@ export class Commits {
     this.#isCommitting = false;
   }
 
-  #positions(): Entry[] {
+  #positions(holder: Holder = this.#ports.holder()): Entry[] {
     const known = this.#ports.partitions().filter(({ position }) => position >= 0);
     known.push(...this.#ports.inProgress().filter(({ isUnassigned }) => isUnassigned));
-    const holder = this.#ports.holder();
     const isInListener = this.#ports.isInListener();
     const entries = known.map((assigned) => entryOf(assigned, requestedPosition(assigned, holder, isInListener)));
     if (

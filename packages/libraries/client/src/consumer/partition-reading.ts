@@ -16,6 +16,7 @@ import type { ConsumerRecord, TopicPartition } from '../records.js';
 import type { AssignedPartition } from './assigned-partition.js';
 import { BatchReader, unreadableBatchError } from './batch-reader.js';
 import type { NextItem } from './batch-reader.js';
+import { commitsSkippedRecords } from './commit-rule.js';
 import { ConsumerLag } from './consumer-lag.js';
 import { RecordDelivery, decodeBatch } from './record-delivery.js';
 import type { AssignedBatch } from './record-delivery.js';
@@ -38,6 +39,7 @@ export class Reading {
   /** Returns false while partition ownership is in doubt. Nothing is then delivered until its owner calls `signal`. */
   canDeliver: () => boolean = () => true;
   readonly #router: ClusterRouter;
+  readonly #tracksMatches: boolean;
   readonly #options: ResolvedConsumerOptions;
   readonly #isolationLevel: v1.IsolationLevel;
   readonly #session: FetchSession;
@@ -58,6 +60,7 @@ export class Reading {
   constructor(router: ClusterRouter, options: ResolvedConsumerOptions) {
     this.#router = router;
     this.#options = options;
+    this.#tracksMatches = commitsSkippedRecords(options);
     this.#isolationLevel =
       options.isolationLevel === 'read_committed'
         ? v1.IsolationLevel.READ_COMMITTED
@@ -223,7 +226,7 @@ export class Reading {
 
   /** A filtered batch keeps its offset range, so only its records show where the matches end. */
   #trackMatches({ assigned, batch }: AssignedBatch): void {
-    if (this.#options.filter === undefined || this.#options.enableAutoCommit) return;
+    if (!this.#tracksMatches) return;
     const last = decodeBatch(assigned, batch).at(-1);
     if (last !== undefined) assigned.matchedUntil = last.offset + 1;
   }

@@ -48,12 +48,7 @@ export function toProducerRecord(
   { value, key = null, headers = [], delayMs, deliverAt, expiresInMs }: QueueMessage,
   nowMs: number,
 ): ProducerRecord {
-  const given = Array.isArray(headers)
-    ? (headers as readonly { readonly key: string; readonly value: RecordBytes | null }[])
-    : Object.entries(headers as Readonly<Record<string, RecordBytes | null>>).map(([name, text]) => ({
-        key: name,
-        value: text,
-      }));
+  const given = headerList(headers);
   if (deliverAt === undefined && delayMs === undefined && expiresInMs === undefined) {
     return { topic, key, value, headers: given };
   }
@@ -64,6 +59,17 @@ export function toProducerRecord(
   ];
   const added = times.flatMap(([name, at]) => (at === undefined ? [] : [{ key: name, value: timeText(name, at) }]));
   return { topic, key, value, headers: [...given, ...added] };
+}
+
+export function headerList(
+  headers: QueueMessage['headers'] = [],
+): readonly { readonly key: string; readonly value: RecordBytes | null }[] {
+  return Array.isArray(headers)
+    ? (headers as readonly { readonly key: string; readonly value: RecordBytes | null }[])
+    : Object.entries(headers as Readonly<Record<string, RecordBytes | null>>).map(([name, text]) => ({
+        key: name,
+        value: text,
+      }));
 }
 
 function timeText(name: string, at: number): string {

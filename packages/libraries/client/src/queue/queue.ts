@@ -8,7 +8,7 @@ import { Producer } from '../producer/producer.js';
 import type { ConsumerRecord, RecordMetadata } from '../records.js';
 import { ClusterTime } from './cluster-time.js';
 import { QueueConsumer } from './queue-consumer.js';
-import { QUEUE_HEADERS, headerOf, toProducerRecord } from './queue-records.js';
+import { QUEUE_HEADERS, headerList, headerOf, toProducerRecord } from './queue-records.js';
 import type { QueueMessage } from './queue-records.js';
 import { QueueWorker } from './queue-worker.js';
 import type { QueueHandler } from './queue-worker.js';
@@ -125,13 +125,15 @@ export class Queue {
     this.#replies ??= new Replies(this.router, `${this.name}.replies`);
     const { topic, correlationId, reply } = await this.#replies.expect(timeoutMs);
     await this.#time.ready(true);
-    const record = toProducerRecord(this.name, { expiresInMs: timeoutMs, ...message }, this.#time.now());
+    // A handler may pass on the headers of the request that it is serving.
+    const own: readonly string[] = [QUEUE_HEADERS.replyTo, QUEUE_HEADERS.correlationId, QUEUE_HEADERS.expiresAt];
     const headers = [
-      ...(record.headers as readonly { readonly key: string; readonly value: string }[]),
+      ...headerList(message.headers).filter(({ key }) => !own.includes(key)),
       { key: QUEUE_HEADERS.replyTo, value: topic },
       { key: QUEUE_HEADERS.correlationId, value: correlationId },
     ];
-    await this.#sender().send({ ...record, headers });
+    const request = { expiresInMs: timeoutMs, ...message, headers };
+    await this.#sender().send(toProducerRecord(this.name, request, this.#time.now()));
     return reply;
   }
 

@@ -20,14 +20,17 @@ export interface ExpectedReply {
 
 export class Replies {
   readonly #waiting = new Map<string, PendingReply>();
-  readonly #consumer: Consumer;
+  /** One for the initial partitions, and one for each time that partitions were added. */
+  readonly #consumers: Consumer[] = [];
+  readonly #stopListening: () => void;
+  #partitionCount = 0;
   #ready: Promise<void> | undefined;
 
   constructor(
     private readonly router: ClusterRouter,
     private readonly topic: string,
   ) {
-    this.#consumer = new Consumer(router, {});
+    this.#stopListening = router.onChange(() => this.#readAddedPartitions());
   }
 
   /** Resolves once the consumer is positioned to receive the reply. */
@@ -37,7 +40,7 @@ export class Replies {
     try {
       await this.#ready;
     } catch (error) {
-      this.#ready = undefined;
+      await this.#reset(toBarnabasError(error));
       throw error;
     }
     const correlationId = Array.from({ length: 4 }, () => random.below(2 ** 32).toString(36)).join('-');
@@ -52,24 +55,44 @@ export class Replies {
   }
 
   async close(): Promise<void> {
-    this.#fail(new BarnabasError('INVALID_REQUEST', 'The queue is closed'));
-    await this.#consumer.close();
+    this.#stopListening();
+    await this.#reset(new BarnabasError('INVALID_REQUEST', 'The queue is closed'));
   }
 
   async #begin(timeoutMs: number): Promise<void> {
     const { topic } = this;
+    const consumer = this.#newConsumer();
     const { partitions } = await this.router.view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: true });
     const all = partitions.map(({ partition }) => ({ topic, partition }));
-    const ends = await this.#consumer.endOffsets(all);
-    await this.#consumer.assign(
-      all.map((item, index) => ({ ...item, position: { offset: ends[index]?.offset ?? 0 } })),
-    );
-    void this.#read();
+    const ends = await consumer.endOffsets(all);
+    await consumer.assign(all.map((item, index) => ({ ...item, position: { offset: ends[index]?.offset ?? 0 } })));
+    void this.#read(consumer);
+    this.#partitionCount = all.length;
+    this.#readAddedPartitions();
   }
 
-  async #read(): Promise<void> {
+  #readAddedPartitions(): void {
+    const { topic } = this;
+    const added = this.router.view.topic(topic)?.partitions.slice(this.#partitionCount) ?? [];
+    if (this.#partitionCount === 0 || added.length === 0) return;
+    this.#partitionCount += added.length;
+    const consumer = this.#newConsumer();
+    void this.#read(
+      consumer,
+      consumer.assign(added.map(({ partition }) => ({ topic, partition, position: 'earliest' as const }))),
+    );
+  }
+
+  #newConsumer(): Consumer {
+    const consumer = new Consumer(this.router, {});
+    this.#consumers.push(consumer);
+    return consumer;
+  }
+
+  async #read(consumer: Consumer, assigned?: Promise<void>): Promise<void> {
     try {
-      for await (const record of this.#consumer) {
+      await assigned;
+      for await (const record of consumer) {
         const correlationId = headerOf(record, QUEUE_HEADERS.correlationId) ?? '';
         const waiting = this.#waiting.get(correlationId);
         if (waiting === undefined) continue;
@@ -78,16 +101,19 @@ export class Replies {
         waiting.reply.resolve(record);
       }
     } catch (error) {
-      this.#fail(toBarnabasError(error));
-      this.#ready = undefined;
+      if (this.#consumers.includes(consumer)) await this.#reset(toBarnabasError(error));
     }
   }
 
-  #fail(error: BarnabasError): void {
+  /** Fails the pending requests. The next request starts reading again. */
+  async #reset(error: BarnabasError): Promise<void> {
+    this.#ready = undefined;
+    this.#partitionCount = 0;
     for (const { reply, timer } of this.#waiting.values()) {
       timer.cancel();
       reply.reject(error);
     }
     this.#waiting.clear();
+    await Promise.all(this.#consumers.splice(0).map((consumer) => consumer.close()));
   }
 }

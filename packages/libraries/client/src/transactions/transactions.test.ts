@@ -101,3 +101,18 @@ test.each<[string, Fault[]]>([
   );
   expect(committed()).toBe('abc');
 });
+
+test('a transaction covers the record at which its loop ended with a break', async () => {
+  await begin();
+  for (let round = 0; round < 3; round++) {
+    const work = producer.transaction(async (transaction) => {
+      for await (const { value } of consumer) {
+        void transaction.send({ topic: 'out', value });
+        break;
+      }
+      await transaction.sendOffsets(consumer);
+    });
+    await harness.run(work);
+  }
+  expect([committed(), harness.cluster.groups.committed('g', 'in')]).toEqual(['abc', 3]);
+});
