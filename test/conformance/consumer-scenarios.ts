@@ -8,7 +8,7 @@ import type { Run } from './driver.js';
 import { follow } from './library-run.js';
 import type { Lane } from './library-run.js';
 
-const range = (from: number, until: number): number[] =>
+export const range = (from: number, until: number): number[] =>
   Array.from({ length: until - from }, (_, index) => from + index);
 
 /** Record n has the key `k${n % 10}`. */
@@ -16,19 +16,20 @@ async function produce({ driver }: Lane, topic: string, first: number, count: nu
   await driver.call({ op: 'produce', topic, first, count, keys: 10, padding: 0, intervalMs: 0 });
 }
 
-async function topicWith(lane: Lane, suffix: string, count: number): Promise<string> {
+export async function topicWith(lane: Lane, suffix: string, count: number): Promise<string> {
   const topic = `${lane.name}.${suffix}`;
   await lane.createTopics([topic], 1);
   await produce(lane, topic, 0, count);
   return topic;
 }
 
-async function committedOffset({ options }: Lane, group: string): Promise<number | undefined> {
+export async function committedOffset({ options }: Lane, group: string): Promise<number | undefined> {
   const [found] = await options.observer.admin().groupLag([group]);
   return found?.partitions[0]?.committedOffset;
 }
 
-const untilSeen = (run: Run, n: number) => waitFor(`record ${n}`, () => run.isDone || run.numbers.includes(n));
+export const untilSeen = (run: Run, n: number): Promise<void> =>
+  waitFor(`record ${n}`, () => run.isDone || run.numbers.includes(n));
 
 /** A batch that fails is delivered again as a whole. The last, incomplete one arrives when its time is over. */
 export async function batches(lane: Lane): Promise<void> {

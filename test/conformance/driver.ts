@@ -12,6 +12,38 @@ import { createWriteStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Program } from '../support/examples.js';
 
+/** `run` has handlers in key order. The last three exist only in TypeScript, and `poll` does not exist in Go. */
+export type Style =
+  | 'records'
+  | 'batches'
+  | 'run'
+  | 'queue'
+  | 'poll'
+  | 'stored-batches'
+  | 'run-partitions'
+  | 'run-batches';
+
+/** How a handler ends. With `commit` it commits first, and with `send` it sends to TOPIC.out without waiting. */
+export type Outcome = 'return' | 'fail' | 'commit' | 'send';
+
+/**
+ * Consumes with its own client, in the group that has the topic's name. Prints `started`. Each handler or loop body prints
+ * `delivered` and waits for `finish`. After a failure, the service prints `interrupted` and reads again. `stop` closes
+ * the client from outside the loop, between `closing` and `closed`.
+ */
+export interface ServiceCommand {
+  readonly op: 'service';
+  readonly topic: string;
+  readonly style: Style;
+  readonly autoCommit: boolean;
+  /** The concurrency, or the size of a batch. */
+  readonly limit: number;
+  readonly maxWaitMs: number;
+  readonly keyPrefix?: string;
+  readonly commitInCallbacks?: boolean;
+  readonly commitAfterFailure?: boolean;
+}
+
 export type Command =
   /** The first command. It creates the client, without TLS. */
   | {
@@ -24,7 +56,16 @@ export type Command =
     }
   | { op: 'createTopic'; topic: string; partitions: number; replicationFactor: number }
   /** Sends the records without waiting for each, and ends when all are acknowledged. */
-  | { op: 'produce'; topic: string; first: number; count: number; keys: number; padding: number; intervalMs: number }
+  | {
+      op: 'produce';
+      topic: string;
+      first: number;
+      count: number;
+      keys: number;
+      padding: number;
+      intervalMs: number;
+      compression?: string;
+    }
   /**
    * Produces until it is stopped. It then prints `sent` with the final total, and sends a burst of `count` records. Go
    * and Python print `pipeline` with the number of requests in flight on the stream, and `retried` when they repeat one.
@@ -44,7 +85,15 @@ export type Command =
    * From the earliest offset. Prints `record` after the delay, and in a group `assigned`, `revoked` and `lost`. With
    * `keyPrefix`, the server filters. With `commitOn`, automatic commits are off, and only that record is committed.
    */
-  | { op: 'consume'; topic: string; group?: string; delayMs: number; keyPrefix?: string; commitOn?: number }
+  | {
+      op: 'consume';
+      topic: string;
+      group?: string;
+      delayMs: number;
+      keyPrefix?: string;
+      commitOn?: number;
+      pattern?: string;
+    }
   /** Prints `record` for each record of a batch, and then `batch`. A batch with record `failOn` fails the command. */
   | { op: 'batches'; topic: string; group: string; maxRecords: number; maxWaitMs: number; failOn?: number }
   /** Prints `job` before the delay. The handler throws for record `failOn`, and rejects record `rejectOn`. */
@@ -61,6 +110,18 @@ export type Command =
     }
   /** Copies keys and values exactly once. */
   | { op: 'transform'; topic: string; to: string; group: string }
+  | ServiceCommand
+  | { op: 'finish'; target: number; delivery: number; outcome: Outcome }
+  /** Commits for a service, which prints `commitFailed` for any commit that fails. */
+  | { op: 'commit'; target: number }
+  /** Prints `job`, and replies to request n with -n. */
+  | { op: 'serve'; topic: string }
+  /** Prints the reply as `record`. */
+  | { op: 'request'; topic: string; n: number; timeoutMs: number; headers?: Record<string, string> }
+  /** Prints `written` with the last offset, or `conflict` with the actual one. */
+  | { op: 'append'; topic: string; key: string; numbers: number[]; lastOffset?: number; endOffset?: number }
+  /** Prints `record` for each record of the key. */
+  | { op: 'history'; topic: string; key: string }
   /** Stops the command with the id `target`, and ends after it. */
   | { op: 'stop'; target: number }
   /** Prints `lag`. */
@@ -82,7 +143,18 @@ export interface DriverEvent {
     | 'pipeline'
     | 'retried'
     | 'backlog'
-    | 'overdue';
+    | 'overdue'
+    | 'started'
+    | 'delivered'
+    | 'interrupted'
+    | 'commitFailed'
+    | 'closing'
+    | 'closed'
+    | 'written'
+    | 'conflict';
+  readonly delivery?: number;
+  readonly numbers?: readonly number[];
+  readonly offset?: number;
   readonly n?: number;
   readonly deliveryCount?: number;
   readonly partitions?: readonly number[];

@@ -66,8 +66,14 @@ export class Lane {
   }
 
   /** Creates topics in one call of the observer, whose timeouts are longer than the lane's. */
-  async createTopics(names: readonly string[], partitions: number): Promise<void> {
-    await this.options.observer.admin().createTopics(names.map((name) => ({ name, partitions, replicationFactor: 3 })));
+  async createTopics(
+    names: readonly string[],
+    partitions: number,
+    configs: Record<string, string> = {},
+  ): Promise<void> {
+    await this.options.observer
+      .admin()
+      .createTopics(names.map((name) => ({ name, partitions, configs, replicationFactor: 3 })));
   }
 
   async start(): Promise<void> {

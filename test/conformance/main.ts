@@ -23,6 +23,8 @@ const HELP = `npm run suite -- conformance [options]
   --scenarios a,b     any of ${NAMES.join(', ')}
   --libraries a,b     any of ${LIBRARIES.join(', ')}
   --routes a,b        any of ${ROUTES.join(', ')}
+  --seed N            the first seed of commit-rule (default: 1)
+  --seeds N           the number of seeds (default: 5, or 1 with --short)
   --data-dir DIR      keep data and logs here (default: a temporary directory, removed after a successful run)`;
 
 const { values } = parseArgs({
@@ -31,6 +33,8 @@ const { values } = parseArgs({
     scenarios: { type: 'string' },
     libraries: { type: 'string', default: LIBRARIES.join(',') },
     routes: { type: 'string', default: ROUTES.join(',') },
+    seed: { type: 'string', default: '1' },
+    seeds: { type: 'string' },
     'data-dir': { type: 'string' },
     help: { type: 'boolean', default: false },
   },
@@ -50,6 +54,11 @@ async function main(directory: string): Promise<number> {
   );
   const routes = chosen(values.routes, ROUTES, 'route');
   const libraries = chosen(values.libraries, LIBRARIES, 'library');
+  const [seed, count] = [Number(values.seed), Number(values.seeds ?? (values.short ? 1 : 5))];
+  if (!Number.isInteger(seed) || !Number.isInteger(count) || count < 1) {
+    throw new Error('--seed must be an integer, and --seeds a positive integer');
+  }
+  const seeds = Array.from({ length: count }, (_, index) => seed + index);
   installProxies('nginx');
   const programs = await Promise.all(libraries.map(async (library) => ({ library, program: await driverOf(library) })));
   const exits: string[] = [];
@@ -75,7 +84,7 @@ async function main(directory: string): Promise<number> {
   const lanes = programs.flatMap((program) =>
     routes.map((route) => new Lane({ ...program, route, addresses: addresses[route], logs, observer })),
   );
-  const stage: Stage = { cluster, observer, lanes, directory, records: values.short ? 60 : 300 };
+  const stage: Stage = { cluster, observer, lanes, directory, seeds, records: values.short ? 60 : 300 };
   console.log(`lanes: ${lanes.map(({ name }) => name).join(', ')}`);
   try {
     await step('start', () =>

@@ -5,6 +5,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { ClusterNode, ProcessCluster } from '../support/process-cluster.js';
 import { Server } from '../support/server.js';
+import {
+  closing,
+  compression,
+  concurrentHandlers,
+  conditionalAppends,
+  patterns,
+  requestReply,
+  slowKey,
+} from './capability-scenarios.js';
+import { commitRule, commitRuleWithInjectedBug } from './commit-rule.js';
 import { batches, filters, manualCommits, oversizedRecord } from './consumer-scenarios.js';
 import { waitFor } from './driver.js';
 import type { Command } from './driver.js';
@@ -20,6 +30,7 @@ export interface Stage {
   readonly directory: string;
   /** The number of records that each lane produces around one fault. */
   readonly records: number;
+  readonly seeds: readonly number[];
 }
 
 /** Runs a step in all lanes, and rejects with the failures of all. */
@@ -262,11 +273,39 @@ export async function sigterm(stage: Stage): Promise<void> {
   });
 }
 
+/** Runs a scenario that does not depend on the route once for each library. */
+function inEachLibrary(step: (lane: Lane, all: readonly Lane[]) => Promise<void>): (stage: Stage) => Promise<void> {
+  return (stage) => {
+    const lanes = stage.lanes.filter(({ options }) => options.route === stage.lanes[0]?.options.route);
+    return inEach({ lanes }, (lane) => step(lane, lanes));
+  };
+}
+
+async function seededCommitRule(stage: Stage): Promise<void> {
+  for (const seed of stage.seeds) {
+    const steps: string[] = [];
+    await inEachLibrary(async (lane) => void steps.push(...(await commitRule(lane, seed))))(stage);
+    const counts = ['return', 'fail', 'commit', 'outside-commit', 'join', 'close'].map(
+      (action) => `${steps.filter((step) => step.startsWith(action)).length} ${action}`,
+    );
+    console.log(`        seed ${seed}: ${counts.join(', ')}`);
+  }
+}
+
 export const SHORT_SCENARIOS = {
   rebalance,
   batches: (stage: Stage) => inEach(stage, batches),
   'manual-commits': (stage: Stage) => inEach(stage, manualCommits),
   filters: (stage: Stage) => inEach(stage, filters),
+  'request-reply': inEachLibrary(requestReply),
+  'conditional-appends': inEachLibrary(conditionalAppends),
+  patterns: inEachLibrary(patterns),
+  compression: (stage: Stage) => inEach(stage, compression),
+  'concurrent-handlers': inEachLibrary(concurrentHandlers),
+  'slow-key': inEachLibrary(slowKey),
+  closing: inEachLibrary((lane) => closing(lane)),
+  'commit-rule': seededCommitRule,
+  'commit-rule-injected-bug': ({ lanes }: Stage) => inEach({ lanes: lanes.slice(-1) }, commitRuleWithInjectedBug),
   'slow-handler': slowHandler,
   'large-writes': largeWrites,
   'wrong-credentials': wrongCredentials,

@@ -15,6 +15,8 @@ from contextlib import contextmanager
 from typing import Any
 from unittest.mock import patch
 
+from conformance_service import AsyncService, Service
+
 import barnabas
 from barnabas import Output, Record, TopicPartition, aio
 from barnabas._lane import Lane
@@ -103,6 +105,18 @@ class Command:
         if int(job.text) == self.rejectOn:
             raise barnabas.Reject("rejected as requested")
 
+    def reply(self, request: Record) -> str:
+        self.begin_job(request)
+        return str(-int(request.text))
+
+    @contextmanager
+    def appending(self) -> Iterator[dict[str, Any]]:
+        records = [Output(self.topic, str(n), key=self.key) for n in self.numbers]
+        try:
+            yield {"records": records, "expected_last_offset": self.lastOffset, "expected_end_offset": self.endOffset}
+        except barnabas.ConflictError as error:
+            self.emit("conflict", offset=error.actual_offset)
+
     def copy(self, record: Record) -> Output:
         return Output(self.to, record.value, key=record.key)
 
@@ -118,7 +132,7 @@ def run_blocking(client: barnabas.Client, c: Command) -> None:
     elif c.op == "lag":
         c.emit("lag", total=client.admin.group_lag(c.group).total)
     elif c.op == "produce":
-        with client.producer() as producer:
+        with client.producer(compression=c.compression or "none") as producer:
             for key, value in c.records():
                 producer.send(c.topic, value, key=key)
                 time.sleep(c.intervalMs / 1000)
@@ -128,13 +142,25 @@ def run_blocking(client: barnabas.Client, c: Command) -> None:
                 producer.send(c.topic, value, key=key)
                 time.sleep(c.intervalMs / 1000)
     elif c.op == "consume":
-        consumer = client.consume(c.topic, **c.consumer_options())
+        consumer = client.consume(c.topic or (), pattern=c.pattern, **c.consumer_options())
         c.stop = consumer.stop
         for record in consumer:
             time.sleep(c.delayMs / 1000)
             c.on_record(record)
             if int(record.text) == c.commitOn:
                 consumer.commit(records=record)
+    elif c.op == "serve":
+        task = client.work(c.topic, c.reply)
+        c.stop = task.stop
+        task.wait()
+    elif c.op == "request":
+        c.on_record(client.request(c.topic, str(c.n), headers=c.headers, timeout=c.timeoutMs / 1000))
+    elif c.op == "append":
+        with c.appending() as arguments:
+            c.emit("written", offset=(client.producer().append(**arguments))[-1].offset)
+    elif c.op == "history":
+        for record in client.history(c.topic, c.key):
+            c.on_record(record)
     elif c.op == "batches":
         with client.consume(c.topic, **c.consumer_options()) as consumer:
             c.stop = consumer.stop
@@ -162,7 +188,7 @@ async def run_asyncio(client: aio.Client, c: Command) -> None:
     elif c.op == "lag":
         c.emit("lag", total=(await client.admin.group_lag(c.group)).total)
     elif c.op == "produce":
-        async with client.producer() as producer:
+        async with client.producer(compression=c.compression or "none") as producer:
             for key, value in c.records():
                 await producer.send(c.topic, value, key=key)
                 await asyncio.sleep(c.intervalMs / 1000)
@@ -173,13 +199,25 @@ async def run_asyncio(client: aio.Client, c: Command) -> None:
                     await producer.send(c.topic, value, key=key)
                     await asyncio.sleep(c.intervalMs / 1000)
     elif c.op == "consume":
-        consumer = client.consume(c.topic, **c.consumer_options())
+        consumer = client.consume(c.topic or (), pattern=c.pattern, **c.consumer_options())
         c.stop = consumer.stop
         async for record in consumer:
             await asyncio.sleep(c.delayMs / 1000)
             c.on_record(record)
             if int(record.text) == c.commitOn:
                 await consumer.commit(records=record)
+    elif c.op == "serve":
+        task = client.work(c.topic, lambda request: asyncio.sleep(0, c.reply(request)))
+        c.stop = task.stop
+        await task.wait()
+    elif c.op == "request":
+        c.on_record(await client.request(c.topic, str(c.n), headers=c.headers, timeout=c.timeoutMs / 1000))
+    elif c.op == "append":
+        with c.appending() as arguments:
+            c.emit("written", offset=(await client.producer().append(**arguments))[-1].offset)
+    elif c.op == "history":
+        async for record in client.history(c.topic, c.key):
+            c.on_record(record)
     elif c.op == "batches":
         async with client.consume(c.topic, **c.consumer_options()) as consumer:
             c.stop = consumer.stop
@@ -198,7 +236,7 @@ async def run_asyncio(client: aio.Client, c: Command) -> None:
 
 async def main(interface: str) -> None:
     loop = asyncio.get_running_loop()
-    loop.set_default_executor(ThreadPoolExecutor(64))
+    loop.set_default_executor(ThreadPoolExecutor(256))
     lines = asyncio.StreamReader()
     transport, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
     loop.add_signal_handler(signal.SIGTERM, transport.close)
@@ -206,12 +244,21 @@ async def main(interface: str) -> None:
     client = (aio.Client if interface == "asyncio" else barnabas.Client)(first.addresses, **first.client_options())
     first.emit("done")
     commands: dict[int, Command] = {}
+    services: dict[int, Service] = {}
 
     async def run(c: Command) -> None:
         try:
             if c.op == "stop":
                 commands[c.target].stop()
                 await commands[c.target].ended.wait()
+            elif c.op == "service":
+                own = type(client)(first.addresses, **first.client_options())
+                services[c.id] = (AsyncService if interface == "asyncio" else Service)(own, c)
+                await services[c.id].run()
+            elif c.op == "finish":
+                services[c.target].outcomes[c.delivery].set_result(c.outcome)
+            elif c.op == "commit":
+                await services[c.target].call(services[c.target].commit)
             elif isinstance(client, aio.Client):
                 await run_asyncio(client, c)
             else:
@@ -227,6 +274,8 @@ async def main(interface: str) -> None:
         commands[command.id] = command
         tasks.append(asyncio.create_task(run(command)))
     client.stop()
+    for service in services.values():
+        service.stopped.set()
     await asyncio.gather(*tasks)
     await (client.close() if isinstance(client, aio.Client) else asyncio.to_thread(client.close))
 

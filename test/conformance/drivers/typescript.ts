@@ -4,11 +4,15 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BarnabasClient, BarnabasError, RejectRecord } from '@barnabas/client';
-import type { Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
+import { BarnabasClient, BarnabasError, conflictOf, RejectRecord } from '@barnabas/client';
+import type { Consumer, ConsumerRecord, Queue, TopicPartition } from '@barnabas/client';
+import { present } from '@barnabas/common';
+import type { CompressionType } from '@barnabas/protocol';
+import type { Outcome, ServiceCommand } from '../driver.js';
+import { Service } from './typescript-service.js';
 
 /** Each operation uses some of these fields. */
-interface Command {
+interface Command extends Omit<ServiceCommand, 'op'> {
   readonly id: number;
   readonly op: keyof typeof OPERATIONS;
   readonly addresses: readonly string[];
@@ -37,12 +41,26 @@ interface Command {
   readonly maxWaitMs: number;
   readonly to: string;
   readonly target: number;
+  readonly compression?: CompressionType;
+  readonly pattern?: string;
+  readonly delivery: number;
+  readonly outcome: Outcome;
+  readonly n: number;
+  readonly timeoutMs: number;
+  readonly headers?: Record<string, string>;
+  readonly key: string;
+  readonly numbers: readonly number[];
+  readonly lastOffset?: number;
+  readonly endOffset?: number;
 }
 
 type Operation = (command: Command, stopped: AbortSignal) => Promise<void>;
 
 const FROM_EARLIEST = { autoOffsetReset: 'earliest', isolationLevel: 'read_committed' } as const;
 const running = new Map<number, { readonly stop: AbortController; readonly ended: Promise<void> }>();
+const services = new Map<number, Service>();
+const queues = new Map<string, Queue>();
+let newClient: (() => BarnabasClient) | undefined;
 let connected: BarnabasClient | undefined;
 
 function client(): BarnabasClient {
@@ -57,7 +75,8 @@ const numberOf = ({ value }: Pick<ConsumerRecord, 'value'>): number => Number.pa
 const connect: Operation = async ({ addresses, requestTimeoutMs, mechanism, username, password }) => {
   const login = { 'sasl.mechanism': mechanism ?? '', 'sasl.username': username, 'sasl.password': password };
   const security = mechanism === undefined ? {} : { security: { 'security.protocol': 'SASL_PLAINTEXT', ...login } };
-  connected = new BarnabasClient({ bootstrap: addresses, route: 'bootstrap', requestTimeoutMs, ...security });
+  newClient = () => new BarnabasClient({ bootstrap: addresses, route: 'bootstrap', requestTimeoutMs, ...security });
+  connected = newClient();
 };
 
 const createTopic: Operation = async ({ topic, partitions, replicationFactor }) => {
@@ -66,8 +85,8 @@ const createTopic: Operation = async ({ topic, partitions, replicationFactor }) 
     .createTopics([{ name: topic, partitions, replicationFactor }]);
 };
 
-const produce: Operation = async ({ topic, first, count, keys, padding, intervalMs }, stopped) => {
-  const producer = client().producer();
+const produce: Operation = async ({ topic, first, count, keys, padding, intervalMs, compression }, stopped) => {
+  const producer = client().producer({ compressionType: compression ?? 'none' });
   const failures: unknown[] = [];
   for (let n = first; n < first + count && !stopped.aborted && failures.length === 0; n++) {
     if (!producer.writable) await producer.drained();
@@ -110,7 +129,7 @@ async function withConsumer(consumer: Consumer, stopped: AbortSignal, work: () =
   }
 }
 
-const consume: Operation = ({ id, topic, group, delayMs, keyPrefix, commitOn }, stopped) => {
+const consume: Operation = ({ id, topic, group, delayMs, keyPrefix, commitOn, pattern }, stopped) => {
   const consumer = client().consumer({
     ...FROM_EARLIEST,
     groupId: group ?? '',
@@ -124,7 +143,7 @@ const consume: Operation = ({ id, topic, group, delayMs, keyPrefix, commitOn }, 
     if (group === undefined) {
       await consumer.assign((await consumer.partitionsFor(topic)).map((_, partition) => ({ topic, partition })));
     } else {
-      consumer.subscribe([topic], {
+      consumer.subscribe(pattern === undefined ? [topic] : { pattern }, {
         onAssigned: report('assigned'),
         onRevoked: report('revoked'),
         onLost: report('lost'),
@@ -194,6 +213,55 @@ const transform: Operation = async ({ id, topic, to, group = topic }, stopped) =
   await producer.close();
 };
 
+const service: Operation = (command, stopped) => {
+  const own = present(newClient, 'the connect command')();
+  const created = new Service(own, { ...command, op: 'service' }, (event, fields) => emit(command.id, event, fields));
+  services.set(command.id, created);
+  return created.run(stopped);
+};
+
+const finish: Operation = async ({ target, delivery, outcome }) =>
+  present(services.get(target), 'the service').finish(delivery, outcome);
+
+const commit: Operation = ({ target }) => present(services.get(target), 'the service').commit();
+
+const serve: Operation = async ({ id, topic }, stopped) => {
+  const queue = client().queue(topic);
+  const worker = queue.process((record) => {
+    emit(id, 'job', { n: numberOf(record) });
+    return `${-numberOf(record)}`;
+  });
+  await Promise.race([worker.done, once(stopped, 'abort')]).finally(() => queue.close());
+};
+
+const request: Operation = async ({ id, topic, n, timeoutMs, headers = {} }) => {
+  const queue = queues.get(topic) ?? client().queue(topic);
+  queues.set(topic, queue);
+  emit(id, 'record', { n: numberOf(await queue.request({ value: `${n}`, headers }, { timeoutMs })) });
+};
+
+const append: Operation = async ({ id, topic, key, numbers, lastOffset, endOffset }) => {
+  const producer = client().producer();
+  const records = numbers.map((n) => ({ topic, key, value: `${n}` }));
+  try {
+    const written = await producer.append(records, {
+      ...(lastOffset === undefined ? {} : { expectedLastOffset: lastOffset }),
+      ...(endOffset === undefined ? {} : { expectedEndOffset: endOffset }),
+    });
+    emit(id, 'written', { offset: written.at(-1)?.offset });
+  } catch (error) {
+    const conflict = conflictOf(error as BarnabasError);
+    if (conflict === undefined) throw error;
+    emit(id, 'conflict', { offset: conflict.actualOffset });
+  } finally {
+    await producer.close();
+  }
+};
+
+const history: Operation = async ({ id, topic, key }) => {
+  for await (const record of client().history(topic, key)) emit(id, 'record', { n: numberOf(record) });
+};
+
 const stop: Operation = async ({ target }) => {
   running.get(target)?.stop.abort();
   await running.get(target)?.ended;
@@ -204,7 +272,25 @@ const lag: Operation = async ({ id, group = '' }) => {
   emit(id, 'lag', { total: found?.partitions.reduce((sum, partition) => sum + (partition.lag ?? 0), 0) });
 };
 
-const OPERATIONS = { connect, createTopic, produce, stream, consume, batches, work, transform, stop, lag };
+const OPERATIONS = {
+  connect,
+  createTopic,
+  produce,
+  stream,
+  consume,
+  batches,
+  work,
+  transform,
+  service,
+  finish,
+  commit,
+  serve,
+  request,
+  append,
+  history,
+  stop,
+  lag,
+};
 
 async function execute(command: Command, stopped: AbortSignal): Promise<void> {
   try {

@@ -34,14 +34,24 @@ type command struct {
 	MaxWaitMs                                     time.Duration
 	KeyPrefix                                     string
 	FailOn, RejectOn, CommitOn                    *int
+
+	Compression                                       barnabas.Compression
+	Pattern, Key, Style, Outcome                      string
+	N, Limit, Delivery                                int
+	Numbers                                           []int
+	Headers                                           map[string]string
+	TimeoutMs                                         time.Duration
+	LastOffset, EndOffset                             *int64
+	AutoCommit, CommitInCallbacks, CommitAfterFailure bool
 }
 
 type fields map[string]any
 
 var (
-	client *barnabas.Client
-	output sync.Mutex
-	stops  sync.Map // command id -> func() that stops it and waits
+	client     *barnabas.Client
+	connection command
+	output     sync.Mutex
+	stops      sync.Map // command id -> func() that stops it and waits
 )
 
 func (c command) emit(event string, values fields) {
@@ -92,27 +102,37 @@ func main() {
 func (c command) report(err error) {
 	if err == nil {
 		c.emit("done", fields{})
-	} else if known := (*barnabas.Error)(nil); errors.As(err, &known) {
-		c.emit("failed", fields{"code": known.Code, "message": err.Error()})
 	} else {
-		c.emit("failed", fields{"code": "UNKNOWN", "message": err.Error()})
+		c.emit("failed", describe(err))
 	}
+}
+
+func describe(err error) fields {
+	if known := (*barnabas.Error)(nil); errors.As(err, &known) {
+		return fields{"code": known.Code, "message": err.Error()}
+	}
+	return fields{"code": "UNKNOWN", "message": err.Error()}
+}
+
+func (c command) connect() (*barnabas.Client, error) {
+	options := []barnabas.Option{
+		barnabas.WithRequestTimeout(c.RequestTimeoutMs * time.Millisecond),
+		barnabas.WithDialOptions(grpc.WithUnaryInterceptor(observeCall), grpc.WithStreamInterceptor(observeStream)),
+	}
+	switch c.Mechanism {
+	case "PLAIN":
+		options = append(options, barnabas.WithPlain(c.Username, c.Password))
+	case "SCRAM-SHA-512":
+		options = append(options, barnabas.WithScramSHA512(c.Username, c.Password))
+	}
+	return barnabas.Connect(strings.Join(c.Addresses, ","), options...)
 }
 
 func (c command) run(ctx context.Context) (err error) {
 	switch c.Op {
 	case "connect":
-		options := []barnabas.Option{
-			barnabas.WithRequestTimeout(c.RequestTimeoutMs * time.Millisecond),
-			barnabas.WithDialOptions(grpc.WithUnaryInterceptor(observeCall), grpc.WithStreamInterceptor(observeStream)),
-		}
-		switch c.Mechanism {
-		case "PLAIN":
-			options = append(options, barnabas.WithPlain(c.Username, c.Password))
-		case "SCRAM-SHA-512":
-			options = append(options, barnabas.WithScramSHA512(c.Username, c.Password))
-		}
-		client, err = barnabas.Connect(strings.Join(c.Addresses, ","), options...)
+		connection = c
+		client, err = c.connect()
 		return err
 	case "createTopic":
 		return client.CreateTopic(ctx, c.Topic, barnabas.TopicConfig{Partitions: c.Partitions, ReplicationFactor: c.ReplicationFactor})
@@ -131,6 +151,22 @@ func (c command) run(ctx context.Context) (err error) {
 		return client.Transform(ctx, config, func(_ context.Context, record *barnabas.Record) ([]barnabas.Message, error) {
 			return []barnabas.Message{{Topic: c.To, Key: record.Key, Value: record.Value}}, nil
 		})
+	case "service":
+		return c.runService(ctx)
+	case "finish":
+		c.target().finish(c.Delivery, c.Outcome)
+		return nil
+	case "commit":
+		c.target().commit()
+		return nil
+	case "serve":
+		return c.serve(ctx)
+	case "request":
+		return c.request(ctx)
+	case "append":
+		return c.append(ctx)
+	case "history":
+		return c.history(ctx)
 	case "stop":
 		stop, _ := stops.Load(c.Target)
 		stop.(func())()
@@ -154,7 +190,7 @@ func number(record *barnabas.Record) int {
 }
 
 func (c command) produce(ctx context.Context) error {
-	producer, err := client.NewProducer(barnabas.ProducerConfig{})
+	producer, err := client.NewProducer(barnabas.ProducerConfig{Compression: c.Compression})
 	if err != nil {
 		return err
 	}
@@ -166,24 +202,32 @@ func (c command) produce(ctx context.Context) error {
 	return producer.Close(context.Background())
 }
 
-func (c command) consume(ctx context.Context) error {
-	report := func(event string) func([]barnabas.TopicPartition) {
-		return func(names []barnabas.TopicPartition) {
-			var partitions []int32
-			for _, name := range names {
-				partitions = append(partitions, name.Partition)
-			}
-			c.emit(event, fields{"partitions": partitions})
+func (c command) reportPartitions(event string) func([]barnabas.TopicPartition) {
+	return func(names []barnabas.TopicPartition) {
+		var partitions []int32
+		for _, name := range names {
+			partitions = append(partitions, name.Partition)
 		}
+		c.emit(event, fields{"partitions": partitions})
 	}
-	var filter barnabas.Filter
+}
+
+func (c command) filter() (filter barnabas.Filter) {
 	if c.KeyPrefix != "" {
 		filter.KeyPrefix = []byte(c.KeyPrefix)
+	}
+	return filter
+}
+
+func (c command) consume(ctx context.Context) error {
+	report, filter, topics := c.reportPartitions, c.filter(), []string{c.Topic}
+	if c.Pattern != "" {
+		topics = nil
 	}
 	records := client.Read(ctx, barnabas.ReadConfig{Topic: c.Topic, Start: barnabas.Earliest, Filter: filter})
 	if c.Group != "" {
 		records = client.Consume(ctx, barnabas.GroupConfig{
-			Group: c.Group, Topics: []string{c.Topic}, Start: barnabas.Earliest, Filter: filter, DisableAutoCommit: c.CommitOn != nil,
+			Group: c.Group, Topics: topics, Pattern: c.Pattern, Start: barnabas.Earliest, Filter: filter, DisableAutoCommit: c.CommitOn != nil,
 			OnAssigned: report("assigned"), OnRevoked: report("revoked"), OnLost: report("lost"),
 		})
 	}
