@@ -35,9 +35,9 @@ clusterId: ""
 clusterDomain: cluster.local
 # How long DNS responses are cached, including negative ones. A rolling restart waits this long for each broker and controller.
 dnsCacheSeconds: 30
-# On Kubernetes 1.30 and later, reject changes that remove brokers or controllers unchecked, such as kubectl scale. Set it to
-# false if you may not create a ValidatingAdmissionPolicy, which is cluster-scoped.
-shrinkPolicy: true
+# Also reject changes that remove brokers or controllers without Helm's hooks, such as kubectl scale. Needs Kubernetes 1.30,
+# and permission to create a Role and a ValidatingAdmissionPolicy, which is cluster-scoped.
+shrinkPolicy: false
 logLevel: info
 
 # Configuration keys, by their Kafka names, applied to every role that supports them (docs/configuration.md).

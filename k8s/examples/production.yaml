@@ -10,6 +10,7 @@ tls:
 auth:
   enabled: true
   secretName: barnabas-users
+shrinkPolicy: true
 
 config:
   auto.create.topics.enable: false

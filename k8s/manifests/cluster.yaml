@@ -154,6 +154,8 @@ data:
     controller.quorum.bootstrap.servers: barnabas-controller-0.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-1.barnabas-controller.barnabas.svc.cluster.local:7800,barnabas-controller-2.barnabas-controller.barnabas.svc.cluster.local:7800
     default.replication.factor: 3
     min.insync.replicas: 2
+  # For the shrink hooks: broker pods, brokers per pod, and controllers.
+  release-size: 3 1 3
   # For commands in these pods: kubectl exec … -- barnabas topics list.
   client.sh: |
     BOOTSTRAP=barnabas-gateway.barnabas.svc.cluster.local:7600

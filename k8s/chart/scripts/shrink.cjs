@@ -1,7 +1,8 @@
-// The hooks around an upgrade or rollback. "empty" drains the brokers that the new revision lacks, and permits the change.
-// "forget" unregisters them afterwards. Unless something shrinks, neither contacts Barnabas, so a broken cluster can be
-// rolled back.
+// The hooks around an upgrade or rollback. "empty" drains the brokers that the new revision lacks, and checks the voters.
+// "forget" unregisters those brokers afterwards. Unless something shrinks, both succeed while Barnabas is down, so a broken
+// cluster can be rolled back.
 const { execFileSync } = require('node:child_process');
+const { lookup } = require('node:dns/promises');
 const { readFileSync } = require('node:fs');
 const { request } = require('node:https');
 const { json } = require('node:stream/consumers');
@@ -9,15 +10,34 @@ const { setTimeout: sleep } = require('node:timers/promises');
 
 const [step, namespace, release, ...counts] = process.argv.slice(1);
 const [pods, perPod, controllers] = counts.map(Number);
-const DRAINING = 'barnabas.internal/draining';
+// The size of the revision that is applied. Earlier charts do not record it.
+const [podsNow, perPodNow, controllersNow] = (process.env.CURRENT_SIZE ?? 'Infinity Infinity Infinity').split(' ').map(Number);
 const PERMIT = 'barnabas.internal/shrink-permit';
 
 const run = (...args) => execFileSync('barnabas', args.map(String), { stdio: 'inherit' });
-const query = (...args) => JSON.parse(execFileSync('barnabas', [...args, '--json']));
-const registered = () => query('brokers', 'list').map(({ id }) => id);
-const fits = (id, podCount, brokersPerPod) => id % 1000 < podCount && Math.floor(id / 1000) < brokersPerPod;
-const stays = (id) => fits(id, pods, perPod);
-const drainingOf = (set) => JSON.parse(set?.metadata.annotations?.[DRAINING] ?? '[]');
+const idsOf = (nodes) => nodes.map(({ id }) => id);
+const podOf = ({ id }) => id % 1000;
+const slotOf = ({ id }) => Math.floor(id / 1000);
+const stays = (broker) => podOf(broker) < pods && slotOf(broker) < perPod;
+
+/** Returns this release's brokers and voters, or undefined if the cluster does not respond. */
+function members() {
+  for (let attempt = 0; attempt < 3; attempt++) {
+    try {
+      const cluster = JSON.parse(execFileSync('barnabas', ['cluster', 'describe', '--json'], { timeout: 30_000 }));
+      // Advertised names can be overridden, so the recorded size also identifies members.
+      const own = (role, count) => (node) =>
+        node.address.startsWith(`${release}-${role}-${podOf(node)}.`) || (count < Infinity && podOf(node) < count && slotOf(node) < perPodNow);
+      return { brokers: cluster.brokers.filter(own('broker', podsNow)), voters: cluster.controllers.filter(own('controller', controllersNow)) };
+    } catch {
+      console.error('Cannot describe the cluster');
+    }
+  }
+  return undefined;
+}
+
+/** DNS also shows pods that kubectl scale has added. */
+const hasPod = (role, ordinal) => lookup(`${release}-${role}-${ordinal}.${release}-${role}`).then(() => true, () => false);
 
 /** Reads a StatefulSet, or sets its annotations. Returns undefined if it does not exist. */
 async function statefulSet(role, annotations) {
@@ -40,50 +60,54 @@ async function statefulSet(role, annotations) {
   return body;
 }
 
-/** The permit names the generation, so it is valid for one change. */
-const permit = (role, set, replicas) => statefulSet(role, { [PERMIT]: `${replicas}@${set.metadata.generation}` });
+/** Lets the change pass shrinkPolicy, or with null withdraws that. A permit names the generation, so it is valid once. */
+async function permit(role, replicas) {
+  const set = process.env.ACCOUNT_DIR && (await statefulSet(role));
+  if (set) await statefulSet(role, { [PERMIT]: replicas && `${replicas}@${set.metadata.generation}` });
+}
 
-async function checkControllers() {
-  const set = await statefulSet('controller');
-  if (set === undefined || set.spec.replicas <= controllers) return;
-  const voters = query('quorum', 'describe').voters.filter(({ id }) => id >= controllers && id < set.spec.replicas);
-  if (voters.length > 0) {
-    const commands = voters.map(({ id }) => `barnabas quorum remove-voter ${id}`).join('; ');
-    throw new Error(`Cannot remove controllers that are voters. First run: ${commands}`);
-  }
-  await permit('controller', set, controllers);
+/** An abandoned shrink leaves the last pods, or the last brokers of every pod, decommissioned. */
+function abandoned(brokers) {
+  const active = brokers.filter(({ decommissioning }) => !decommissioning);
+  return brokers.filter((broker) => [podOf, slotOf].some((rank) => active.every((other) => rank(other) < rank(broker))));
 }
 
 async function empty() {
-  await checkControllers();
-  const set = await statefulSet('broker');
-  if (set === undefined) return;
-  const { replicas, template } = set.spec;
-  const variable = template.spec.containers[0].env.find(({ name }) => name === 'BARNABAS_BARNABAS_BROKERS_PER_MACHINE');
-  const perPodNow = Number(variable?.value ?? 1);
-  const earlier = drainingOf(set);
-  if (replicas <= pods && perPodNow <= perPod && earlier.length === 0) return;
-  const ids = registered().filter((id) => fits(id, replicas, perPodNow) || earlier.includes(id));
-  const kept = ids.filter((id) => stays(id) && earlier.includes(id));
-  const leaving = ids.filter((id) => !stays(id));
-  await statefulSet('broker', { [DRAINING]: JSON.stringify([...kept, ...leaving]), [PERMIT]: null });
-  if (kept.length > 0) run('brokers', 'decommission', ...kept, '--cancel');
-  if (leaving.length > 0) run('brokers', 'decommission', ...leaving);
-  await permit('broker', set, pods);
+  const cluster = members();
+  if (cluster === undefined) {
+    const shrinks = podsNow > pods || perPodNow > perPod || controllersNow > controllers;
+    if (!shrinks && !(await hasPod('broker', pods)) && !(await hasPod('controller', controllers))) return;
+    throw new Error('This change may remove nodes, and the cluster does not respond. First repair it with an upgrade that keeps its size.');
+  }
+  const voters = idsOf(cluster.voters).filter((id) => id >= controllers);
+  if (voters.length > 0 && (controllersNow > controllers || (await hasPod('controller', controllers)))) {
+    const commands = voters.map((id) => `barnabas quorum remove-voter ${id}`).join('; ');
+    throw new Error(`Cannot remove controllers that are voters. First run: ${commands}`);
+  }
+  // A broker whose pod is already gone must not block the change.
+  const brokers = cluster.brokers.filter((broker) => !broker.fenced || (podOf(broker) < podsNow && slotOf(broker) < perPodNow));
+  const kept = abandoned(brokers).filter(stays);
+  const leaving = brokers.filter((broker) => !stays(broker));
+  if (kept.length > 0) run('brokers', 'decommission', ...idsOf(kept), '--cancel');
+  if (leaving.length > 0) run('brokers', 'decommission', ...idsOf(leaving));
+  await permit('controller', controllers);
+  await permit('broker', pods);
 }
 
 async function forget() {
-  const leaving = drainingOf(await statefulSet('broker')).filter((id) => !stays(id));
-  while (leaving.length > 0) {
+  await permit('controller', null);
+  await permit('broker', null);
+  for (;;) {
+    const cluster = members();
+    if (cluster === undefined) return console.error('If brokers were removed, run "barnabas brokers unregister ID" for each.');
+    const drained = cluster.brokers.filter((broker) => !stays(broker) && broker.decommissioning && broker.replicas === 0);
     try {
-      for (const id of registered().filter((one) => leaving.includes(one))) run('brokers', 'unregister', id);
-      break;
+      return idsOf(drained).forEach((id) => run('brokers', 'unregister', id));
     } catch {
       console.error('Retrying, because a broker cannot be unregistered until it has stopped');
       await sleep(5_000);
     }
   }
-  await statefulSet('broker', { [DRAINING]: null, [PERMIT]: null });
 }
 
 (step === 'empty' ? empty() : forget()).catch((error) => {

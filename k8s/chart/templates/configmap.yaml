@@ -17,6 +17,10 @@ data:
     {{- end }}
     {{- end }}
     {{- toYaml (mergeOverwrite $own (fromYaml (include "barnabas.ownConfig" (dict "root" $ "role" $role)))) | nindent 4 }}
+  {{- if eq $role "broker" }}
+  # For the shrink hooks: broker pods, brokers per pod, and controllers.
+  release-size: {{ $.Values.broker.replicas }} {{ include "barnabas.perPod" $ }} {{ $.Values.controller.replicas }}
+  {{- end }}
   # For commands in these pods: kubectl exec … -- barnabas topics list.
   client.sh: |
     BOOTSTRAP={{ include "barnabas.front" $ }}:7600

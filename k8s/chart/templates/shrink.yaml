@@ -1,6 +1,7 @@
 {{/*
 Hooks that run scripts/shrink.cjs. A rollback uses the hooks stored with its target, so every revision has them. An upgrade
-runs them only if it shrinks the cluster, or follows an unfinished attempt.
+runs them only if it shrinks the cluster, or follows an unfinished attempt, whose job is still there. They use the
+Kubernetes API only with shrinkPolicy, so that by default a release needs no more than the edit role in its namespace.
 */}}
 {{- define "barnabas.shrinkHook" -}}
 labels:
@@ -14,10 +15,10 @@ annotations:
 {{- if eq .Values.mode "cluster" }}
 {{- $name := include "barnabas.name" . }}
 {{- $perPod := int (include "barnabas.perPod" .) }}
-{{- $shrinks := gt (int .Values.broker.shrinkFrom) 0 }}
+{{- $shrinks := or (gt (int .Values.broker.shrinkFrom) 0) (lookup "batch/v1" "Job" .Release.Namespace (printf "%s-broker-empty" $name)) }}
 {{- range $role := list "broker" "controller" }}
 {{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace (printf "%s-%s" $name $role) }}
-{{- $shrinks = or $shrinks (gt (int .spec.replicas) (int (index $.Values $role).replicas)) (dig "annotations" "barnabas.internal/draining" "" .metadata) }}
+{{- $shrinks = or $shrinks (gt (int .spec.replicas) (int (index $.Values $role).replicas)) }}
 {{- range (first .spec.template.spec.containers).env }}
 {{- $shrinks = or $shrinks (and (eq .name "BARNABAS_BARNABAS_BROKERS_PER_MACHINE") (gt (int .value) $perPod)) }}
 {{- end }}
@@ -25,7 +26,13 @@ annotations:
 {{- end }}
 {{- $hooks := dict "empty" "pre-rollback" "forget" "post-rollback" }}
 {{- if $shrinks }}{{ $hooks = dict "empty" "pre-upgrade,pre-rollback" "forget" "post-upgrade,post-rollback" }}{{ end }}
-{{- $account := printf "%s-shrink" $name }}
+{{- $env := list
+  (dict "name" "SHRINK_PROGRAM" "value" (.Files.Get "scripts/shrink.cjs"))
+  (dict "name" "CURRENT_SIZE" "valueFrom" (dict "configMapKeyRef" (dict "name" (printf "%s-broker" $name) "key" "release-size" "optional" true))) }}
+{{- $account := "" }}
+{{- if .Values.shrinkPolicy }}
+{{- $account = printf "%s-shrink" $name }}
+{{- $env = append $env (dict "name" "ACCOUNT_DIR" "value" "/run/kubernetes") }}
 {{- $access := include "barnabas.shrinkHook" (dict "root" . "hook" (printf "%s,%s" $hooks.empty $hooks.forget) "weight" -1) }}
 apiVersion: v1
 kind: ServiceAccount
@@ -57,9 +64,7 @@ subjects:
   - kind: ServiceAccount
     name: {{ $account }}
     namespace: {{ .Release.Namespace }}
-{{- $env := list
-  (dict "name" "SHRINK_PROGRAM" "value" (.Files.Get "scripts/shrink.cjs"))
-  (dict "name" "ACCOUNT_DIR" "value" "/run/kubernetes") }}
+{{- end }}
 {{- range $step, $hook := $hooks }}
 ---
 apiVersion: batch/v1

@@ -450,19 +450,19 @@ class Broker implements Role {
   }
 
   async #stop(totalGraceMs: number): Promise<void> {
-    const { logger } = this.#environment;
+    const { logger, clock } = this.#environment;
     logger.info('Stopping broker', { graceMs: totalGraceMs });
     const waitMs = Math.min(this.options.config['barnabas.shutdown.wait.ms'], totalGraceMs / 2);
-    const graceMs = totalGraceMs - waitMs;
-    if (waitMs > 0 && this.#isServing && !this.#controller.isLeaderless)
-      await this.#readiness.waitUntilSafeToStop(waitMs);
+    const startMs = clock.monotonic();
+    if (waitMs > 0 && this.#isServing) await this.#readiness.waitUntilSafeToStop(waitMs);
+    const graceMs = totalGraceMs - Math.min(waitMs, clock.monotonic() - startMs);
     // End these streams first, so that their clients resume elsewhere while this broker hands over its leaderships.
     this.#subscribe.stop(stoppingError());
     this.#transact.stop(stoppingError());
     this.#shares.stop(stoppingError());
     // Without a controller, nobody can take over the leaderships.
     if (this.#isServing && this.options.config['controlled.shutdown.enable'] && !this.#controller.isLeaderless) {
-      await this.#lifecycle.leave(graceMs * CONTROLLED_SHUTDOWN_FRACTION);
+      await this.#lifecycle.leave(graceMs * CONTROLLED_SHUTDOWN_FRACTION, () => this.#controller.isLeaderless);
     }
     await this.#drain(graceMs * DRAIN_FRACTION);
     this.#isServing = false;
@@ -516,6 +516,7 @@ class Broker implements Role {
       hasUsableDisk: () =>
         this.#node?.logs.identity?.haveAllFailed !== true && this.#node?.hungDisks.report([])?.areAllHung !== true,
       isolation: async () => (this.#lifecycle.isOutOfContact ? survey.isolation() : undefined),
+      isClusterStopping: async () => this.#controller.isLeaderless || survey.areAllBrokersStopping(),
       catchUpTimeoutMs: config['barnabas.ready.timeout.ms'],
       clock,
       logger,

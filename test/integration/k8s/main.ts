@@ -69,7 +69,10 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
   const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'users' } };
   await cluster.apply(namespace, [{ ...secret, stringData: { users: 'admin:a' } } as Manifest]);
   const before = renderChart(5);
-  await cluster.apply(namespace, before);
+  await cluster.apply(
+    namespace,
+    before.filter(({ kind }) => kind !== 'Job'),
+  );
   const names = versionsOf(before).map((item) => item.split(' ')[0]);
   expect('pods that read users have the version of their Secret', names.length === 2, names);
   expect('nothing restarts without a change', versionsOf(renderChart(5)).join() === versionsOf(before).join(), before);
@@ -88,12 +91,9 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
   };
   expect('an ordinary upgrade runs no hook', jobsOf(renderChart(5)) === '', jobsOf(renderChart(5)));
   expectHooks('removed brokers are drained and unregistered', 3);
-  const draining = JSON.stringify({ metadata: { annotations: { 'barnabas.internal/draining': '[3,4]' } } });
-  await server.request(
-    'PATCH',
-    `/apis/apps/v1/namespaces/${namespace}/statefulsets/barnabas-broker`,
-    draining,
-    'application/merge-patch+json',
+  await cluster.apply(
+    namespace,
+    renderChart(3).filter(({ kind }) => kind === 'Job'),
   );
   expectHooks('an upgrade that keeps them runs the hooks to cancel the drain', 5);
   return problems;

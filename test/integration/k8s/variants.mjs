@@ -52,6 +52,14 @@ export const variants = {
         .filter(({ kind }) => kind === 'Job')
         .map(({ metadata }) => metadata.annotations['helm.sh/hook']);
       assert.deepEqual(hooks, ['pre-rollback', 'post-rollback']);
+      // The edit role of a namespace cannot create these.
+      assert(!all.some(({ kind }) => /Role|Admission|CustomResource/.test(kind)));
+    },
+  },
+  'shrink-policy': {
+    values: ['shrinkPolicy=true'],
+    more: ['--api-versions', 'admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy'],
+    holds({ all }) {
       assert(all.some(({ kind }) => kind === 'ValidatingAdmissionPolicyBinding'));
     },
   },

@@ -8,7 +8,6 @@ import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { forwardingHeaders, CLIENT_ID_HEADER } from './caller.js';
 import { GrpcChannelPool } from './grpc/channel-pool.js';
 import type { ClientTls } from './grpc/channel.js';
-import type { HandshakeTimes } from './grpc/dialer.js';
 import type { ChannelTls } from './tls/credentials.js';
 import { clientLimits } from './limits.js';
 import type { ClientLimits } from './limits.js';
@@ -50,7 +49,6 @@ export function createConnector(options: ConnectorOptions = {}): Connector {
 class SharedConnector implements Connector {
   readonly #channels = new Map<string, RoutingChannel>();
   readonly #limits: ClientLimits;
-  readonly #handshakes: HandshakeTimes = {};
   #closed = false;
 
   constructor(private readonly options: ConnectorOptions) {
@@ -60,9 +58,7 @@ class SharedConnector implements Connector {
   channel(address: string): Channel {
     const existing = this.#channels.get(address);
     if (existing !== undefined) return existing;
-    const channel = new RoutingChannel(address, this.options, this.#limits, this.#handshakes, () =>
-      this.#channels.delete(address),
-    );
+    const channel = new RoutingChannel(address, this.options, this.#limits, () => this.#channels.delete(address));
     if (this.#closed) channel.close();
     else this.#channels.set(address, channel);
     return channel;
@@ -83,7 +79,6 @@ class RoutingChannel implements Channel {
     readonly address: string,
     private readonly options: ConnectorOptions,
     private readonly limits: ClientLimits,
-    private readonly handshakes: HandshakeTimes,
     private readonly onClose: () => void,
   ) {}
 
@@ -153,7 +148,7 @@ class RoutingChannel implements Channel {
     if (this.#closed) throw new BarnabasError('NETWORK_EXCEPTION', `The channel to ${this.address} is closed`);
     const local = this.options.local?.find(this.address);
     if (local !== undefined) return local;
-    this.#network ??= new GrpcChannelPool(this.address, this.options.tls, this.limits, this.handshakes);
+    this.#network ??= new GrpcChannelPool(this.address, this.options.tls, this.limits);
     return this.#network;
   }
 

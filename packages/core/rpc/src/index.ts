@@ -54,7 +54,7 @@ export { ScramClient } from './sasl/scram-exchange.js';
 export { isScramMechanism, ScramService } from './sasl/scram-service.js';
 export { ScramReplayCache } from './sasl/scram-replay-cache.js';
 export type { ScramArbiters, ScramDirectory } from './sasl/scram-service.js';
-export { RETRY_AFTER_SECONDS } from './wire-status.js';
+export { RETRY_AFTER_SECONDS, isConnectFailure } from './wire-status.js';
 export { notAuthenticated } from './sasl/errors.js';
 export { hostBased, loadKerberos } from './sasl/kerberos-library.js';
 export type { KerberosContext, KerberosLibrary } from './sasl/kerberos-library.js';

@@ -72,10 +72,10 @@ export interface ClientLimits extends Limits {
    */
   readonly connectTimeoutMs: number;
   /**
-   * How long calls wait for a TCP handshake before the connector has measured one. Set it if they can go to another node.
-   * Default: `connectTimeoutMs`.
+   * Whether the caller retries calls to this address on another node. If so, they wait only briefly for the first TCP
+   * handshake. Default: false.
    */
-  readonly firstHandshakeMs?: number;
+  readonly hasAlternative?: (address: string) => boolean;
   /**
    * The heartbeat interval to request on streams of the public API. A stream fails with NETWORK_EXCEPTION after three
    * intervals of silence. Default 10,000.
@@ -138,8 +138,8 @@ export function serverLimits(overrides: Partial<ServerLimits> = {}): ServerLimit
   return checkLimits({ ...SERVER_DEFAULTS, ...overrides });
 }
 
-export function clientLimits(overrides: Partial<ClientLimits> = {}): ClientLimits {
-  return checkLimits({ ...CLIENT_DEFAULTS, ...overrides });
+export function clientLimits({ hasAlternative, ...overrides }: Partial<ClientLimits> = {}): ClientLimits {
+  return { ...checkLimits({ ...CLIENT_DEFAULTS, ...overrides }), ...(hasAlternative && { hasAlternative }) };
 }
 
 /** These streams send records after decompression, so one message can be much larger than a batch. */

@@ -2,7 +2,7 @@ import { BarnabasError, ERRORS } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { Metadata, status as Status } from '@grpc/grpc-js';
 import fc from 'fast-check';
-import { ERROR_CODE_TRAILER, fromWireStatus, toWireStatus } from './wire-status.js';
+import { ERROR_CODE_TRAILER, fromWireStatus, isConnectFailure, toWireStatus } from './wire-status.js';
 
 const DETAILS = 'grpc-status-details-bin';
 
@@ -89,6 +89,15 @@ describe('conversion between errors and gRPC statuses', () => {
   ])('the error message explains a connection that failed with %j', (cause, text) => {
     const details = `No connection established. Last error: ${cause}. Resolution note: `;
     expect(fromWireStatus({ code: Status.UNAVAILABLE, details }).message).toContain(text);
+  });
+
+  test.each([
+    ['Name resolution failed for target dns:controller-0:7800', true],
+    ['No connection established. Last error: Error: connect EHOSTUNREACH 127.0.0.2:7800. Resolution note: ', true],
+    ['No connection established. Last error: Error: no response within 10000 ms. Resolution note: ', false],
+    ['Connection dropped', false],
+  ])('%j is a failure to connect: %j', (details, expected) => {
+    expect(isConnectFailure(fromWireStatus({ code: Status.UNAVAILABLE, details }))).toBe(expected);
   });
 
   test('recovers the error from the trailer when a proxy dropped the details', () => {

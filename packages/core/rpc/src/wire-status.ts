@@ -60,9 +60,20 @@ export function fromWireStatus(status: ReceivedStatus, kind: 'unary' | 'stream' 
   const mismatch = fault === status.details ? undefined : tlsMismatch(fault);
   if (mismatch !== undefined) return mismatch;
   const mapped = nameOfStatus(status.code, status.details);
-  return new BarnabasError(mapped, fault || ERRORS[mapped].meaning, {
+  const error = new BarnabasError(mapped, fault || ERRORS[mapped].meaning, {
     status: Status[status.code] ?? status.code,
   });
+  if (CONNECT_FAILURE.test(status.details)) connectFailures.add(error);
+  return error;
+}
+
+const CONNECT_FAILURE = /^(Name resolution failed|No connection established\. Last error: (Error: )?connect E)/;
+/** Not a fact of the error, because facts are forwarded to callers whose own request did arrive. */
+const connectFailures = new WeakSet<BarnabasError>();
+
+/** Whether the call was never sent, because the name did not resolve or nothing accepted the TCP connection. */
+export function isConnectFailure(error: BarnabasError): boolean {
+  return connectFailures.has(error);
 }
 
 /**

@@ -76,7 +76,7 @@ export class BarnabasClient {
         clientId,
         interceptors: [...secured.interceptors, ...interceptors],
         tls: secured.tls,
-        limits: { ...limitsOf(options), ...(bootstrap.length > 1 && { firstHandshakeMs: 500 }) },
+        limits: { ...limitsOf(options), hasAlternative: (address) => bootstrap.slice(0, -1).includes(address) },
         logger,
       });
     this.#ownsConnector = connector === undefined;

@@ -205,7 +205,7 @@ async function startRoles(
   });
   const { audit } = security;
   const connectors: Connector[] = [];
-  const connectorTo = (listener: string) => {
+  const connectorTo = (listener: string, hasAlternative = false) => {
     const { tls, interceptors } = nodeCallOptions(security, listener);
     const connector = createConnector({
       local,
@@ -213,7 +213,7 @@ async function startRoles(
       logger,
       tls,
       interceptors,
-      limits: { firstHandshakeMs: 500 },
+      limits: { hasAlternative: () => hasAlternative },
     });
     connectors.push(connector);
     return connector;
@@ -247,7 +247,7 @@ async function startRoles(
   try {
     disks.attach();
     const connector = connectorTo(calledBrokerListener(config, security, logger));
-    const controllers = connectorTo(controllerListener(config));
+    const controllers = connectorTo(controllerListener(config), true);
     const seeds = config.gateway ?? config.broker;
     security.auditTopic.routes = seeds && {
       connector,

@@ -91,6 +91,8 @@ export class BrokerLifecycle {
   #previousEpoch = -1;
   #failingSinceMs: number | undefined;
   #leaving = false;
+  /** Set by `leave`. */
+  #isQuorumLost: (() => boolean) | undefined;
   #over = false;
   /** The next heartbeat has something to report that cannot wait for the regular interval. */
   #hasNews = false;
@@ -183,8 +185,12 @@ export class BrokerLifecycle {
     );
   }
 
-  /** Requests a controlled shutdown. Resolves once the controller has moved all leaderships, or after `timeoutMs`. */
-  async leave(timeoutMs: number): Promise<void> {
+  /**
+   * Requests a controlled shutdown. Resolves once the controller has moved all leaderships, after `timeoutMs`, or when a
+   * heartbeat fails because the quorum is lost.
+   */
+  async leave(timeoutMs: number, isQuorumLost?: () => boolean): Promise<void> {
+    this.#isQuorumLost = isQuorumLost;
     if (this.#brokerEpoch === undefined || this.#over) return;
     const timeout = this.options.timers.after(timeoutMs, () => this.#left.resolve());
     if (this.#restores !== undefined) await this.#advanceLastGeneration(this.#restores);
@@ -322,6 +328,7 @@ export class BrokerLifecycle {
       }
       const error = toBarnabasError(caught);
       this.#failingSinceMs ??= sentAtMs;
+      if (this.#isQuorumLost?.() === true) this.#left.resolve();
       if (isUnknownToController(error)) {
         logger.warn("Controller no longer recognizes this broker's registration", {
           action:

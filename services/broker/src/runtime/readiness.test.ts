@@ -5,7 +5,7 @@ import { internal } from '@barnabas/protocol';
 import { BrokerReadiness } from './readiness.js';
 
 /** Broker 1 with one partition. `waits` collects the timeouts of waits that would block. */
-function broker(state: Partial<internal.PartitionRecord>, fenced = false) {
+function broker(state: Partial<internal.PartitionRecord>, fenced = false, clusterStopsAtMs = Infinity) {
   const delta = new MetadataDelta(emptyImage);
   delta.replay({ record: { $case: 'topic', topic: { name: 't', topicId: 'id' } } });
   const partition = internal.PartitionRecord.create({ topicId: 'id', replicas: [1, 2, 3], leader: 2, ...state });
@@ -16,8 +16,10 @@ function broker(state: Partial<internal.PartitionRecord>, fenced = false) {
   };
   const waits: number[] = [];
   const waitFor = async (isMet: (now: MetadataImage) => boolean, ms: number): Promise<boolean> => {
-    if (!isMet(image)) waits.push(ms);
-    return true;
+    if (isMet(image)) return true;
+    waits.push(ms);
+    time.nowMs += ms;
+    return false;
   };
   const time = { nowMs: 0 };
   const readiness = new BrokerReadiness({
@@ -26,6 +28,7 @@ function broker(state: Partial<internal.PartitionRecord>, fenced = false) {
     minIsrOf: () => 2,
     hasUsableDisk: () => true,
     isolation: async () => undefined,
+    isClusterStopping: async () => time.nowMs >= clusterStopsAtMs,
     catchUpTimeoutMs: 100,
     clock: { monotonic: () => time.nowMs },
     logger: silentLogger,
@@ -63,4 +66,10 @@ test.each([
   const { readiness, waits } = broker({ isr });
   await readiness.waitUntilSafeToStop(50);
   expect(waits).toEqual(expected);
+});
+
+test('a stopping broker waits only until the whole cluster is stopping', async () => {
+  const { readiness, time } = broker({ isr: [1, 2] }, false, 2_000);
+  await readiness.waitUntilSafeToStop(50_000);
+  expect(time.nowMs).toBe(2_000);
 });

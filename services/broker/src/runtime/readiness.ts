@@ -15,6 +15,8 @@ export interface ReadinessOptions {
   readonly hasUsableDisk: () => boolean;
   /** Describes how the broker is cut off from the cluster, if it is. */
   readonly isolation: () => Promise<string | undefined>;
+  /** Whether the quorum is gone or all other brokers are stopping too, so that no replica will catch up. */
+  readonly isClusterStopping: () => Promise<boolean>;
   /** barnabas.ready.timeout.ms. */
   readonly catchUpTimeoutMs: number;
   readonly clock: Pick<Clock, 'monotonic'>;
@@ -23,6 +25,8 @@ export interface ReadinessOptions {
 
 /** `spare` is the number of in-sync replicas that the partition can lose and still accept writes. */
 type PartitionTest = (partition: PartitionImage, spare: number) => boolean;
+
+const STOP_CHECK_INTERVAL_MS = 1_000;
 
 export class BrokerReadiness {
   readonly #startedAtMs: number;
@@ -48,12 +52,20 @@ export class BrokerReadiness {
 
   /** Delays a shutdown that would stop a partition's writes only because another replica is not in sync yet. */
   async waitUntilSafeToStop(timeoutMs: number): Promise<void> {
-    const { nodeId, source, logger } = this.options;
+    const { nodeId, source, clock, logger, isClusterStopping } = this.options;
     const isNeeded: PartitionTest = ({ isr }, spare) => spare === 0 && isr.includes(nodeId);
     const partition = this.#find(source.image, isNeeded);
     if (partition === undefined) return;
     logger.info('Waiting for other replicas to catch up before shutting down', { partition, timeoutMs });
-    if (await source.waitFor((image) => this.#find(image, isNeeded) === undefined, timeoutMs)) return;
+    const isSafe = (image: MetadataImage): boolean => this.#find(image, isNeeded) === undefined;
+    const deadlineMs = clock.monotonic() + timeoutMs;
+    // The checks are counted, because `waitFor` returns immediately once the metadata follower has failed.
+    for (let checks = timeoutMs / STOP_CHECK_INTERVAL_MS; checks > 0; checks--) {
+      const leftMs = deadlineMs - clock.monotonic();
+      if (leftMs <= 0) break;
+      if (await isClusterStopping()) return;
+      if (await source.waitFor(isSafe, Math.min(leftMs, STOP_CHECK_INTERVAL_MS))) return;
+    }
     logger.warn('Shutting down although a partition needs this broker to accept writes', {
       action: 'start the stopped brokers, unless you are stopping the whole cluster',
       partition: this.#find(source.image, isNeeded),

@@ -13,7 +13,7 @@ import { Namespace } from './namespace.js';
 import { Release } from './release.js';
 import type { Version } from './release.js';
 import { backup } from './scenarios/backup.js';
-import { eviction, volumes } from './scenarios/disruptions.js';
+import { eviction, quorum, volumes } from './scenarios/disruptions.js';
 import { install } from './scenarios/installation.js';
 import { roll, upgrade } from './scenarios/rollouts.js';
 import { certificates, passwords } from './scenarios/rotation.js';
@@ -29,6 +29,7 @@ const SCENARIOS = {
   controllers,
   eviction,
   volumes,
+  quorum,
   passwords,
   certificates,
   backup,

@@ -62,9 +62,9 @@ export class Release {
   }
 
   /** One field of every pod that has it. */
-  async podFields(jsonPath: string): Promise<readonly string[]> {
+  async podFields(jsonPath: string, roles?: string): Promise<readonly string[]> {
     const format = `jsonpath={.items[*]${jsonPath}}`;
-    return (await this.namespace.kubectl('get', 'pods', '-l', this.selector(), '-o', format))
+    return (await this.namespace.kubectl('get', 'pods', '-l', this.selector(roles), '-o', format))
       .split(' ')
       .filter(Boolean);
   }

@@ -12,7 +12,6 @@ import type { StreamEnd } from '../stream-base.js';
 import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcChannel } from './channel.js';
 import type { ClientTls } from './channel.js';
-import type { HandshakeTimes } from './dialer.js';
 
 export class GrpcChannelPool {
   readonly #first: GrpcChannel;
@@ -22,7 +21,6 @@ export class GrpcChannelPool {
     private readonly address: string,
     private readonly tls: ClientTls | ChannelTls | undefined,
     private readonly limits: ClientLimits,
-    private readonly handshakes: HandshakeTimes = {},
   ) {
     this.#first = this.#connection();
   }
@@ -62,6 +60,6 @@ export class GrpcChannelPool {
   }
 
   #connection(): GrpcChannel {
-    return new GrpcChannel(this.address, this.tls, this.limits, () => this.#closeSpare(), this.handshakes);
+    return new GrpcChannel(this.address, this.tls, this.limits, () => this.#closeSpare());
   }
 }

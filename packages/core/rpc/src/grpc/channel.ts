@@ -19,7 +19,6 @@ import { GrpcClientStream } from './client-stream.js';
 import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
 import { Hedging } from './hedging.js';
 import { Dialer } from './dialer.js';
-import type { HandshakeTimes } from './dialer.js';
 import { DIALER_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
 import './disable-grpc-logging.js';
 import { ServerProfile } from './learned-server-limits.js';
@@ -49,9 +48,8 @@ export class GrpcChannel {
     tls: ClientTls | ChannelTls | undefined,
     private readonly limits: ClientLimits,
     private readonly onStreamClosed: () => void = () => {},
-    handshakes: HandshakeTimes = {},
   ) {
-    this.#dialer = new Dialer(address, limits, handshakes);
+    this.#dialer = new Dialer(address, limits);
     tuneClients();
     this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls, this.#dialer));
     if (limits.hedgingDelayMs === undefined) return;

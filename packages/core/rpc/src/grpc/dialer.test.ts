@@ -2,7 +2,6 @@ import { Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { VirtualTime } from '@barnabas/common';
 import { Dialer } from './dialer.js';
-import type { HandshakeTimes } from './dialer.js';
 
 const OLD = '127.0.0.2';
 const NEW = '127.0.0.3';
@@ -11,23 +10,27 @@ const NEW = '127.0.0.3';
 function network(
   handshakeMs: Record<string, number>,
   lookup: (nowMs: number) => Promise<string[]>,
-  shared: HandshakeTimes = { fastestMs: 0 },
+  hasAlternative = false,
 ) {
   const time = new VirtualTime();
   const sockets = new Map<Socket, string>();
   let nowMs = 0;
-  const dialer = new Dialer('broker:1', { connectTimeoutMs: 10_000 }, shared, {
-    timers: time,
-    nowMs: () => nowMs,
-    lookup: () => lookup(nowMs),
-    connect({ host = '' }) {
-      const socket = new Socket();
-      sockets.set(socket, host);
-      const ms = handshakeMs[host];
-      if (ms !== undefined) time.after(ms, () => void (socket.destroyed || socket.emit('connect')));
-      return socket;
+  const dialer = new Dialer(
+    'broker:1',
+    { connectTimeoutMs: 10_000, hasAlternative: () => hasAlternative },
+    {
+      timers: time,
+      nowMs: () => nowMs,
+      lookup: () => lookup(nowMs),
+      connect({ host = '' }) {
+        const socket = new Socket();
+        sockets.set(socket, host);
+        const ms = handshakeMs[host];
+        if (ms !== undefined) time.after(ms, () => void (socket.destroyed || socket.emit('connect')));
+        return socket;
+      },
     },
-  });
+  );
   const dial = async (): Promise<string> => {
     const outcomes: string[] = [];
     dialer.connect({ host: OLD, port: 1 }).then(
@@ -47,19 +50,22 @@ test('an address that DNS no longer lists is not used, even if another server ha
   expect(await network({ [OLD]: 10, [NEW]: 20 }, async () => [NEW]).dial()).toBe(`${NEW} at 20`);
 });
 
-test('a silent address fails early, and the retry follows DNS', async () => {
-  const { dial, open } = network({ [NEW]: 10 }, async (nowMs) => [nowMs < 2_000 ? OLD : NEW]);
-  expect([await dial(), await dial(), open()]).toEqual(['failed at 300', `${NEW} at 2060`, [NEW]]);
+test('an address that has become silent fails early, and the retry follows DNS', async () => {
+  const hosts = { [OLD]: 10, [NEW]: 10 };
+  const { dial, open } = network(hosts, async (nowMs) => [nowMs < 2_000 ? OLD : NEW]);
+  await dial();
+  hosts[OLD] = 60_000;
+  expect([await dial(), await dial(), open()]).toEqual(['failed at 330', `${NEW} at 2090`, [OLD, NEW]]);
 });
 
-test('a link that is slower than the others fails only once', async () => {
+test('a slow link never fails', async () => {
   const { dial } = network({ [OLD]: 2_000 }, async () => [OLD]);
-  expect([await dial(), await dial(), await dial()]).toEqual(['failed at 300', `${OLD} at 2300`, `${OLD} at 4300`]);
+  expect([await dial(), await dial()]).toEqual([`${OLD} at 2000`, `${OLD} at 4000`]);
 });
 
-test('a uniformly slow network never fails', async () => {
-  const { dial } = network({ [OLD]: 2_000 }, async () => [OLD], {});
-  expect([await dial(), await dial()]).toEqual([`${OLD} at 2000`, `${OLD} at 4000`]);
+test('a slow link to a node with an alternative is skipped only once', async () => {
+  const { dial } = network({ [OLD]: 2_000 }, async () => [OLD], true);
+  expect([await dial(), await dial(), await dial()]).toEqual(['failed at 500', `${OLD} at 2500`, `${OLD} at 4500`]);
 });
 
 test('the known address is used while DNS fails or hangs', async () => {

@@ -2,7 +2,8 @@
  * Opens the TCP connections of one channel. A replaced pod keeps its name, while its old address silently drops packets.
  *
  *   D1  the name is resolved for every attempt, and repeatedly during it; a new address is tried alongside the old one
- *   D2  an attempt fails once its handshake is overdue, so that the waiting calls can go to another node
+ *   D2  an attempt fails once its handshake is overdue, so that the waiting calls can go to another node; a link is
+ *       compared only with itself
  *   D3  the attempt after a failure gets the full timeout, so a slow link still connects; no calls wait for that attempt
  *   D4  the server must also send data within the timeout, because the kernel accepts connections for a hung process
  */
@@ -16,8 +17,10 @@ import type { ClientLimits } from '../limits.js';
 /** How long an attempt waits for DNS before it uses the address that the channel already has. */
 const LOOKUP_WAIT_MS = 100;
 const LOOKUP_INTERVAL_MS = 250;
-/** A handshake is overdue after twice its expected duration plus this margin. */
+/** A handshake is overdue after twice the duration of the channel's previous one, plus this margin. */
 const HANDSHAKE_MARGIN_MS = 300;
+/** The limit for the first handshake with a node that has an alternative. */
+const FIRST_HANDSHAKE_MS = 500;
 /** Longer than the channel's reconnect backoff. */
 const RETRY_WINDOW_MS = 5_000;
 
@@ -26,11 +29,6 @@ export interface DialerSystem {
   nowMs(): number;
   lookup(name: string): Promise<readonly string[]>;
   connect(address: TcpSocketConnectOpts): Socket;
-}
-
-/** Shared by the channels of a connector, to estimate the handshake with a node that is contacted for the first time. */
-export interface HandshakeTimes {
-  fastestMs?: number;
 }
 
 const SYSTEM: DialerSystem = {
@@ -55,42 +53,36 @@ const SYSTEM: DialerSystem = {
 export class Dialer {
   /** Undefined if the channel's address has no host name. */
   readonly #name: string | undefined;
-  readonly #limits: Pick<ClientLimits, 'connectTimeoutMs' | 'firstHandshakeMs'>;
-  readonly #shared: HandshakeTimes;
+  readonly #connectTimeoutMs: number;
   readonly #system: DialerSystem;
   readonly #attempts = new Set<Attempt>();
   #failedAtMs = -Infinity;
-  /** The last handshake's duration, if this link has proved slower than the connector's others. */
-  #slowHandshakeMs: number | undefined;
+  #overdueMs: number;
 
   constructor(
     address: string,
-    limits: Pick<ClientLimits, 'connectTimeoutMs' | 'firstHandshakeMs'>,
-    shared: HandshakeTimes,
+    limits: Pick<ClientLimits, 'connectTimeoutMs' | 'hasAlternative'>,
     system: DialerSystem = SYSTEM,
   ) {
     const host = /^([^:/]+):\d+$/.exec(address)?.[1];
     this.#name = host !== undefined && isIP(host) === 0 ? host : undefined;
-    this.#limits = limits;
-    this.#shared = shared;
+    this.#connectTimeoutMs = limits.connectTimeoutMs;
+    this.#overdueMs = limits.hasAlternative?.(address) === true ? FIRST_HANDSHAKE_MS : Infinity;
     this.#system = system;
   }
 
   async connect(address: TcpSocketConnectOpts): Promise<Socket> {
-    const { connectTimeoutMs, firstHandshakeMs = connectTimeoutMs } = this.#limits;
+    const connectTimeoutMs = this.#connectTimeoutMs;
     const isRetry = this.#system.nowMs() - this.#failedAtMs < RETRY_WINDOW_MS;
-    const expectedMs = this.#slowHandshakeMs ?? this.#shared.fastestMs;
-    const overdueMs = expectedMs === undefined ? firstHandshakeMs : Math.round(2 * expectedMs) + HANDSHAKE_MARGIN_MS;
-    const timeoutMs = isRetry ? connectTimeoutMs : Math.min(connectTimeoutMs, overdueMs);
+    const timeoutMs = isRetry ? connectTimeoutMs : Math.min(connectTimeoutMs, this.#overdueMs);
     const attempt = new Attempt(this.#name, address, timeoutMs, this.#system);
     this.#attempts.add(attempt);
     try {
       const { socket, handshakeMs } = await attempt.result.promise;
       this.#failedAtMs = -Infinity;
-      this.#shared.fastestMs = Math.min(this.#shared.fastestMs ?? Infinity, handshakeMs);
-      if (isRetry || this.#slowHandshakeMs !== undefined) this.#slowHandshakeMs = handshakeMs;
+      this.#overdueMs = Math.round(2 * handshakeMs) + HANDSHAKE_MARGIN_MS;
       const silence = this.#system.timers.after(Math.max(0, connectTimeoutMs - handshakeMs), () => {
-        if (socket.bytesRead === 0) socket.destroy(noResponse(connectTimeoutMs));
+        if (socket.bytesRead === 0) socket.destroy(new Error(`no response within ${connectTimeoutMs} ms`));
       });
       return socket.once('close', () => silence.cancel());
     } catch (error) {
@@ -148,7 +140,10 @@ class Attempt {
 
   #open(address: TcpSocketConnectOpts): void {
     if (this.#sockets.has(address.host)) return;
-    if (this.#sockets.size === 0) this.#after(this.timeoutMs, () => this.fail(noResponse(this.timeoutMs)));
+    if (this.#sockets.size === 0)
+      this.#after(this.timeoutMs, () =>
+        this.fail(new Error(`connect ETIMEDOUT: no response within ${this.timeoutMs} ms`)),
+      );
     const startMs = this.system.nowMs();
     let socket: Socket;
     try {
@@ -178,8 +173,4 @@ class Attempt {
     for (const timer of this.#timers) timer.cancel();
     for (const socket of this.#sockets.values()) socket.destroy();
   }
-}
-
-function noResponse(timeoutMs: number): Error {
-  return new Error(`no response within ${timeoutMs} ms`);
 }

@@ -14,6 +14,8 @@ let leaderId: number;
 let calls: string[];
 /** Controllers that cannot be reached. */
 let down: Set<number>;
+/** Delays the responses of controller 2. */
+let stall: Promise<void> | undefined;
 /** The voters that every controller reports. */
 let named: internal.QuorumVoter[];
 /** The errors that each controller returns for its next calls. */
@@ -39,6 +41,7 @@ function controllerAt(id: number): void {
     ...rejectAll(internal.ControllerServiceDefinition),
     allocateProducerIds: async () => {
       guard(id, 'allocate');
+      if (id === 2) await stall;
       return { firstProducerId: id, count: 1 };
     },
     describeQuorum: async () => {
@@ -59,6 +62,7 @@ beforeEach(() => {
   leaderId = 2;
   calls = [];
   down = new Set();
+  stall = undefined;
   named = [];
   failures = new Map();
   for (const { id } of voters) controllerAt(id);
@@ -152,4 +156,16 @@ test('the controller client finds an active controller that is not configured, a
   expect(controllers.voters.map(({ id }) => id)).toEqual([3, 4]);
   for (const { id } of voters) down.add(id);
   expect((await allocate()).firstProducerId).toBe(4);
+});
+
+test.each([
+  ['waits for a slow leader', 2, ['allocate@2']],
+  ['leaves a silent controller that has been replaced', 3, ['allocate@2', 'allocate@3']],
+])('an idempotent call %s', async (_, nextLeaderId, expected) => {
+  await allocate();
+  calls = [];
+  stall = new Promise((resolve) => void network.time.after(5_000, resolve));
+  network.time.after(400, () => (leaderId = nextLeaderId));
+  expect((await allocate()).firstProducerId).toBe(nextLeaderId);
+  expect(calls.filter((call) => call.startsWith('allocate'))).toEqual(expected);
 });

@@ -5,15 +5,16 @@
  *
  * NOT_CONTROLLER and back-off errors are always retried, because the call had no effect. NETWORK_EXCEPTION and
  * REQUEST_TIMED_OUT are retried only for idempotent (`repeatable`) calls, because the controller may have acted.
+ * An idempotent call also leaves a silent controller as soon as another one reports that it is the leader.
  *
  * Calls that a client waits for do not wait for the deadline once the node has been without a controller for a while.
  * They fail with NOT_CONTROLLER. For admin calls it has the fact `noQuorum`, on which our clients stop retrying.
  */
 import { Backoff } from '@barnabas/common';
-import type { Clock, Logger, Random, Timers } from '@barnabas/common';
+import type { Clock, Logger, Random, Timer, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { BarnabasError, internal, toBarnabasError, v1 } from '@barnabas/protocol';
-import { forwardWrite } from '@barnabas/rpc';
+import { forwardWrite, isConnectFailure } from '@barnabas/rpc';
 import type { CallOptions, Caller, Channel, Connector, MessageStream, ServiceClient } from '@barnabas/rpc';
 import { ADMIN_CALLS, forControllerCalls } from '../admin/admin-calls.js';
 import type { ControllerMethod } from '../admin/admin-calls.js';
@@ -56,6 +57,8 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const DESCRIBE_QUORUM_TIMEOUT_MS = 2_000;
 /** Covers controllers that have just been started, and that this node has not reconnected to yet. */
 const ADMIN_QUORUM_WAIT_MS = 1_500;
+/** How long a call waits for a response before the other controllers are asked for the leader. */
+const LEADER_CHECK_MS = 500;
 const QUORUM_PROBE_MS = 250;
 /** Clients retry these calls, which are part of requests that also concern existing topics or other brokers. */
 const CALLS_FOR_CLIENTS: ReadonlySet<string> = new Set([
@@ -221,14 +224,15 @@ export class ControllerClient {
       }
       const target = this.#target ?? this.options.controllers.at(this.#next++);
       const remainingMs = deadline - clock.monotonic();
+      const watch = call.repeatable ? this.#watchLeader(target, options.signal) : undefined;
       try {
-        const response = await call.send(
-          this.#channel(target),
-          callOptions(remainingMs, options.signal, options.onBehalfOf),
-        );
+        const response = await call
+          .send(this.#channel(target), callOptions(remainingMs, watch?.signal ?? options.signal, options.onBehalfOf))
+          .finally(() => watch?.stop());
         this.#target = target;
         return response;
       } catch (caught) {
+        if (watch?.signal.aborted === true && options.signal?.aborted !== true) continue;
         const error = toBarnabasError(caught);
         const wait = backoff.next();
         const last = options.signal?.aborted === true || clock.monotonic() + wait >= deadline;
@@ -244,6 +248,38 @@ export class ControllerClient {
         await delay(timers, wait, options.signal);
       }
     }
+  }
+
+  /**
+   * Returns a signal that follows `outer`, and also aborts once the target is known not to be the leader. A timeout for
+   * each attempt would cut off calls that are merely slow.
+   */
+  #watchLeader(target: ControllerAddress, outer: AbortSignal | undefined): { signal: AbortSignal; stop(): void } {
+    const { controllers, timers } = this.options;
+    const attempt = new AbortController();
+    const abort = (): void => attempt.abort();
+    let isStopped = false;
+    const ask = async (other: ControllerAddress): Promise<void> => {
+      const leader = await this.#leaderAt(other, attempt.signal);
+      // A bootstrap address may be another name of the leader. The call then moves once, to its advertised address.
+      if (isStopped || leader === undefined || isSame(leader, target) || !isSame(leader, other)) return;
+      this.#target = leader;
+      abort();
+    };
+    const check = (afterMs: number): Timer =>
+      timers.after(afterMs, () => {
+        timer = check(Math.min(2 * afterMs, DESCRIBE_QUORUM_TIMEOUT_MS));
+        for (const other of controllers.addresses) if (!isSame(other, target)) void ask(other);
+      });
+    let timer = check(LEADER_CHECK_MS);
+    if (outer?.aborted === true) abort();
+    outer?.addEventListener('abort', abort);
+    const stop = (): void => {
+      isStopped = true;
+      timer.cancel();
+      outer?.removeEventListener('abort', abort);
+    };
+    return { signal: attempt.signal, stop };
   }
 
   /** Resolves if there is a leader, or if enough voters respond to elect one. Otherwise throws at `untilMs`. */
@@ -314,7 +350,7 @@ function mayRetry(error: BarnabasError, repeatable: boolean): boolean {
     case 'slow-down':
       return true;
     case 'retry-if-idempotent':
-      return repeatable;
+      return repeatable || isConnectFailure(error);
     case 'fix-request':
     case 'refresh-metadata':
     case 'reset-offset':

@@ -88,7 +88,7 @@ export class MetadataFollower implements MetadataSource {
   }
 
   get controllerId(): number {
-    return this.#controllerId;
+    return this.options.controllers.isLeaderless ? -1 : this.#controllerId;
   }
 
   /** Resolves once the first image with a cluster id has been published. Rejects if the follower ends before that. */

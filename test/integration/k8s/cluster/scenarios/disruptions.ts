@@ -1,5 +1,6 @@
-/** Evictions, as by `kubectl drain`, and lost volumes. */
+/** Evictions, as by `kubectl drain`, lost volumes, and a lost quorum. */
 import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterDescription } from '@barnabas/client';
 import { waitFor } from '../../../../support/until.js';
 import type { Namespace } from '../namespace.js';
@@ -49,4 +50,21 @@ export async function volumes({ namespace, release, load }: Context): Promise<vo
     await load.check(`deleted volume of ${pod}`);
   }
   assert.equal((await release.json<ClusterDescription>('cluster describe')).controllers.length, 3, 'voters');
+}
+
+/** Longer than DNS caches keep the controllers' names, so that both stale addresses and unknown names occur. */
+const OUTAGE_MS = 45_000;
+
+/** Without any controller pod, the other pods stay ready and the load continues. */
+export async function quorum({ namespace, release, load }: Context): Promise<void> {
+  const scaleTo = (count: number) =>
+    namespace.kubectl('scale', `statefulset/${release.name}-controller`, `--replicas=${count}`);
+  const readySince = () =>
+    release.podFields('.status.conditions[?(@.type=="Ready")].lastTransitionTime', 'broker,gateway,connect');
+  const before = await readySince();
+  await scaleTo(0);
+  await sleep(OUTAGE_MS);
+  await scaleTo(3);
+  await load.check('loss of all controllers');
+  assert.deepEqual(await readySince(), before, 'The other pods must stay ready');
 }

@@ -37,11 +37,13 @@ async function expectDrained(release: Release): Promise<void> {
 
 export async function scale(context: Context): Promise<void> {
   const { namespace, release, load } = context;
+  await release.upgrade({ shrinkPolicy: true });
   await grow(context);
   const unguarded = namespace.kubectl('scale', `statefulset/${release.name}-broker`, '--replicas=3');
   await assert.rejects(unguarded, /First lower the count with helm upgrade/);
   await release.upgrade({ 'broker.replicas': 3, 'gateway.replicas': 2 });
   await expectDrained(release);
+  await release.upgrade({ shrinkPolicy: false });
   await load.check('scale down');
 }
 
@@ -60,6 +62,14 @@ export async function controllers({ namespace, release, load }: Context): Promis
 export async function rollback(context: Context): Promise<void> {
   const { release, load } = context;
   const smaller = await release.revision();
+  await release.upgrade({ 'broker.replicas': 4 });
+  const larger = await release.revision();
+  await release.cli('topics create wide --partitions 1 --replication-factor 4');
+  await assert.rejects(release.rollback(smaller));
+  await release.rollback(larger);
+  const { brokers } = await release.json<ClusterDescription>('cluster describe');
+  assert.equal(brokers.filter(({ decommissioning }) => !decommissioning).length, 4, 'The drain must be cancelled');
+  await release.cli('topics delete wide');
   await grow(context);
   await release.rollback(smaller);
   await expectDrained(release);
