@@ -153,6 +153,9 @@ broker:
   storage: 50Gi      # Size of each volume.
   storageClassName: ""
   terminationGracePeriodSeconds: 120
+  # How long a terminating broker keeps serving before it hands over its partitions. When all roles restart at once, this
+  # lets the controllers finish their own handover first.
+  drainSeconds: 5
   resources:
     requests: { cpu: "1", memory: 1Gi }
     limits: { memory: 4Gi }

@@ -559,6 +559,7 @@ spec:
             - --data-dir=/var/lib/barnabas
             - --log-level=info
             - --grace-ms=115000
+            - --drain-ms=5000
           env:
             - name: POD_NAME
               valueFrom:
