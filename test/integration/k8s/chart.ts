@@ -38,7 +38,7 @@ export function render(
   const given = values.flatMap((value) =>
     value.startsWith('@') ? ['--values', `k8s/examples/${value.slice(1)}`] : ['--set', value],
   );
-  const server = kubeconfig === undefined ? [] : ['--dry-run=server', '--kubeconfig', kubeconfig];
+  const server = kubeconfig === undefined ? [] : ['--dry-run=server', '--is-upgrade', '--kubeconfig', kubeconfig];
   const locationArgs = ['--namespace', namespace, '--kube-version', '1.34.0', ...server];
   const args = ['template', 'barnabas', 'k8s/chart', ...locationArgs, ...given];
   const { status, stdout, stderr } = spawnSync(helm ?? '', args, { cwd: repository, encoding: 'utf8' });
@@ -71,9 +71,9 @@ export class Cluster {
       const { kind, metadata, apiVersion } = manifest;
       const object = `${await this.#urlOf(apiVersion, kind, namespace)}/${metadata.name}`;
       const url = `${object}?fieldManager=helm&force=true`;
-      // Helm recreates hooks.
+      // Helm recreates hooks. A Job's default policy would wait for a garbage collector, which this server lacks.
       if (annotationsOf(manifest)['helm.sh/hook'] !== undefined) {
-        await this.server.request('DELETE', `${object}?gracePeriodSeconds=0`);
+        await this.server.request('DELETE', `${object}?gracePeriodSeconds=0&propagationPolicy=Background`);
       }
       const { status, body } = await this.server.request(
         'PATCH',
