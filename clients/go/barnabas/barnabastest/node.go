@@ -28,13 +28,15 @@ const (
 
 // Node is a node with all roles, on free loopback ports and with a temporary data directory.
 type Node struct {
-	// Address is the host:port of its gateway.
+	// Address is the host:port of its gateway. It changes with each Reset.
 	Address string
 
 	config    []string
 	directory string
+	data      string
 	process   *exec.Cmd
-	stdin     io.Closer
+	stdin     io.WriteCloser
+	stdout    *bufio.Scanner
 }
 
 // Start starts a node that ends with the test. Each config entry has the form "key=value".
@@ -54,7 +56,7 @@ func New(config ...string) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	node := &Node{Address: "127.0.0.1:0", config: config, directory: directory}
+	node := &Node{Address: "127.0.0.1:0", config: config, directory: directory, data: filepath.Join(directory, "data")}
 	if err := node.Restart(); err != nil {
 		node.Close()
 		return nil, err
@@ -103,35 +105,51 @@ func (n *Node) Restart() error {
 	if err := process.Start(); err != nil {
 		return err
 	}
-	n.process, n.stdin = process, stdin
-	defer time.AfterFunc(startTimeout, func() { _ = process.Process.Kill() }).Stop()
-	for lines := bufio.NewScanner(stdout); lines.Scan(); {
-		var ready struct{ Bootstrap string }
-		if json.Unmarshal(lines.Bytes(), &ready) == nil && ready.Bootstrap != "" {
-			n.Address = ready.Bootstrap
+	n.process, n.stdin, n.stdout = process, stdin, bufio.NewScanner(stdout)
+	return n.readReport("start")
+}
+
+// Reset replaces the node with an empty one at a new Address, which clients of earlier tests do not know. It starts the
+// node if it is stopped. Tests that reset the same node must not run in parallel.
+func (n *Node) Reset(t testing.TB) {
+	t.Helper()
+	if n.process == nil {
+		if err := n.Restart(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// A write fails only if the process has ended, which readReport reports with its log.
+	_, _ = io.WriteString(n.stdin, "reset\n")
+	if err := n.readReport("reset"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (n *Node) readReport(action string) error {
+	process := n.process.Process
+	defer time.AfterFunc(startTimeout, func() { _ = process.Kill() }).Stop()
+	for n.stdout.Scan() {
+		var report struct{ Bootstrap, DataDir, Error string }
+		if json.Unmarshal(n.stdout.Bytes(), &report) != nil {
+			continue
+		}
+		if report.Error != "" {
+			return fmt.Errorf("barnabastest: the node did not %s: %s", action, report.Error)
+		}
+		if report.Bootstrap != "" {
+			n.Address, n.data = report.Bootstrap, report.DataDir
 			return nil
 		}
 	}
 	n.Stop()
-	return fmt.Errorf("barnabastest: the node did not start:\n%s", n.Log())
+	return fmt.Errorf("barnabastest: the node did not %s:\n%s", action, n.Log())
 }
 
 func (n *Node) arguments() []string {
 	_, port, _ := net.SplitHostPort(n.Address)
-	arguments := []string{
-		"start", "--json", "--stop-with-stdin", "--log-level", "warn", "--http-port", "0",
-		"--data-dir", filepath.Join(n.directory, "data"),
-	}
-	ports := map[string][]string{
-		"gateway.listeners": {"--port", port}, "listeners": {"--broker-port", "0"}, "controller.listeners": {"--controller-port", "0"},
-	}
+	arguments := []string{"test-server", "--data-dir", n.data, "--port", port}
 	for _, entry := range n.config {
-		key, _, _ := strings.Cut(entry, "=")
-		delete(ports, key)
 		arguments = append(arguments, "--set", entry)
-	}
-	for _, flag := range ports {
-		arguments = append(arguments, flag...)
 	}
 	return arguments
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import shutil
@@ -32,6 +33,7 @@ class Node:
     """
 
     address: str
+    """The host:port of its gateway. It changes with each `reset`."""
 
     def __init__(
         self, config: Mapping[str, str | int | bool] | None = None, *, command: Sequence[str] | None = None
@@ -41,6 +43,7 @@ class Node:
         self._config = {key: str(v).lower() if isinstance(v, bool) else v for key, v in (config or {}).items()}
         self._directory = Path(tempfile.mkdtemp(prefix="barnabas-"))
         self._process: subprocess.Popen[bytes] | None = None
+        self._data = str(self._directory / "data")
         self.address = "127.0.0.1:0"
         try:
             self.start()
@@ -57,31 +60,42 @@ class Node:
         """Starts the node again after `stop`, with the same address and data."""
         if self._process is not None:
             return
-        arguments = ["start", "--json", "--stop-with-stdin", "--log-level", "warn"]
-        arguments += ["--data-dir", str(self._directory / "data"), "--http-port", "0"]
-        ports = {
-            "gateway.listeners": ["--port", self.address.rpartition(":")[2]],
-            "listeners": ["--broker-port", "0"],
-            "controller.listeners": ["--controller-port", "0"],
-        }
-        arguments += [word for key, flag in ports.items() if key not in self._config for word in flag]
+        arguments = ["test-server", "--data-dir", self._data, "--port", self.address.rpartition(":")[2]]
         arguments += [word for key, value in self._config.items() for word in ("--set", f"{key}={value}")]
         environment = {name: value for name, value in os.environ.items() if not name.startswith("BARNABAS_")}
         with (self._directory / "log").open("ab") as log:
             self._process = process = subprocess.Popen(
                 self._command + arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, env=environment
             )
+        self._read_report(process, "start")
+
+    def reset(self) -> None:
+        """Replaces the node with an empty one at a new `address`, which clients of earlier tests do not know.
+
+        Starts the node if it is stopped.
+        """
+        self.start()
+        process = self._process
+        assert process is not None and process.stdin is not None
+        with contextlib.suppress(OSError):  # The process has ended, which is reported below with its log.
+            os.write(process.stdin.fileno(), b"reset\n")
+        self._read_report(process, "reset")
+
+    def _read_report(self, process: subprocess.Popen[bytes], action: str) -> None:
         assert process.stdout is not None
         timer = threading.Timer(_START_TIMEOUT, process.kill)
         timer.start()
         try:
-            line = next((line for line in process.stdout if b'"bootstrap"' in line), None)
+            line = next((line for line in process.stdout if line.startswith((b'{"bootstrap":', b'{"error":'))), None)
         finally:
             timer.cancel()
         if line is None:
             self.stop()
-            raise RuntimeError(f"The Barnabas node did not start:\n{self.log}")
-        self.address = json.loads(line)["bootstrap"]
+            raise RuntimeError(f"The Barnabas node did not {action}:\n{self.log}")
+        report = json.loads(line)
+        if "error" in report:
+            raise RuntimeError(f"The Barnabas node did not {action}: {report['error']}")
+        self.address, self._data = report["bootstrap"], report["dataDir"]
 
     def stop(self) -> None:
         """Stops the node gracefully and keeps its data."""

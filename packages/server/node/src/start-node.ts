@@ -89,6 +89,8 @@ export interface NodeOptions {
   readonly signal?: AbortSignal;
   /** This is one of several brokers on a machine. The parent node locks the data directory and serves HTTP. */
   readonly isOneOfSeveral?: boolean;
+  /** A test server's node. It reserves no disk space, and does not tune the process for a long run. */
+  readonly isShortLived?: boolean;
   /** The edges that a gateway serves. Default: all those in edges.ts. */
   readonly edges?: readonly EdgeDefinition[];
 }
@@ -137,6 +139,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const directory = hasStorage ? openDataDirectory(options.dataDir) : undefined;
   try {
     const node = await startRoles(options, roles, directory);
+    if (options.isShortLived === true) return node;
     optimizeExports();
     optimizeEarly();
     return node;
@@ -319,7 +322,7 @@ async function startRoles(
     made.isServing = true;
     disks.start();
     if (made.metadata !== undefined) await kafka?.serve(made, made.metadata);
-    await reserveSpace(directoryPaths);
+    if (options.isShortLived !== true) await reserveSpace(directoryPaths);
   } catch (error) {
     await kafka?.close(0);
     await runner?.stop(0);

@@ -4,9 +4,9 @@
  * module uses the pool, after which its size can no longer be increased.
  */
 import { THREAD_POOL_SIZE, tuneV8 } from '@barnabas/node/runtime-tuning';
+import type * as TestServer from '@barnabas/node/test-server';
 
 process.env['UV_THREADPOOL_SIZE'] ??= THREAD_POOL_SIZE;
-tuneV8();
 // grpc-js would write its own lines to standard error beside ours.
 process.env['GRPC_VERBOSITY'] ??= 'NONE';
 
@@ -15,10 +15,17 @@ const LINGER_MS = 2_000;
 
 const INTERRUPTED = 130;
 
-void import('./main.js').then(async ({ main }) => {
+async function runCommand(): Promise<void> {
+  tuneV8();
+  const { main } = await import('./main.js');
   const code = await main(process.argv.slice(2));
   // After Ctrl-C, exit without waiting for connections to close.
   if (code === INTERRUPTED) process.exit(code);
   process.exitCode = code;
   setTimeout(() => process.exit(), LINGER_MS).unref();
-});
+}
+
+// The libraries' test servers start often, so they load neither the command definitions nor the V8 settings.
+if (process.argv[2] === 'test-server') {
+  void (require('@barnabas/node/test-server') as typeof TestServer).runTestServer(process.argv.slice(3));
+} else void runCommand();

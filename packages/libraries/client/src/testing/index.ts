@@ -1,4 +1,6 @@
-/** An in-memory cluster for testing code that connects to Barnabas. */
+/** A real server and an in-memory cluster, for testing code that connects to Barnabas. */
+export { TestServer } from './test-server.js';
+export type { TestServerOptions } from './test-server.js';
 export { FakeCluster, GATEWAY_ID } from './fake-cluster.js';
 export type { FakeClusterOptions } from './fake-cluster.js';
 export { FakeGroups } from './fake-group-service.js';

@@ -1,0 +1,85 @@
+/**
+ * The nodes of a test server. A reset replaces the current node with one that has its own directory, ports and cluster
+ * id, so no state and no forgotten client carries over. That node is started in advance, while a test runs.
+ *
+ * Invariant: only directories that this process has created are deleted.
+ */
+import { mkdtemp, rm } from 'node:fs/promises';
+import path from 'node:path';
+import { deferred } from '@barnabas/common';
+import type { RunningNode } from '../start-node.js';
+
+const STOP_GRACE_MS = 2_000;
+
+export class NodeRotation {
+  readonly #failed = deferred<never>();
+  #current: RunningNode | undefined;
+  /** Resolves with undefined if it cannot run beside the current node. */
+  #spare: Promise<RunningNode | undefined> | undefined;
+  #retired: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly first: RunningNode,
+    private readonly startIn: (dataDir: string) => Promise<RunningNode>,
+  ) {
+    this.#failed.promise.catch(() => undefined);
+    this.#use(first);
+  }
+
+  /** Rejects with the first fault of the current node. */
+  get failed(): Promise<never> {
+    return this.#failed.promise;
+  }
+
+  /** Starts the next node in the background. */
+  prepare(): void {
+    // A port that the configuration fixes is still in use. `reset` tries again, and reports any other error.
+    this.#spare ??= this.#startEmpty().catch(() => undefined);
+  }
+
+  /** Replaces the current node, and resolves with the new one. */
+  async reset(): Promise<RunningNode> {
+    this.prepare();
+    const [spare, previous] = [await this.#spare, this.#current];
+    this.#spare = this.#current = undefined;
+    if (spare === undefined) {
+      await this.#discard(previous);
+      return this.#use(await this.#startEmpty());
+    }
+    // In the next turn, so that the caller can respond first.
+    const discarded = new Promise((resolve) => setImmediate(resolve)).then(() => this.#discard(previous));
+    this.#retired = Promise.all([this.#retired, discarded]).then(() => undefined, this.#failed.reject);
+    return this.#use(spare);
+  }
+
+  /** Stops all nodes, and keeps the data of the current one. */
+  async stop(): Promise<void> {
+    const spare = this.#spare?.then((node) => this.#discard(node));
+    await Promise.all([this.#current?.stop(STOP_GRACE_MS), spare, this.#retired]);
+  }
+
+  #use(node: RunningNode): RunningNode {
+    this.#current = node;
+    node.failed.catch((fault: Error) => {
+      if (this.#current === node) this.#failed.reject(fault);
+    });
+    return node;
+  }
+
+  async #startEmpty(): Promise<RunningNode> {
+    const dataDir = await mkdtemp(path.join(path.dirname(this.first.dataDir), 'data-'));
+    try {
+      return await this.startIn(dataDir);
+    } catch (error) {
+      await remove(dataDir);
+      throw error;
+    }
+  }
+
+  async #discard(node: RunningNode | undefined): Promise<void> {
+    await node?.stop(0);
+    if (node !== undefined && node !== this.first) await remove(node.dataDir);
+  }
+}
+
+const remove = (directory: string): Promise<void> => rm(directory, { recursive: true, force: true, maxRetries: 5 });
