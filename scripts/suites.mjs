@@ -56,6 +56,7 @@ export const suites = {
   Compatibility: {
     libraries: ['linters, type checks and tests of the Python and Go libraries', program('conformance/libraries')],
     conformance: ['all client libraries under the same faults, also through nginx', program('conformance/main')],
+    'fake-cluster': ['the conformance scenarios against FakeCluster', program('conformance/fake-cluster')],
     loader: ['a Python program loads PostgreSQL while both are killed', program('conformance/loader')],
     pipeline: ['a Python pipeline behind HAProxy while its gateways restart', program('conformance/pipeline')],
     interop: ['example clients in every installed language', ['scripts/interop.mjs']],
@@ -91,6 +92,7 @@ export const suites = {
       program('conformance/performance-comparisons'),
     ],
     'bench:clients': ['throughput of the Go and Python libraries', program('conformance/throughput')],
+    'bench:test-server': ['the start and reset of a test server', program('bench/test-server')],
     failover: ['time until writes resume after a broker is lost', program('faults/chaos/failover')],
     disks: ['sync rate of file systems', program('bench/disks')],
     'queues:waiting': ['coordinator load time with many delayed records', program('faults/queues/delayed-records')],

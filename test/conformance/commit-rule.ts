@@ -33,7 +33,7 @@ export async function commitRule(lane: Lane, seed: number, styles = stylesOf(lan
 
 /** The checker must catch a consumer that treats a failed record as processed. */
 export async function commitRuleWithInjectedBug(lane: Lane): Promise<void> {
-  await inStyles(['run', 'queue'], (style) =>
+  await inStyles(lane.options.lacksQueues ? ['run'] : ['run', 'queue'], (style) =>
     assert.rejects(new RandomizedRun(lane, style, 0, true).run(), /committed but not processed: 0\b/),
   );
 }

@@ -22,6 +22,8 @@ export interface LaneOptions {
   readonly logs: string;
   /** Reads what the lane has written, independently of its library. */
   readonly observer: BarnabasClient;
+  /** Set for FakeCluster. The lane then runs no queue workers. */
+  readonly lacksQueues?: boolean;
 }
 
 /** Collects the committed values of a topic from its beginning, until the client is closed. */
@@ -88,16 +90,18 @@ export class Lane {
   }
 
   /** Starts another member, worker and exactly-once step. */
-  join(driver: Driver): readonly [member: Run, worker: Run, transform: Run] {
+  join(driver: Driver): readonly [member: Run, ...others: Run[]] {
     const topic = this.name;
     const limits = { concurrency: 16, delayMs: 0, lockMs: 30_000, deliveryLimit: 100 };
     const member = driver.start({ op: 'consume', topic, group: `${topic}-group`, delayMs: 0 });
-    const worker = driver.start({ op: 'work', topic, group: `${topic}-queue`, ...limits });
+    const workers = this.options.lacksQueues
+      ? []
+      : [driver.start({ op: 'work', topic, group: `${topic}-queue`, ...limits })];
     const transform = driver.start({ op: 'transform', topic, to: `${topic}.out`, group: `${topic}-transform` });
     this.members.push(member);
-    this.workers.push(worker);
+    this.workers.push(...workers);
     this.transforms.push(transform);
-    return [member, worker, transform];
+    return [member, ...workers, transform];
   }
 
   /** Stops expecting these commands to run without a failure: their process is about to be killed. */
@@ -155,13 +159,15 @@ export class Lane {
     const sent = this.#sent;
     const once = { sent, exactlyOnceWithKeys: KEYS };
     const views = () =>
-      [
-        ['the produced topic', this.#input.map(Number), once],
-        ['the reader', this.#reader?.numbers ?? [], once],
-        ['the group', this.members.flatMap((member) => member.numbers), { sent }],
-        ['the queue', this.workers.flatMap((worker) => worker.numbers), { sent }],
-        ['the exactly-once output', this.#output.map(Number), once],
-      ] as const;
+      (
+        [
+          ['the produced topic', this.#input.map(Number), once],
+          ['the reader', this.#reader?.numbers ?? [], once],
+          ['the group', this.members.flatMap((member) => member.numbers), { sent }],
+          ['the queue', this.workers.flatMap((worker) => worker.numbers), { sent }],
+          ['the exactly-once output', this.#output.map(Number), once],
+        ] as const
+      ).filter(([what]) => what !== 'the queue' || !this.options.lacksQueues);
     const verifyAll = () => views().forEach(([what, seen, expectation]) => verify(what, seen, expectation));
     await waitFor('all records', () => {
       for (const run of [this.#reader, ...this.members, ...this.workers, ...this.transforms]) void run?.isDone;

@@ -12,8 +12,9 @@ export interface Delivery {
 
 export type ServiceOptions = Pick<ServiceCommand, 'topic' | 'style'> & Partial<ServiceCommand>;
 
-export function stylesOf({ options: { library } }: Lane): readonly Style[] {
-  const common = ['records', 'batches', 'run', 'queue'] as const;
+export function stylesOf({ options: { library, lacksQueues } }: Lane): readonly Style[] {
+  const common: Style[] = ['records', 'batches', 'run'];
+  if (!lacksQueues) common.push('queue');
   if (library === 'typescript') return [...common, 'poll', 'stored-batches', 'run-partitions', 'run-batches'];
   return library === 'go' ? common : [...common, 'poll'];
 }

@@ -63,9 +63,13 @@ export function service<S extends ServiceDefinition>(
  * Returns handlers that reject every method with UNSUPPORTED_VERSION. A node that implements only part of a service,
  * such as a test node, overrides some of them.
  */
-export function rejectAll<S extends ServiceDefinition>(definition: S): Handlers<S> {
+export function rejectAll<S extends ServiceDefinition>(
+  definition: S,
+  errorOf = (method: string): BarnabasError =>
+    new BarnabasError('UNSUPPORTED_VERSION', `This node does not serve ${method}`),
+): Handlers<S> {
   const reject = (method: MethodDefinition<unknown, unknown>) => {
-    const error = new BarnabasError('UNSUPPORTED_VERSION', `This node does not serve ${method.name}`);
+    const error = errorOf(method.name);
     if (method.requestStream) return (stream: MessageStream<unknown, unknown>) => rejectStream(stream, error);
     if (method.responseStream)
       return (_: unknown, stream: MessageStream<never, unknown>) => rejectStream(stream, error);

@@ -175,7 +175,7 @@ describe('group lag', () => {
     await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 0), positionAt(1, 9)]));
     harness.cluster.partition('t', 0).deleteRecordsBefore(3);
     const [group] = await harness.run(admin.groupLag(['g']));
-    expect(group?.partitions).toMatchObject([{ lag: 4 }, { committedOffset: 9, logEndOffset: 0, lag: 0, lagMs: 0 }]);
+    expect(group?.partitions).toMatchObject([{ lag: 1 }, { committedOffset: 9, logEndOffset: 0, lag: 0, lagMs: 0 }]);
     expect(group?.partitions[0]?.lagMs).toBeLessThan(3_000);
   });
 

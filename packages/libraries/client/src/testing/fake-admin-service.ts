@@ -1,10 +1,12 @@
-/** AdminService of a fake node. Topics and replica sets are modeled; configurations and the quorum are plain tables. */
+/** AdminService of a fake node. Topics and replica sets are modeled, and the quorum is a plain table. */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
-import { rejectAll, service } from '@barnabas/rpc';
+import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { FakeNode } from './fake-node.js';
 import type { FakeQuorum } from './fake-quorum.js';
 import type { FakeReplicaSets } from './fake-replica-sets.js';
+import { checkTopicConfig } from './fake-topic-config.js';
+import { unsupported, unsupportedMethods } from './unsupported.js';
 
 export interface FakeAdminPorts {
   /** Throws TOPIC_ALREADY_EXISTS or INVALID_PARTITIONS. Returns the topic's id. */
@@ -13,7 +15,7 @@ export interface FakeAdminPorts {
   readonly place: (partitions: number, replicationFactor: number) => readonly (readonly number[])[];
   /** Throws UNKNOWN_TOPIC_OR_PARTITION. Returns the topic's id. */
   readonly deleteTopic: (name: string) => string;
-  readonly addPartitions: (name: string, totalCount: number, validateOnly: boolean) => void;
+  readonly addPartitions: (request: v1.NewPartitions, validateOnly: boolean) => void;
   /** Returns the mutable configuration of a resource. Throws UNKNOWN_TOPIC_OR_PARTITION. */
   readonly configs: (resource: v1.ConfigResource) => Map<string, string>;
   readonly metadataOffset: () => number;
@@ -26,7 +28,7 @@ export interface FakeAdminPorts {
 
 export function fakeAdminService(node: FakeNode, ports: FakeAdminPorts): ServiceRegistration {
   return service(v1.AdminServiceDefinition, {
-    ...rejectAll(v1.AdminServiceDefinition),
+    ...unsupportedMethods(v1.AdminServiceDefinition),
     createTopics: (request) => node.unary('CreateTopics', request, () => createTopics(ports, request)),
     deleteTopics: (request) =>
       node.unary('DeleteTopics', request, () => ({
@@ -38,9 +40,9 @@ export function fakeAdminService(node: FakeNode, ports: FakeAdminPorts): Service
       })),
     createPartitions: (request) =>
       node.unary('CreatePartitions', request, () => ({
-        results: request.topics.map(({ name, totalCount }) => {
-          const { error } = attempt(() => ports.addPartitions(name, totalCount, request.validateOnly));
-          return { name, error };
+        results: request.topics.map((topic) => {
+          const { error } = attempt(() => ports.addPartitions(topic, request.validateOnly));
+          return { name: topic.name, error };
         }),
         metadataOffset: ports.metadataOffset(),
       })),
@@ -54,9 +56,9 @@ export function fakeAdminService(node: FakeNode, ports: FakeAdminPorts): Service
         metadataOffset: ports.metadataOffset(),
       })),
     ...replicaHandlers(node, ports),
-    alterMirrors: () => Promise.reject(new BarnabasError('UNSUPPORTED_VERSION', 'the fake cluster has no mirrors')),
     describeMirrors: async () => ({ links: [], topics: [] }),
-    describeLogDirs: (request) => node.unary('DescribeLogDirs', request, () => ({ brokers: ports.replicas.logDirs() })),
+    describeLogDirs: (request) =>
+      node.unary('DescribeLogDirs', request, () => ({ brokers: ports.replicas.logDirs(request) })),
     ...quorumHandlers(node, ports),
   });
 }
@@ -106,10 +108,7 @@ function quorumHandlers(node: FakeNode, { quorum, clusterId, metadataOffset }: F
       node.unary('DescribeNodes', request, () => quorum.describeNodes()),
     describeHealing: (request: v1.DescribeHealingRequest) =>
       node.unary('DescribeHealing', request, () => v1.DescribeHealingResponse.create({ mode: v1.HealingMode.OFF })),
-    startScrub: (request: v1.StartScrubRequest) => node.unary('StartScrub', request, () => ({ nodes: [] })),
     describeScrub: (request: v1.DescribeScrubRequest) => node.unary('DescribeScrub', request, () => ({ nodes: [] })),
-    alterHealing: (request: v1.AlterHealingRequest) =>
-      node.unary('AlterHealing', request, () => ({ metadataOffset: metadataOffset() })),
     describeFeatures: (request: v1.DescribeFeaturesRequest) =>
       node.unary('DescribeFeatures', request, () => quorum.describeFeatures()),
     updateFeatures: (request: v1.UpdateFeaturesRequest) =>
@@ -125,6 +124,8 @@ function createTopics(ports: FakeAdminPorts, request: v1.CreateTopicsRequest): v
     results: request.topics.map((topic) => {
       const { name, configs } = topic;
       const { value, error } = attempt(() => {
+        if (topic.mirror !== undefined) throw unsupported('mirrors');
+        checkTopicConfig(Object.entries(configs));
         const replicaSets = placement(ports, topic);
         return { id: ports.createTopic(name, replicaSets, request.validateOnly), replicaSets };
       });
@@ -169,7 +170,13 @@ function alter(
   validateOnly: boolean,
 ): void {
   if (resource === undefined) throw new BarnabasError('INVALID_REQUEST', 'changes of what?');
+  const isTopic = resource.type === v1.ConfigResourceType.TOPIC;
+  if (!isTopic && resource.type !== v1.ConfigResourceType.BROKER) {
+    throw unsupported(`changes to resources of type ${v1.ConfigResourceType[resource.type]}`);
+  }
   const table = ports.configs(resource);
+  const written = ops.filter(({ type }) => type !== v1.AlterConfigOpType.DELETE);
+  if (isTopic) checkTopicConfig(written.map(({ key, value }) => [key, value] as const));
   if (validateOnly) return;
   for (const { key, type, value } of ops) {
     if (type === v1.AlterConfigOpType.DELETE) table.delete(key);

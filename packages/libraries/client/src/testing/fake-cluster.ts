@@ -3,10 +3,11 @@
  * It serves the real APIs over the local network of @barnabas/rpc, and every request can be intercepted.
  *
  * Each partition has a single copy: appended records are readable immediately and survive their broker. Sequence, size
- * and leadership checks match those of a real broker.
+ * and leadership checks match those of a real broker. A request for anything that is not modeled fails (unsupported.ts).
  */
 import { assert, present } from '@barnabas/common';
-import type { Timers } from '@barnabas/common';
+import type { Clock, Timers } from '@barnabas/common';
+import { systemTimers } from '@barnabas/common/system';
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, v1 } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import { createConnector, LocalNetwork } from '@barnabas/rpc';
@@ -22,8 +23,10 @@ import { FakeNode, lost } from './fake-node.js';
 import { FakePartition } from './fake-partition.js';
 import { FakeQuorum } from './fake-quorum.js';
 import { FakeReplicaSets } from './fake-replica-sets.js';
+import { brokerKeyOf } from './fake-topic-config.js';
 import { FakeTransactions } from './fake-transaction-service.js';
 import type { Interception, Interceptor } from './interception.js';
+import { unsupported, unsupportedServices } from './unsupported.js';
 
 export interface FakeClusterOptions {
   /** Number of brokers, with ids from 1. Default 1. */
@@ -39,11 +42,21 @@ export interface FakeClusterOptions {
   /** Partition count of auto-created topics. Default 1. */
   readonly defaultPartitions?: number;
   /**
-   * Timers for call deadlines and for holding group heartbeats until there is an update. If absent, deadlines use
-   * system timers and heartbeats get an immediate response.
+   * Timers for timeouts and for holding group heartbeats until there is an update, and optionally a clock. If absent,
+   * the cluster uses system time and heartbeats get an immediate response.
    */
-  readonly timers?: Timers;
+  readonly timers?: Timers & Partial<Clock>;
 }
+
+const OPTION_NAMES: Readonly<Record<keyof FakeClusterOptions, true>> = {
+  brokers: true,
+  topics: true,
+  autoCreateTopics: true,
+  maxMessageBytes: true,
+  namesLeaders: true,
+  defaultPartitions: true,
+  timers: true,
+};
 
 /** Partitions of __consumer_offsets, which exists once a client has asked for a coordinator. */
 const OFFSETS_PARTITIONS = 4;
@@ -65,7 +78,8 @@ export class FakeCluster {
   readonly replicas: FakeReplicaSets;
   /** The controllers, and features. */
   readonly quorum = new FakeQuorum();
-  readonly transactions = new FakeTransactions();
+  /** The transaction coordinator. */
+  readonly transactions: FakeTransactions;
   /** Groups, their members and their committed offsets. */
   readonly groups: FakeGroups;
   readonly network: LocalNetwork;
@@ -89,7 +103,10 @@ export class FakeCluster {
   #topicIds = 1;
 
   constructor(options: FakeClusterOptions = {}) {
+    const unknown = Object.keys(options).find((name) => !(name in OPTION_NAMES));
+    if (unknown !== undefined) throw unsupported(`the option ${unknown}`);
     this.#options = options;
+    this.transactions = new FakeTransactions(options.timers ?? systemTimers);
     this.network = new LocalNetwork(options.timers);
     this.connector = createConnector({ local: this.network });
     this.replicas = new FakeReplicaSets({
@@ -137,12 +154,15 @@ export class FakeCluster {
     this.#deleteTopic(name);
   }
 
-  addPartitions(name: string, totalCount: number): void {
-    const topic = this.#topic(name);
-    for (let index = topic.partitions.length; index < totalCount; index++)
-      topic.partitions.push(
-        this.#createPartition({ topic: name, topicId: topic.id, partition: index }, [this.#brokerAt(index)]),
-      );
+  /** Grows a topic to `totalCount` partitions. `replicaSets` places the new ones; the default is round-robin. */
+  addPartitions(name: string, totalCount: number, replicaSets: readonly (readonly number[])[] = []): void {
+    const { id: topicId, partitions } = this.#topic(name);
+    const factor = this.replicas.of(this.partition(name, 0)).before.length;
+    const added = this.#placement(totalCount, factor).slice(partitions.length);
+    for (const [index, replicas] of added.entries()) {
+      const partition = { topic: name, topicId, partition: partitions.length };
+      partitions.push(this.#createPartition(partition, replicaSets[index] ?? replicas));
+    }
     this.#notifyChanged();
   }
 
@@ -162,7 +182,7 @@ export class FakeCluster {
     return this.#topic(topic).partitions.length;
   }
 
-  /** Returns the decoded records of a partition. */
+  /** Returns the decoded records of a partition, including those of open and aborted transactions. */
   records(topic: string, partition = 0): readonly StoredRecord[] {
     return this.partition(topic, partition).records();
   }
@@ -235,6 +255,11 @@ export class FakeCluster {
 
   // ---- nodes
 
+  /** Returns a node's services, for `serve` of @barnabas/rpc, so that a client in another process can call them. */
+  servicesOf(nodeId: number): readonly ServiceRegistration[] {
+    return this.#services(this.#node(nodeId));
+  }
+
   #addNode(id: number, address: string, isGateway: boolean): void {
     const node = new FakeNode(id, address, isGateway, (...request) => this.#intercept(...request));
     this.#nodes.set(id, node);
@@ -243,7 +268,14 @@ export class FakeCluster {
 
   #services(node: FakeNode): ServiceRegistration[] {
     return [
+      ...unsupportedServices(),
       fakeLogService(node, {
+        timers: this.#options.timers ?? systemTimers,
+        transactions: this.transactions,
+        replicaCounts: (partition) => {
+          const { replicas, isr } = this.replicas.of(partition);
+          return { all: replicas.length, inSync: isr.filter((id) => !this.#stopped.has(id)).length };
+        },
         find: (requested, topic, partition) => this.#find(requested, topic, partition),
         findReadable: (requested, topic, partition, rack) => this.#findReadable(requested, topic, partition, rack),
         onLeadership: (listener) => this.#leadershipChanged.add(listener),
@@ -261,7 +293,7 @@ export class FakeCluster {
         createTopic: (name, replicaSets, validateOnly) => this.#createTopic(name, replicaSets, validateOnly),
         place: (partitions, replicationFactor) => this.#placement(partitions, replicationFactor),
         deleteTopic: (name) => this.#deleteTopic(name),
-        addPartitions: (name, totalCount, validateOnly) => this.#raise(name, totalCount, validateOnly),
+        addPartitions: (request, validateOnly) => this.#raise(request, validateOnly),
         configs: (resource) => this.#configsOf(resource),
         metadataOffset: () => this.#metadataOffset,
         clusterId: this.clusterId,
@@ -364,11 +396,16 @@ export class FakeCluster {
     return id;
   }
 
-  #raise(name: string, totalCount: number, validateOnly: boolean): void {
+  #raise({ name, totalCount, assignments }: v1.NewPartitions, validateOnly: boolean): void {
     if (totalCount <= this.#topic(name).partitions.length) {
       throw new BarnabasError('INVALID_PARTITIONS', 'a partition count only grows');
     }
-    if (!validateOnly) this.addPartitions(name, totalCount);
+    if (!validateOnly)
+      this.addPartitions(
+        name,
+        totalCount,
+        assignments.map(({ replicas }) => replicas),
+      );
   }
 
   #autoCreate(name: string): void {
@@ -379,7 +416,15 @@ export class FakeCluster {
   #createPartition({ topic, topicId, partition }: FakeTopicPartition, replicas: readonly number[]): FakePartition {
     const leader = present(replicas[0], 'a leader');
     const maxMessageBytes = this.#options.maxMessageBytes ?? 1_048_576;
-    const created = new FakePartition(topic, partition, leader, { topicId, maxMessageBytes });
+    const created: FakePartition = new FakePartition(topic, partition, leader, {
+      topicId,
+      maxMessageBytes,
+      now: () => this.#options.timers?.now?.() ?? Date.now(),
+      setting: (key) =>
+        this.#topics.get(topic)?.configs.get(key) ??
+        this.#brokerConfigs.get(String(created.leader))?.get(brokerKeyOf(key)) ??
+        this.#brokerConfigs.get('')?.get(brokerKeyOf(key)),
+    });
     this.replicas.set(created, replicas);
     return created;
   }
@@ -401,6 +446,7 @@ export class FakeCluster {
 
   #configsOf({ type, name }: v1.ConfigResource): Map<string, string> {
     if (type === v1.ConfigResourceType.TOPIC) return this.#topic(name).configs;
+    if (type !== v1.ConfigResourceType.BROKER) return new Map();
     const existing = this.#brokerConfigs.get(name) ?? new Map<string, string>();
     this.#brokerConfigs.set(name, existing);
     return existing;

@@ -1,9 +1,9 @@
 /**
  * Fetch of a fake node. It pushes available records within the credit, which it exceeds by at most one message.
- * min_bytes and max_wait_ms are not simulated: data is sent immediately.
+ * It leaves filters to the client, as an older node does.
  */
-import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol';
-import type { v1 } from '@barnabas/protocol';
+import type { Timer, Timers } from '@barnabas/common';
+import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BidiHandler, MessageStream } from '@barnabas/rpc';
 import type { FakeNode } from './fake-node.js';
 import type { FakePartition } from './fake-partition.js';
@@ -11,16 +11,21 @@ import type { FindPartition } from './fake-produce.js';
 
 /** Kafka's max.partition.fetch.bytes. */
 const DEFAULT_MAX_BYTES = 1_048_576;
+const DEFAULT_MAX_WAIT_MS = 500;
 
 interface Subscription {
   readonly id: number;
   readonly partition: FakePartition;
   readonly maxBytes: number;
   readonly stopListening: () => void;
+  readonly request: v1.FetchSubscribe;
   offset: number;
+  /** The wait for min_bytes. */
+  wait?: Timer | 'expired' | undefined;
 }
 
 export interface FakeFetchPorts {
+  readonly timers: Timers;
   readonly find: FindPartition;
   /** Like the leader lookup, but also succeeds on a follower that serves consumers in the given rack. */
   readonly findReadable: (node: FakeNode, topic: string, partition: number, rack?: string) => FakePartition;
@@ -108,7 +113,14 @@ class FakeFetchSession {
       }
       if (offset < partition.logStartOffset || offset > partition.logEndOffset) throw outOfRange(offset);
       const stopListening = partition.onAppend(() => this.#pump());
-      this.#subscriptions.set(id, { id, partition, offset, maxBytes: maxBytes || DEFAULT_MAX_BYTES, stopListening });
+      this.#subscriptions.set(id, {
+        id,
+        partition,
+        offset,
+        request: subscribe,
+        maxBytes: maxBytes || DEFAULT_MAX_BYTES,
+        stopListening,
+      });
       this.#write(id, { ...stateOf(partition), nextOffset: offset });
     } catch (error) {
       this.#write(id, { ended: true, error: errorToProto(toBarnabasError(error)) });
@@ -152,8 +164,10 @@ class FakeFetchSession {
       this.#end(subscription.id, outOfRange(subscription.offset));
       return false;
     }
-    const { bytes, nextOffset } = partition.read(subscription.offset, subscription.maxBytes);
-    if (bytes.length === 0) return false;
+    const isReadCommitted = subscription.request.isolationLevel === v1.IsolationLevel.READ_COMMITTED;
+    const { bytes, nextOffset } = partition.read(subscription.offset, subscription.maxBytes, isReadCommitted);
+    const isFull = nextOffset < (isReadCommitted ? partition.lastStableOffset : partition.logEndOffset);
+    if (bytes.length === 0 || !this.#isDue(subscription, isFull ? Infinity : bytes.length)) return false;
     subscription.offset = nextOffset;
     this.#credit -= bytes.length;
     this.#write(subscription.id, {
@@ -161,6 +175,21 @@ class FakeFetchSession {
       ...stateOf(partition),
       nextOffset,
     });
+    return true;
+  }
+
+  /** Whether min_bytes are readable or max_wait_ms has expired. Starts the wait otherwise. */
+  #isDue(subscription: Subscription, readableBytes: number): boolean {
+    const { request, wait } = subscription;
+    if (readableBytes < request.minBytes && wait !== 'expired') {
+      subscription.wait ??= this.ports.timers.after(request.maxWaitMs || DEFAULT_MAX_WAIT_MS, () => {
+        subscription.wait = 'expired';
+        this.#pump();
+      });
+      return false;
+    }
+    if (wait !== 'expired') wait?.cancel();
+    subscription.wait = undefined;
     return true;
   }
 
@@ -181,8 +210,8 @@ class FakeFetchSession {
   }
 }
 
-function stateOf({ logEndOffset, logStartOffset, leaderEpoch }: FakePartition) {
-  return { highWatermark: logEndOffset, lastStableOffset: logEndOffset, logStartOffset, leaderEpoch };
+function stateOf({ logEndOffset, lastStableOffset, logStartOffset, leaderEpoch }: FakePartition) {
+  return { highWatermark: logEndOffset, lastStableOffset, logStartOffset, leaderEpoch };
 }
 
 /** Detects log divergence by the same rules as a real leader. */

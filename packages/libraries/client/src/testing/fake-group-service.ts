@@ -4,6 +4,7 @@
  * allow it are held until there is an update; otherwise they get an immediate response.
  */
 import type { Timers } from '@barnabas/common';
+import { systemTimers } from '@barnabas/common/system';
 import {
   BarnabasError,
   CONSUMER_OFFSETS_TOPIC,
@@ -12,14 +13,15 @@ import {
   toBarnabasError,
   v1,
 } from '@barnabas/protocol';
-import { rejectAll, service } from '@barnabas/rpc';
+import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
-import { FakeGroup } from './fake-group.js';
+import { FAKE_SESSION_MS, FakeGroup } from './fake-group.js';
 import type { FakeTopicPartition } from './fake-group.js';
 import { lost } from './fake-node.js';
 import type { FakeNode } from './fake-node.js';
 import type { FakeTransactions } from './fake-transaction-service.js';
 import type { Interception } from './interception.js';
+import { unsupported, unsupportedMethods } from './unsupported.js';
 
 export interface FakeGroupPorts {
   /** All partitions that groups can consume. */
@@ -44,6 +46,8 @@ export class FakeGroups {
   readonly #ports: FakeGroupPorts;
   readonly #groups = new Map<string, FakeGroup>();
   readonly #heldHeartbeats = new Set<HeldHeartbeat>();
+  /** The offsets that open transactions may change. */
+  readonly #unstable = new Set<FakeTopicPartition & { readonly groupId: string }>();
 
   constructor(ports: FakeGroupPorts) {
     this.#ports = ports;
@@ -85,10 +89,8 @@ export class FakeGroups {
   }
 
   service(node: FakeNode): ServiceRegistration {
-    const { unimplemented } = this;
     return service(v1.GroupServiceDefinition, {
-      ...rejectAll(v1.GroupServiceDefinition),
-      subscribe: (stream) => stream.end(unimplemented()),
+      ...unsupportedMethods(v1.GroupServiceDefinition),
       consumerGroupHeartbeat: async (request, { signal }) =>
         await node.unary('ConsumerGroupHeartbeat', request, () => this.#heartbeat(node, request, signal)),
       commitOffsets: (request) =>
@@ -127,7 +129,7 @@ export class FakeGroups {
           epoch,
           targetEpoch: epoch,
           coordinatorId,
-          assignor: 'uniform',
+          assignor: group.assignor,
           protocolType: '',
         };
         return { ...description, members: [...group.describe()], error: undefined };
@@ -180,7 +182,7 @@ export class FakeGroups {
   }
 
   unimplemented(): BarnabasError {
-    return new BarnabasError('UNSUPPORTED_VERSION', 'the fake cluster does not serve this');
+    return unsupported('this call');
   }
 
   async #heartbeat(
@@ -189,6 +191,7 @@ export class FakeGroups {
     signal: AbortSignal,
   ): Promise<v1.ConsumerGroupHeartbeatResponse> {
     const response = this.#respond(node, request);
+    if (response.memberEpoch < 0) this.#expireIfAway(request);
     this.nudge();
     const hasUpdate = response.error !== undefined || response.assignment !== undefined;
     const { timers } = this.#ports;
@@ -214,6 +217,16 @@ export class FakeGroups {
     });
   }
 
+  /** A static member that has left keeps its partitions for one session timeout. */
+  #expireIfAway({ groupId, memberId }: v1.ConsumerGroupHeartbeatRequest): void {
+    const member = this.group(groupId).members.get(memberId);
+    if (member === undefined) return;
+    const { version } = member;
+    (this.#ports.timers ?? systemTimers).after(FAKE_SESSION_MS, () => {
+      if (member.isAway && member.version === version) this.remove(groupId, memberId);
+    });
+  }
+
   #respond(node: FakeNode, request: v1.ConsumerGroupHeartbeatRequest): v1.ConsumerGroupHeartbeatResponse {
     try {
       return this.#groupAt(node, request.groupId).heartbeat(request);
@@ -229,9 +242,8 @@ export class FakeGroups {
       );
       const offsets = request.offsets.filter((_, index) => injected[index] === undefined);
       const group = this.#groupAt(node, request.groupId);
-      const commit = () => group.commit({ ...request, offsets });
-      if (request.transaction !== undefined) this.#ports.transactions.add(request.transaction, commit);
-      const errors = request.transaction === undefined ? commit() : [];
+      const { groupId, transaction } = request;
+      const errors = group.commit({ ...request, offsets }, transaction && this.#deferTo(transaction, groupId));
       let next = 0;
       const results = request.offsets.map(({ partition }, index) => {
         const name = injected[index];
@@ -242,6 +254,27 @@ export class FakeGroups {
     } catch (error) {
       return { results: [], error: errorToProto(toBarnabasError(error)) };
     }
+  }
+
+  #deferTo(transaction: v1.OffsetTransaction, groupId: string) {
+    return (partition: FakeTopicPartition, write: () => void): void => {
+      const pending = { ...partition, groupId };
+      const release = (): void => void this.#unstable.delete(pending);
+      const commit = (): void => {
+        release();
+        write();
+      };
+      this.#ports.transactions.add(transaction, commit, release);
+      this.#unstable.add(pending);
+    };
+  }
+
+  #unstableError(request: v1.FetchOffsetsRequest, topicId: string, partition: number): v1.Error | undefined {
+    const isUnstable = [...this.#unstable].some(
+      (one) => one.groupId === request.groupId && one.topicId === topicId && one.partition === partition,
+    );
+    if (!isUnstable || (!request.requireStable && request.memberId === '')) return undefined;
+    return errorToProto(new BarnabasError('UNSTABLE_OFFSET_COMMIT', 'An open transaction may change this offset'));
   }
 
   #fetch(node: FakeNode, request: v1.FetchOffsetsRequest): v1.FetchOffsetsResponse {
@@ -256,7 +289,7 @@ export class FakeGroups {
           metadata,
           commitTimestampMs: offset < 0 ? -1 : 1,
           rewinds,
-          error: undefined,
+          error: this.#unstableError(request, topicId, partition),
           ...(offset < 0 && group.deletedTopics.has(topic) && { recreated: true }),
         }));
       return { offsets, error: undefined };

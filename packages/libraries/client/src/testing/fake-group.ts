@@ -1,9 +1,9 @@
 /**
  * A small model of a coordinator's group. It follows the rules of docs/protocols/groups.md that a member can observe,
- * but has no records, racks or sessions, and uses JavaScript patterns. Members are removed only when a test asks. The
+ * but has no records, racks or sessions. Members are removed only when a test asks. The
  * model is pure, so the tests of the member's core use it too.
  */
-import { BarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, TopicPattern, v1 } from '@barnabas/protocol';
 
 export interface FakeTopicPartition {
   readonly topic: string;
@@ -39,6 +39,8 @@ export interface FakeCommit extends FakeTopicPartition {
 
 export const FAKE_INTERVAL_MS = 5_000;
 export const FAKE_SESSION_MS = 45_000;
+/** The default of offset.metadata.max.bytes. */
+const MAX_METADATA_LENGTH = 4_096;
 
 /** Returns every partition of every topic. */
 export type FakeTopics = () => readonly FakeTopicPartition[];
@@ -86,6 +88,11 @@ export class FakeGroup {
     return this.members.size > 0 || this.commits.size > 0;
   }
 
+  /** The assignor in use: `range` if a member asks for it. */
+  get assignor(): 'range' | 'uniform' {
+    return [...this.members.values()].some(({ assignor }) => assignor === 'range') ? 'range' : 'uniform';
+  }
+
   get state(): v1.GroupState {
     if (this.members.size === 0) return v1.GroupState.EMPTY;
     return this.isStable ? v1.GroupState.STABLE : v1.GroupState.RECONCILING;
@@ -124,6 +131,11 @@ export class FakeGroup {
   heartbeat(request: v1.ConsumerGroupHeartbeatRequest): v1.ConsumerGroupHeartbeatResponse {
     this.#refresh();
     if (request.memberEpoch < 0) return this.#leave(request);
+    if (request.subscription?.pattern) compiled(request.subscription.pattern);
+    if (!['', 'uniform', 'range'].includes(request.assignor ?? '')) {
+      const text = `FakeCluster does not support the assignor ${request.assignor}. Use uniform or range.`;
+      throw new BarnabasError('UNSUPPORTED_ASSIGNOR', text);
+    }
     const member = request.memberEpoch === 0 ? this.#join(request) : this.#knownMember(request);
     if (request.memberEpoch > 0) this.#checkEpoch(member, request);
     const report = request.memberEpoch === 0 ? undefined : reportOf(member, request);
@@ -154,11 +166,21 @@ export class FakeGroup {
     return member.epoch !== memberEpoch || member.version !== owned?.appliedVersion;
   }
 
-  commit(request: v1.CommitOffsetsRequest): v1.CommittedOffsetResult['error'][] | BarnabasError[] {
+  /** Validates and stores offsets. If `defer` is given, it receives each write, to run when a transaction commits. */
+  commit(
+    request: v1.CommitOffsetsRequest,
+    defer?: (partition: FakeTopicPartition, write: () => void) => void,
+  ): v1.CommittedOffsetResult['error'][] | BarnabasError[] {
     const member = this.#committer(request);
     return request.offsets.map(({ partition, offset, leaderEpoch = -1, metadata, rewinds: counted }) => {
       const found = this.#find(partition);
       if (found === undefined) return unknown(partition);
+      if (metadata.length > MAX_METADATA_LENGTH) {
+        return new BarnabasError(
+          'OFFSET_METADATA_TOO_LARGE',
+          `Commit metadata is limited to ${MAX_METADATA_LENGTH} characters`,
+        );
+      }
       const key = keyOf(found);
       const since = member?.assigned.get(key)?.since ?? member?.pending.get(key)?.since;
       const { memberEpoch = -1 } = request;
@@ -170,7 +192,11 @@ export class FakeGroup {
       const isBelow = offset < before.offset;
       const rewinds = member === undefined ? before.rewinds + Number(isBelow) : (counted ?? before.rewinds);
       const isLate = rewinds < before.rewinds || (rewinds === before.rewinds && isBelow);
-      if (!isLate) this.commits.set(key, { ...found, offset, leaderEpoch, metadata, rewinds });
+      const write = (): void => {
+        if (!isLate) this.commits.set(key, { ...found, offset, leaderEpoch, metadata, rewinds });
+      };
+      if (defer === undefined) write();
+      else defer(found, write);
       return undefined;
     }) as BarnabasError[];
   }
@@ -277,7 +303,6 @@ export class FakeGroup {
   }
 
   #describe(member: FakeGroupMember, request: v1.ConsumerGroupHeartbeatRequest): void {
-    checkPattern(request.subscription?.pattern ?? '');
     const { subscription, incarnation, rebalanceTimeoutMs = member.rebalanceTimeoutMs } = request;
     member.incarnation = incarnation;
     member.rebalanceTimeoutMs = rebalanceTimeoutMs;
@@ -353,7 +378,7 @@ export class FakeGroup {
    */
   #retarget(): void {
     this.epoch++;
-    if ([...this.members.values()].some(({ assignor }) => assignor === 'range')) this.#target = this.#ranges();
+    if (this.assignor === 'range') this.#target = this.#ranges();
     else this.#balance();
   }
 
@@ -418,16 +443,17 @@ function unknown(requested: v1.GroupPartition | undefined): BarnabasError {
   return new BarnabasError(isById ? 'UNKNOWN_TOPIC_ID' : 'UNKNOWN_TOPIC_OR_PARTITION', 'there is no such partition');
 }
 
-function checkPattern(pattern: string): void {
-  try {
-    new RegExp(pattern);
-  } catch (error) {
-    throw new BarnabasError('INVALID_REGULAR_EXPRESSION', String(error));
-  }
+const patterns = new Map<string, TopicPattern>();
+
+/** Throws INVALID_REGULAR_EXPRESSION. */
+function compiled(source: string): TopicPattern {
+  const pattern = patterns.get(source) ?? new TopicPattern(source);
+  patterns.set(source, pattern);
+  return pattern;
 }
 
 function subscribes({ topics, pattern }: FakeGroupMember, topic: string): boolean {
-  return topics.includes(topic) || (pattern !== '' && new RegExp(`^(?:${pattern})$`).test(topic));
+  return topics.includes(topic) || (pattern !== '' && compiled(pattern).matches(topic));
 }
 
 function reportOf(

@@ -7,22 +7,21 @@ import type { FakeFetchPorts } from './fake-fetch.js';
 import type { FakeNode } from './fake-node.js';
 import type { FakePartition } from './fake-partition.js';
 import { produceHandler, produceStreamHandler } from './fake-produce.js';
-import type { FindPartition } from './fake-produce.js';
+import type { FakeProducePorts, FindPartition } from './fake-produce.js';
+import { checkKeyIndex } from './fake-topic-config.js';
+import { unsupportedMethods } from './unsupported.js';
 
-export interface FakeLogPorts extends FakeFetchPorts {
+export interface FakeLogPorts extends FakeFetchPorts, FakeProducePorts {
   readonly nextProducerId: () => number;
 }
 
 export function fakeLogService(node: FakeNode, ports: FakeLogPorts): ServiceRegistration {
   const { find, nextProducerId } = ports;
   return service(v1.LogServiceDefinition, {
-    produce: produceHandler(node, find),
-    produceStream: produceStreamHandler(node, find),
+    ...unsupportedMethods(v1.LogServiceDefinition),
+    produce: produceHandler(node, ports),
+    produceStream: produceStreamHandler(node, ports),
     fetch: fetchHandler(node, ports),
-    consume: (_request, stream) => {
-      stream.handle({ onMessage: () => undefined, onClose: () => undefined });
-      stream.end(new BarnabasError('UNSUPPORTED_VERSION', 'a fake cluster does not serve Consume'));
-    },
     listOffsets: (request) => node.unary('ListOffsets', request, () => listOffsets(node, find, request)),
     initProducerId: (request) =>
       node.unary('InitProducerId', request, () => ({ producerId: nextProducerId(), producerEpoch: 0 })),
@@ -36,8 +35,11 @@ function readKey(node: FakeNode, find: FindPartition, request: v1.ReadKeyRequest
   const at = { partition, endOffset: -1, nextOffset: -1, records: [] };
   try {
     const found = find(node, topic, partition);
-    const endOffset = found.logEndOffset;
-    const all = found.records().filter((record) => record.offset >= offset && isSame(record.key, key));
+    checkKeyIndex(topic, found.setting);
+    const endOffset = endOf(found, request);
+    const all = found
+      .records({ skipAborted: request.isolationLevel === v1.IsolationLevel.READ_COMMITTED })
+      .filter((record) => record.offset >= offset && record.offset < endOffset && isSame(record.key, key));
     const records = all.slice(0, maxRecords === 0 ? all.length : maxRecords);
     const nextOffset = records.length < all.length ? (records.at(-1)?.offset ?? 0) + 1 : endOffset;
     const consumed = records.map((record) => toConsumed(topic, partition, record));
@@ -45,6 +47,10 @@ function readKey(node: FakeNode, find: FindPartition, request: v1.ReadKeyRequest
   } catch (error) {
     return { ...at, error: errorToProto(toBarnabasError(error)) };
   }
+}
+
+function endOf(partition: FakePartition, { isolationLevel }: { readonly isolationLevel: v1.IsolationLevel }): number {
+  return isolationLevel === v1.IsolationLevel.READ_COMMITTED ? partition.lastStableOffset : partition.logEndOffset;
 }
 
 function isSame(one: Uint8Array | null, other: Uint8Array): boolean {
@@ -59,8 +65,13 @@ function listOffsets(node: FakeNode, find: FindPartition, request: v1.ListOffset
         const found = find(node, topic, partition);
         found.checkTopicId(entry.topicId);
         checkEpoch(found, entry);
-        const { offset, timestampMs } = findOffset(found, entry);
-        return { topic, partition, offset, timestampMs, leaderEpoch: -1, error: undefined };
+        return {
+          topic,
+          partition,
+          ...findOffset(found, entry, endOf(found, request)),
+          leaderEpoch: -1,
+          error: undefined,
+        };
       } catch (error) {
         const emptyResult = { offset: -1, timestampMs: -1, leaderEpoch: -1 };
         return { topic, partition, ...emptyResult, error: errorToProto(toBarnabasError(error)) };
@@ -74,27 +85,38 @@ function checkEpoch({ leaderEpoch }: FakePartition, { currentLeaderEpoch = -1 }:
   throw new BarnabasError('UNKNOWN_LEADER_EPOCH', `epoch ${currentLeaderEpoch} is not known here`);
 }
 
-function findOffset(partition: FakePartition, { spec }: v1.ListOffsetsEntry): { offset: number; timestampMs: number } {
+function findOffset(
+  partition: FakePartition,
+  entry: v1.ListOffsetsEntry,
+  endOffset: number,
+): Pick<v1.ListOffsetsResult, 'offset' | 'timestampMs' | 'lag'> {
+  const { spec, lagFrom, lagTo = Infinity } = entry;
+  const skipAborted = lagFrom !== undefined && entry.lagIncludesAborted !== true;
+  const visible = () => partition.records({ skipAborted }).filter(({ offset }) => offset < endOffset);
   switch (spec?.$case) {
     case 'latestTiered':
     case 'earliestPendingUpload':
-    case 'endOfEpoch':
       return { offset: -1, timestampMs: -1 };
+    case 'endOfEpoch':
+      return { offset: partition.endOffsetForEpoch(spec.endOfEpoch)?.endOffset ?? -1, timestampMs: -1 };
     case 'earliestLocal':
     case 'earliest':
       return { offset: partition.logStartOffset, timestampMs: -1 };
-    case 'latest':
-      return { offset: partition.logEndOffset, timestampMs: -1 };
+    case 'latest': {
+      if (lagFrom === undefined) return { offset: endOffset, timestampMs: -1 };
+      const lag = visible().filter(({ offset }) => offset >= lagFrom && offset < lagTo).length;
+      return { offset: endOffset, timestampMs: -1, lag };
+    }
     case 'timestampMs': {
-      const timestampOffset = partition.offsetForTimestamp(spec.timestampMs);
+      const timestampOffset = visible().find(({ timestamp }) => timestamp >= spec.timestampMs);
       return { offset: timestampOffset?.offset ?? -1, timestampMs: timestampOffset?.timestamp ?? -1 };
     }
     case 'maxTimestamp': {
-      const records = [...partition.records()].sort((left, right) => right.timestamp - left.timestamp);
+      const records = visible().sort((left, right) => right.timestamp - left.timestamp);
       return { offset: records[0]?.offset ?? -1, timestampMs: records[0]?.timestamp ?? -1 };
     }
     case 'atOffset': {
-      const match = partition.records().find(({ offset }) => offset >= spec.atOffset);
+      const match = visible().find(({ offset }) => offset >= spec.atOffset);
       return { offset: match?.offset ?? -1, timestampMs: match?.timestamp ?? -1 };
     }
     case undefined:

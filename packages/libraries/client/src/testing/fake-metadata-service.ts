@@ -3,6 +3,7 @@ import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { MessageStream, ServiceRegistration } from '@barnabas/rpc';
 import type { FakeNode } from './fake-node.js';
+import { unsupported } from './unsupported.js';
 
 /** A snapshot of the cluster's metadata. */
 export interface FakeMetadata {
@@ -48,6 +49,7 @@ function getMetadata(ports: FakeMetadataPorts, request: v1.GetMetadataRequest): 
   if (request.allowAutoTopicCreation) request.topics.forEach(ports.autoCreate);
   const { clusterId, metadataOffset, brokers, topics } = ports.current();
   const seen = topics.filter(({ name }) => !ports.isHidden(name));
+  if (request.allowAutoTopicCreation) rejectQueueTopics(request.topics, topics);
   const requested = request.topics.length === 0 ? seen : request.topics.map((name) => find(ports, seen, name));
   return {
     clusterId,
@@ -56,6 +58,13 @@ function getMetadata(ports: FakeMetadataPorts, request: v1.GetMetadataRequest): 
     topics: request.brokersOnly ? [] : [...requested],
     metadataOffset,
   };
+}
+
+/** A queue would wait for its dead-letter or reply topic until a timeout, and then report a misleading error. */
+function rejectQueueTopics(requested: readonly string[], topics: readonly v1.Topic[]): void {
+  const exists = (topic: string): boolean => topics.some(({ name }) => name === topic);
+  const missing = requested.find((topic) => !exists(topic) && exists(topic.replace(/\.(dead|replies)$/, '')));
+  if (missing !== undefined) throw unsupported(`queues, and topic ${missing} does not exist`);
 }
 
 function find({ isHidden }: FakeMetadataPorts, topics: readonly v1.Topic[], name: string): v1.Topic {

@@ -1,14 +1,27 @@
 /**
  * An in-memory partition that validates batches as a leader does: size, CRC and producer sequence numbers. Like a real
- * log, it remembers the last five batches of each idempotent producer. Appended records are readable immediately.
+ * log, it remembers the last five batches of each idempotent producer. Appended records are readable immediately,
+ * and with read_committed once all transactions that began before them have ended.
  */
-import { BarnabasError, decodeRecords, patchBatch, splitBatches, validateBatch } from '@barnabas/protocol';
-import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  buildTransactionMarker,
+  decodeRecords,
+  isCoordinatorsMarker,
+  mergeGaps,
+  patchBatch,
+  splitBatches,
+  validateBatch,
+} from '@barnabas/protocol';
+import type { BatchHeader, StoredRecord, TransactionOutcome } from '@barnabas/protocol';
 import type { AppendResult, WireCondition } from '../producer/dispatch/outbound.js';
+import { admitBatches, checkKeyIndex } from './fake-topic-config.js';
 
 interface StoredBatch {
   readonly header: BatchHeader;
   readonly bytes: Buffer;
+  /** Set for the data batches of a transaction. */
+  outcome?: TransactionOutcome | 'open';
 }
 
 interface ProducerState {
@@ -24,6 +37,10 @@ export interface FakePartitionOptions {
   readonly topicId: string;
   /** max.message.bytes. */
   readonly maxMessageBytes: number;
+  /** Looks up a key of the topic's configuration. Default: no key is set. */
+  readonly setting?: (key: string) => string | undefined;
+  /** The broker's clock, in milliseconds since the Unix epoch. Default: the system clock. */
+  readonly now?: () => number;
 }
 
 export class FakePartition {
@@ -67,14 +84,24 @@ export class FakePartition {
     return this.#logEndOffset;
   }
 
-  /** Batches as stored. */
-  get batches(): readonly Buffer[] {
-    return this.#batches.map(({ bytes }) => bytes);
+  /** The first offset of the oldest open transaction, or the log end offset if there is none. */
+  get lastStableOffset(): number {
+    return this.#batches.find(({ outcome }) => outcome === 'open')?.header.baseOffset ?? this.#logEndOffset;
   }
 
-  /** Returns all records, decoded, without control batches. */
-  records(): readonly StoredRecord[] {
-    const data = this.#batches.filter(({ header }) => !header.isControl);
+  /** Returns the value of a topic configuration key, or undefined if neither the topic nor its broker sets it. */
+  readonly setting = (key: string): string | undefined => this.#options.setting?.(key);
+
+  /** Batches as stored, without the markers that a coordinator has written. */
+  get batches(): readonly Buffer[] {
+    return this.#batches.filter(({ header }) => !isCoordinatorsMarker(header)).map(({ bytes }) => bytes);
+  }
+
+  /** Returns all records, decoded, without control batches. `skipAborted` omits those of aborted transactions. */
+  records({ skipAborted = false } = {}): readonly StoredRecord[] {
+    const data = this.#batches.filter(
+      ({ header, outcome }) => !header.isControl && !(skipAborted && outcome === 'abort'),
+    );
     return data.flatMap(({ bytes }) => decodeRecords(bytes)).filter(({ offset }) => offset >= this.#logStartOffset);
   }
 
@@ -82,18 +109,35 @@ export class FakePartition {
    * Appends batches atomically, as a leader does. Returns the offset of the first, or its original offset if it is a
    * duplicate.
    */
-  append(bytes: Buffer, condition?: WireCondition): AppendResult {
+  append(batches: Buffer, condition?: WireCondition): AppendResult {
+    const bytes = Buffer.from(batches);
+    const maxBatchBytes = Number(this.setting('max.message.bytes') ?? this.#options.maxMessageBytes);
     const slices = [...splitBatches(bytes)];
-    for (const { at } of slices) validateBatch(bytes, at, { maxBatchBytes: this.#options.maxMessageBytes });
+    for (const { at } of slices) validateBatch(bytes, at, { maxBatchBytes });
+    const logAppendTimeMs = admitBatches(bytes, this.setting, this.#now());
     let first: number | undefined;
     for (const { header, bytes: batch } of slices) {
       const known = this.#checkSequence(header);
       if (known === undefined && condition !== undefined) this.#check(condition);
       first ??= known ?? this.#logEndOffset;
-      if (known === undefined) this.#store(header, Buffer.from(batch));
+      if (known !== undefined) continue;
+      this.#store(header, batch);
+      if (header.isControl) this.#decide(header.producerId, 'commit');
     }
     for (const listener of this.#listeners) listener();
-    return { baseOffset: first ?? this.#logEndOffset, logAppendTimeMs: -1, logStartOffset: this.#logStartOffset };
+    return { baseOffset: first ?? this.#logEndOffset, logAppendTimeMs, logStartOffset: this.#logStartOffset };
+  }
+
+  /** Whether the producer has batches here whose transaction has not ended. */
+  hasOpenTransaction(producerId: number): boolean {
+    return this.#batches.some(({ header, outcome }) => outcome === 'open' && header.producerId === producerId);
+  }
+
+  /** Ends the producer's transaction with a coordinator's marker, which takes one offset. */
+  endTransaction(producerId: number, producerEpoch: number, outcome: TransactionOutcome): void {
+    this.#decide(producerId, outcome);
+    const marker = { outcome, producerId, producerEpoch, coordinatorEpoch: 0, timestamp: this.#now() };
+    this.appendUnchecked(buildTransactionMarker(marker), 1);
   }
 
   /** Stores bytes unchanged except for their offsets. Use it for control batches and corrupt batches. */
@@ -107,15 +151,23 @@ export class FakePartition {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Whole batches from the one that holds `offset`, up to `maxBytes` but at least one. */
-  read(offset: number, maxBytes: number): { readonly bytes: Buffer; readonly nextOffset: number } {
+  /**
+   * Whole batches from the one that holds `offset`, up to `maxBytes` but at least one. With `isReadCommitted`, they end
+   * at the last stable offset, and gaps replace the aborted ones.
+   */
+  read(
+    offset: number,
+    maxBytes: number,
+    isReadCommitted = false,
+  ): { readonly bytes: Buffer; readonly nextOffset: number } {
     const results: Buffer[] = [];
     let size = 0;
     let nextOffset = offset;
-    for (const { header, bytes } of this.#batches) {
+    for (const { header, bytes, outcome } of this.#batches) {
+      if (isReadCommitted && outcome === 'open') break;
       if (header.lastOffset < offset) continue;
       if (results.length > 0 && size + bytes.length > maxBytes) break;
-      results.push(bytes);
+      results.push(...(isReadCommitted && outcome === 'abort' ? mergeGaps([bytes], () => true) : [bytes]));
       size += bytes.length;
       nextOffset = header.lastOffset + 1;
     }
@@ -163,12 +215,25 @@ export class FakePartition {
     return () => this.#listeners.delete(listener);
   }
 
+  #now(): number {
+    return Math.floor(this.#options.now?.() ?? Date.now());
+  }
+
+  #decide(producerId: number, outcome: TransactionOutcome): void {
+    for (const batch of this.#batches) {
+      if (batch.outcome === 'open' && batch.header.producerId === producerId) batch.outcome = outcome;
+    }
+  }
+
   #check({ expectedEndOffset, keys }: WireCondition): void {
+    if (keys.length > 0) checkKeyIndex(this.topic, this.setting);
     const conflict = (actualOffset: number, keyIndex?: number): BarnabasError =>
       new BarnabasError('APPEND_CONFLICT', 'the condition does not hold', { actualOffset, keyIndex });
     if (expectedEndOffset !== undefined && expectedEndOffset !== this.#logEndOffset) throw conflict(this.#logEndOffset);
     keys.forEach(({ key, lastOffset }, index) => {
-      const last = this.records().findLast((record) => record.key !== null && Buffer.compare(record.key, key) === 0);
+      const last = this.records({ skipAborted: true }).findLast(
+        (record) => record.key !== null && Buffer.compare(record.key, key) === 0,
+      );
       if ((last?.offset ?? -1) !== lastOffset) throw conflict(last?.offset ?? -1, index);
     });
   }
@@ -199,7 +264,8 @@ export class FakePartition {
     const baseOffset = this.#logEndOffset;
     patchBatch(bytes, 0, { baseOffset, partitionLeaderEpoch: this.leaderEpoch });
     const stored = { ...header, baseOffset, lastOffset: baseOffset + header.lastOffsetDelta };
-    this.#batches.push({ header: stored, bytes });
+    const isOpen = header.isTransactional && !header.isControl;
+    this.#batches.push({ header: stored, bytes, ...(isOpen && { outcome: 'open' as const }) });
     this.#logEndOffset = stored.lastOffset + 1;
     if (header.producerId >= 0) this.#remember(header, baseOffset);
   }

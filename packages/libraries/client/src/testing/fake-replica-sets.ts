@@ -71,11 +71,14 @@ export class FakeReplicaSets {
 
   // ---- AdminService operations
 
-  alter({ partitions }: v1.AlterPartitionReassignmentsRequest): v1.PartitionReassignmentResult[] {
+  alter({
+    partitions,
+    forbidReplicationFactorChange,
+  }: v1.AlterPartitionReassignmentsRequest): v1.PartitionReassignmentResult[] {
     const results = partitions.map(({ topic, partition, replicas }) => ({
       topic,
       partition,
-      error: failure(() => this.#reassign(this.#partition(topic, partition), replicas)),
+      error: failure(() => this.#reassign(this.#partition(topic, partition), replicas, forbidReplicationFactorChange)),
     }));
     this.ports.changed(false);
     return results;
@@ -111,9 +114,11 @@ export class FakeReplicaSets {
   }
 
   /** Returns one log directory for each running broker, without disk usage. */
-  logDirs(): v1.BrokerLogDirs[] {
-    return this.ports.brokers().map((brokerId) => {
-      const held = this.ports.partitions().filter((partition) => this.of(partition).replicas.includes(brokerId));
+  logDirs({ brokerIds = [], topics = [] }: Partial<v1.DescribeLogDirsRequest> = {}): v1.BrokerLogDirs[] {
+    const brokers = this.ports.brokers().filter((id) => brokerIds.length === 0 || brokerIds.includes(id));
+    const selected = this.#selectPartitions(topics.map((topic) => ({ topic, partitions: [] })));
+    return brokers.map((brokerId) => {
+      const held = selected.filter((partition) => this.of(partition).replicas.includes(brokerId));
       const replicas = held.map(({ topic, partition, batches }) => {
         return { topic, partition, sizeBytes: batches.reduce((sum, { length }) => sum + length, 0), isFuture: false };
       });
@@ -156,7 +161,7 @@ export class FakeReplicaSets {
     throw new BarnabasError('BROKER_ID_NOT_REGISTERED', `there is no broker ${brokerId}`);
   }
 
-  #reassign(partition: FakePartition, target: readonly number[]): void {
+  #reassign(partition: FakePartition, target: readonly number[], keepsFactor: boolean): void {
     const set = this.of(partition);
     if (target.length === 0) {
       if (set.target === undefined) throw new BarnabasError('NO_REASSIGNMENT_IN_PROGRESS', 'nothing to cancel');
@@ -166,6 +171,9 @@ export class FakeReplicaSets {
     const unknown = target.find((id) => !this.ports.brokers().includes(id));
     if (unknown !== undefined) {
       throw new BarnabasError('INVALID_REPLICA_ASSIGNMENT', `there is no broker ${unknown}`);
+    }
+    if (keepsFactor && target.length !== set.before.length) {
+      throw new BarnabasError('INVALID_REPLICATION_FACTOR', `The replication factor must remain ${set.before.length}`);
     }
     set.target = target;
     set.replicas = [...target, ...set.before.filter((id) => !target.includes(id))];

@@ -71,7 +71,7 @@ test.each<[string, (open: Transaction) => Promise<unknown>, number]>([
     async (open) => [await open.send({ topic: 'out', value: 'a' }), open.send({ topic: 'out', value: 'b' })],
     2,
   ],
-  ['a conditional send', async (open) => void open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 2 }), 1],
+  ['a conditional send', async (open) => void open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 3 }), 1],
 ])(
   'with %s, a transaction commits through a marker sent to the leader, and sequence numbers continue',
   async (_, work, count) => {
@@ -162,7 +162,7 @@ describe('commit marker', () => {
   test('a transaction commits nothing if a batch before its commit marker was rejected', async () => {
     harness.cluster.intercept(refuseEntries(1, 'TOPIC_AUTHORIZATION_FAILED'));
     const failed = producer.transaction(async (open) => {
-      open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 1 }).catch(() => undefined);
+      open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 2 }).catch(() => undefined);
       void open.send({ topic: 'out', value: 'b' });
     });
     await expect(harness.run(failed)).rejects.toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
