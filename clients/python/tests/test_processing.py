@@ -80,6 +80,46 @@ def test_a_commit_after_a_loop_omits_the_record_that_failed(
     assert "omits the record" in caplog.text
 
 
+@pytest.mark.parametrize("style", ["records", "batches"])
+def test_only_the_code_after_a_break_commits_its_record(
+    barnabas_node: Node, barnabas_client: Client, topic: str, style: str
+) -> None:
+    fill(barnabas_client, topic, 5)
+
+    def items(consumer: Any) -> Any:
+        return consumer if style == "records" else consumer.batches(1)
+
+    with ThreadPoolExecutor() as pool, join(barnabas_client, topic, auto_commit=False) as consumer:
+        for _ in enumerate(items(consumer)):
+            break
+        pool.submit(consumer.commit).result()
+        assert lag(barnabas_client, topic) == 5
+        consumer.commit()
+        assert lag(barnabas_client, topic) == 4
+
+    async def take_one(consumer: aio.Consumer) -> Any:
+        async for item in items(consumer):
+            return item
+
+    async def main() -> None:
+        async with aio.Client(barnabas_node.address) as client, client.consume(topic, group=topic) as consumer:
+            await take_one(consumer)
+            await asyncio.create_task(consumer.commit())
+            assert lag(barnabas_client, topic) == 4
+            await consumer.commit()
+            assert lag(barnabas_client, topic) == 3
+            await asyncio.create_task(take_one(consumer))
+            await consumer.commit()
+            assert lag(barnabas_client, topic) == 2
+            with contextlib.suppress(OSError):
+                async for _ in items(consumer):
+                    raise OSError
+            await consumer.commit()
+            assert lag(barnabas_client, topic) == 2
+
+    asyncio.run(main())
+
+
 def test_a_commit_covers_a_slice_only_if_its_loop_completes(barnabas_client: Client, topic: str) -> None:
     fill(barnabas_client, topic, 5)
     with join(barnabas_client, topic, auto_commit=False) as consumer:

@@ -250,11 +250,10 @@ class ConsumerBase:
         if records is not None:
             return member, member.begin_commit([records] if isinstance(records, Record) else records)
         with member.monitor.lock:
-            if self._recipient.has_left_loop() and member.has_unconfirmed():
-                self._recipient.reference = None
+            if member.has_unconfirmed() and self._recipient.should_warn():
                 log.warning(
                     'A commit of group "%s" omits the record or batch at which the loop ended, which may have failed. '
-                    "To include it, commit before the break or pass records=...",
+                    "To include it, commit inside the loop or pass records=...",
                     member.group,
                 )
             return member, member.begin_commit(include_held=self._recipient.is_processing())

@@ -166,7 +166,7 @@ class Consumer(ConsumerBase):
         """Commits the processed records, and waits for the confirmation.
 
         This includes the records of a running loop body and those that `poll` has returned, but not the last record or
-        batch before a break or an exception.
+        batch before an exception.
 
         With `records`, commits only those and the earlier records of their partitions.
         """
