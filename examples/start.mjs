@@ -1,5 +1,5 @@
 // node examples/start.mjs event-sourcing    Starts a temporary node, then the example's main program. Ctrl-C stops both.
-// With BARNABAS_BOOTSTRAP=host:port, it uses that cluster instead.
+// With BARNABAS_BOOTSTRAP=host:port, it uses that cluster instead. --polyglot adds the example's Python and Go services.
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -14,6 +14,14 @@ const folder = path.join(examples, name);
 if (name === '' || !fs.existsSync(path.join(folder, 'main.ts'))) {
   const names = fs.readdirSync(examples).filter((entry) => fs.existsSync(path.join(examples, entry, 'main.ts')));
   console.error(`usage: node examples/start.mjs ${names.join('|')}`);
+  process.exit(2);
+}
+
+/** Programs in clients/python and clients/go. */
+const SERVICES = { messaging: ['bank.py', 'shipping'], 'event-sourcing': ['picking.py', 'restock'] };
+const isPolyglot = args.includes('--polyglot');
+if (isPolyglot && !(name in SERVICES)) {
+  console.error(`--polyglot is available only for ${Object.keys(SERVICES).join(' and ')}`);
   process.exit(2);
 }
 
@@ -51,7 +59,7 @@ function pythonCommand() {
   const environment = path.join(root, '.cache', 'examples', 'python');
   const python = path.join(environment, 'bin', 'python');
   const run = (command, ...rest) => spawnSync(command, rest, { stdio: ['ignore', 'ignore', 'inherit'] }).status === 0;
-  if (spawnSync(python, ['-c', 'import barnabas.v1.log_service_pb2']).status === 0) return python;
+  if (spawnSync(python, ['-c', 'import barnabas; barnabas.Client.request']).status === 0) return python;
   console.log('Installing the Python client (first run only)');
   const pip = [python, '-m', 'pip', 'install', '--quiet'];
   const isInstalled =
@@ -62,17 +70,40 @@ function pythonCommand() {
   return python;
 }
 
+/** Returns the commands of the Python and Go services, or undefined if they cannot be built. */
+function buildServices([script, goPackage]) {
+  const binary = path.join(data, goPackage);
+  const cwd = path.join(examples, 'clients', 'go');
+  if (spawnSync('go', ['build', '-o', binary, `./${goPackage}`], { cwd, stdio: 'inherit' }).status !== 0) {
+    console.error('Cannot build the Go service. --polyglot requires Go 1.25 or later.');
+    return undefined;
+  }
+  const python = pythonCommand();
+  if (spawnSync(python, ['-c', 'import barnabas']).status !== 0) {
+    console.error(`Cannot import barnabas with ${python}. Install clients/python, and set PYTHON to its interpreter.`);
+    return undefined;
+  }
+  return [[python, path.join(examples, 'clients', 'python', script)], [binary]];
+}
+
 const tsc = path.join(root, 'node_modules', '@typescript', 'native', 'bin', 'tsc');
 const compiled = spawnSync(process.execPath, [tsc, '-p', folder], { stdio: 'inherit' });
-let code = compiled.status ?? 1;
+const commands = isPolyglot ? buildServices(SERVICES[name]) : [];
+let code = commands === undefined ? 1 : (compiled.status ?? 1);
 if (code === 0) {
   const environment = { ...process.env, BARNABAS_BOOTSTRAP: bootstrap, DATA_DIR: data };
   if (fs.existsSync(path.join(folder, 'node.py'))) environment.PYTHON = pythonCommand();
+  // Detached, so that Ctrl-C does not stop them while the main program still waits for their replies.
+  const options = { stdio: 'inherit', env: environment, detached: true };
+  const services = commands.map(([command, ...rest]) => spawn(command, rest, options));
+  const exits = services.map((service) => new Promise((resolve) => service.once('exit', resolve)));
   program = spawn(process.execPath, [path.join(folder, 'dist', 'main.js'), ...args], {
     stdio: 'inherit',
     env: environment,
   });
   code = await new Promise((resolve) => program.once('exit', (status) => resolve(status ?? 1)));
+  for (const service of services) service.kill('SIGTERM');
+  await Promise.all(exits);
 }
 if (node !== undefined) {
   node.stdin.end();

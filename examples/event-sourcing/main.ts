@@ -18,6 +18,11 @@ async function main(): Promise<void> {
   console.log(`Receive 10 bolts:        ${await call('/items/bolt/receive', { quantity: 10 })}`);
   const race = ['ann', 'bob'].map((order) => call('/items/bolt/pick', { quantity: 7, order }));
   console.log(`ann and bob each want 7: ${(await Promise.all(race)).join('\n                         ')}`);
+  if (process.argv.includes('--polyglot')) {
+    const command = JSON.stringify({ item: 'bolt', quantity: 2, order: 'eve' });
+    const { value } = await client.queue('picks').request({ value: command });
+    console.log(`eve wants 2:             ${String(value)} (Python)`);
+  }
   console.log(`Report from all events:  ${await call('/report')}`);
   console.log(`The warehouse service is listening at ${address}. Press Ctrl-C to stop.`);
 

@@ -3,6 +3,7 @@
 import type { AddressInfo } from 'node:net';
 import { BarnabasClient, RejectRecord } from '@barnabas/client';
 import { makePage } from './page.js';
+import { remoteBank, serveAddresses } from './remote-services.js';
 import { QUEUES, Shop } from './shop.js';
 import type { Bank } from './shop.js';
 
@@ -18,8 +19,11 @@ function unreliableBank(): Bank {
 
 async function main(): Promise<void> {
   const client = new BarnabasClient({ bootstrap: process.env['BARNABAS_BOOTSTRAP'] ?? '127.0.0.1:7600' });
-  const shop = new Shop(client, { bank: unreliableBank(), log: console.log, reminderMs: 4_000 });
-  shop.work();
+  const isPolyglot = process.argv.includes('--polyglot');
+  if (isPolyglot) serveAddresses(client);
+  const bank = isPolyglot ? remoteBank(client) : unreliableBank();
+  const shop = new Shop(client, { bank, log: console.log, reminderMs: 4_000 });
+  shop.work({ ships: !isPolyglot });
   await shop.order({ id: 'order-1', customer: 'ann', amount: 30, card: 'good' });
   await shop.order({ id: 'order-2', customer: 'bob', amount: 12, card: 'stolen' });
   await shop.order({ id: 'order-3', customer: 'ann', amount: 5, card: 'good' });

@@ -45,7 +45,7 @@ export class Shop {
   }
 
   /** Starts the workers. Any number of processes can run them at the same time. */
-  work(): void {
+  work({ ships = true }: { readonly ships?: boolean } = {}): void {
     const { bank, log } = this.options;
     this.#payments.process(
       async (record) => {
@@ -63,7 +63,7 @@ export class Shop {
       },
       { concurrency: 5 },
     );
-    this.#shipping.process((record) => log(`${parseOrder(record).id}: shipped`));
+    if (ships) this.#shipping.process((record) => log(`${parseOrder(record).id}: shipped`));
     this.#reminders.process((record) => {
       const { id, customer } = parseOrder(record);
       if (!this.#paid.has(id)) log(`${id}: sent a payment reminder to ${customer}`);

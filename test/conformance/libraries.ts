@@ -27,7 +27,7 @@ function run(what: string, cwd: string, command: string, ...args: readonly strin
 async function checkPython(): Promise<void> {
   const interpreter = await python();
   const tool = (what: string, ...args: string[]) => run(what, PYTHON_CLIENT, interpreter, '-m', ...args);
-  const names = ['quickstart', 'subscribe', 'worker', 'exactly_once', 'pipeline', 'load'];
+  const names = ['quickstart', 'subscribe', 'worker', 'exactly_once', 'pipeline', 'load', 'bank', 'picking'];
   const programs = names.map((name) => path.join(examples, 'python', `${name}.py`));
   tool('ruff check', 'ruff', 'check', '--config', 'pyproject.toml', '.', ...programs);
   tool('ruff format', 'ruff', 'format', '--check', '--config', 'pyproject.toml', '.', ...programs);
