@@ -4,6 +4,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import type { AdminCallOptions } from '../admin/admin-types.js';
 import type { QuorumDescription, TopicDescription } from '../admin/cluster-types.js';
 import type { Admin } from '../admin/admin.js';
+import type { BrokerLogDirs } from '../admin/log-dirs.js';
 import { listOfflinePartitions } from '../admin/offline-partitions.js';
 import type { NodeScrub } from '../admin/scrub.js';
 import { isSilent } from './diagnose.js';
@@ -27,9 +28,7 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
     attempt(admin.describeNodes(OPTIONS)),
     attempt(admin.describeHealing(OPTIONS)),
     attempt(listOfflinePartitions(admin, OPTIONS)),
-    unfenced.length === 0
-      ? undefined
-      : attempt(admin.describeLogDirs({ ...OPTIONS, brokers: unfenced, cleanupOnly: true })),
+    unfenced.length === 0 ? undefined : attempt(logReportsOf(admin, unfenced)),
     // A failure hides no partition, because one below its minimum is also under-replicated.
     attempt(minIsrOf(admin, topics, OPTIONS)),
   ]);
@@ -68,6 +67,17 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
       error === undefined || EXPECTED_ERRORS.includes(error.errorName) ? [] : [{ subject, reason: error.message }],
     ),
   };
+}
+
+/** Retries after a broken connection to a broker, which alone is not a problem of the cluster. */
+async function logReportsOf(admin: Admin, brokers: readonly number[], retries = 2): Promise<readonly BrokerLogDirs[]> {
+  const reports = await admin.describeLogDirs({ ...OPTIONS, brokers, cleanupOnly: true });
+  const broken = reports.flatMap(({ brokerId, error }) => (error?.errorName === 'NETWORK_EXCEPTION' ? [brokerId] : []));
+  if (broken.length === 0 || retries === 0) return reports;
+  return [
+    ...reports.filter(({ brokerId }) => !broken.includes(brokerId)),
+    ...(await logReportsOf(admin, broken, retries - 1)),
+  ];
 }
 
 /** Skips the nodes that are known to be down, which would delay the response. */
