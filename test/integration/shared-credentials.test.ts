@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
+import { CREDENTIALS_METADATA_VERSION } from '@barnabas/metadata';
 import { CLUSTER_NAME, v1 } from '@barnabas/protocol';
 import { createConnector, ScramClient } from '@barnabas/rpc';
 import { NodeProcess } from '../support/node-process.js';
@@ -210,4 +211,39 @@ test('the console warns of a missing audience, on the gateway that lacks it', as
   const overview = async (url: string) => (await fetch(`${url}/console/api/overview`, { headers })).text();
   await until(async () => (await overview(secured.url)).includes('sasl.oauthbearer.expected.audience'));
   expect(JSON.parse(await overview(`http://${other.http}`))).toMatchObject({ warnings: [] });
+});
+
+test('a downgrade revives no session, and sessions and tokens from a lower level survive the upgrade', async () => {
+  const status = async (browser: Browser) => (await browser.open('api/me')).status;
+  const signIn = async (): Promise<Browser> => {
+    const browser = new Browser();
+    await browser.open(await browser.beginSignIn({}));
+    expect(await status(browser)).toBe(200);
+    return browser;
+  };
+  const setLevel = (level: number) =>
+    secured
+      .client()
+      .admin()
+      .updateFeatures([{ name: 'metadata.version', level, allowDowngrade: true }]);
+  const createToken = async (): Promise<string> => {
+    const { tokenId, hmac } = await secured.client().admin().delegationTokens().create();
+    return basic(tokenId, hmac);
+  };
+  const [ended, open, tokens] = [await signIn(), await signIn(), [await createToken()]];
+  await new Browser(new Map(ended.cookies)).open('api/sign-out', {});
+  await until(async () => (await status(ended)) === 401);
+
+  await setLevel(CREDENTIALS_METADATA_VERSION - 1);
+  await until(async () => (await status(open)) === 401);
+  expect(await status(ended)).toBe(401);
+  const early = await signIn();
+  tokens.push(await createToken());
+
+  await setLevel(CREDENTIALS_METADATA_VERSION);
+  expect((await early.open('api/me', undefined, secured.url)).status).toBe(200);
+  for (const authorization of tokens)
+    expect(await secured.text('', '/console/api/me', undefined, { headers: { authorization } })).toContain(
+      'User:admin',
+    );
 });

@@ -1,5 +1,5 @@
 /** Expiring entries about sessions, which all gateways share through the metadata log. */
-import { hasCredentialState, sessionEntryOf } from '@barnabas/metadata';
+import { hasCredentialState, historyOf, sessionEntryOf } from '@barnabas/metadata';
 import type { ControllerClient, MetadataFollower } from '@barnabas/metadata/follower';
 import { BarnabasError } from '@barnabas/protocol';
 import { assertLoaded } from './metadata/views.js';
@@ -8,6 +8,11 @@ import { assertLoaded } from './metadata/views.js';
 export interface SessionStore {
   /** False while metadata.version is too low. */
   isSupported(): boolean;
+  /**
+   * Changes when entries may have been lost: in a restored or recovered cluster, and with a downgrade. Undefined while
+   * the store is not supported. Throws BROKER_NOT_AVAILABLE until the node has metadata.
+   */
+  id(): string | undefined;
   /** May return an expired entry. Throws BROKER_NOT_AVAILABLE until the node has metadata. */
   get(key: string): string | undefined;
   /** Resolves with a metadata offset from which the entry is visible. */
@@ -24,6 +29,11 @@ export function sessionStore(
 ): SessionStore {
   return {
     isSupported: () => hasCredentialState(source.image),
+    id() {
+      const { image } = source;
+      assertLoaded(image);
+      return hasCredentialState(image) ? (historyOf(image).at(-1)?.id ?? image.clusterId) : undefined;
+    },
     get(key) {
       assertLoaded(source.image);
       return sessionEntryOf(source.image, key)?.value;

@@ -4,6 +4,8 @@
  *
  *   groups/HASH   a list of groups that is too long for the header limits of proxies
  *   ended/ID      a session that has been signed out
+ *
+ * A session ends with the store in which it began, because another store does not know whether it was signed out.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -27,7 +29,10 @@ interface StoredGroups {
   readonly expiresAtMs: number;
 }
 
-type Session = { readonly id: string } & (VerifiedUser | { readonly principal: string; readonly stored: StoredGroups });
+type Session = { readonly id: string; readonly storeId?: string | undefined } & (
+  | VerifiedUser
+  | { readonly principal: string; readonly stored: StoredGroups }
+);
 
 const COOKIE = 'barnabas-session';
 /** By default, nginx allows 4 KiB for all response headers, and 8 KiB for all cookies of a request. */
@@ -60,13 +65,13 @@ export class Sessions {
       const key = `groups/${createHash('sha256').update(text).digest('base64url')}`;
       session = { id, principal, stored: { key, offset: await store.put(key, text, expiresAtMs), expiresAtMs } };
     }
-    this.cookies.set(response, COOKIE, session, expiresAtMs - clock.now());
+    this.cookies.set(response, COOKIE, { ...session, storeId: store.id() }, expiresAtMs - clock.now());
   }
 
   /** Undefined if the request has no session, or its session has ended. */
   async identityOf(request: Pick<IncomingMessage, 'headers'>): Promise<Identity | undefined> {
     const session = this.#read(request);
-    if (session === undefined) return undefined;
+    if (session === undefined || !this.#isValid(session)) return undefined;
     const groups = 'stored' in session ? await this.#load(session.stored) : session.groups;
     const isValid = (): boolean => this.#isValid(session);
     if (groups === undefined || !isValid()) return undefined;
@@ -118,6 +123,7 @@ export class Sessions {
 
   #isValid(session: Session): boolean {
     const { clock, store } = this.parts;
+    if (session.storeId !== undefined && session.storeId !== store.id()) return false;
     return (
       clock.now() < expiryOf(session) && !this.#ended.has(session.id) && store.get(`ended/${session.id}`) === undefined
     );

@@ -81,6 +81,19 @@ test('the audit log writes nothing below the required feature level, and closes 
   await expect(closed).resolves.toBeUndefined();
 });
 
+test('a consumer’s large commits are shortened once it has used its bytes', async () => {
+  const { audit, written } = start();
+  const details = { padding: 'x'.repeat(MAX_RECORD_BYTES / 2) };
+  for (const group of ['a', 'b']) audit.changed(ann, { action: 'CommitOffsets', resources: [group], details });
+  expect((await written()).map((record) => record.details['truncated'])).toEqual([undefined, true]);
+});
+
+test('the record of a persistent query names the state topic that it writes to', async () => {
+  const { written, change } = start();
+  for (const topic of ['orders', 'connect-configs']) change('query', { topic });
+  expect((await written()).map(({ resources }) => resources)).toEqual([['query'], ['query', 'connect-configs']]);
+});
+
 const denial = {
   operation: 'READ',
   resourceType: 'TOPIC',

@@ -166,7 +166,11 @@ export class AuditLog {
   ): void {
     const result: Result =
       error === undefined ? { outcome: isUnchanged ? 'unchanged' : 'success' } : resultOfError(error);
-    this.#record({ ...change, ...result, ...(caller && originOf(caller, change)) });
+    // A persistent query writes as the node, so a search for the topic's authors must find its definition.
+    const topic = change.details?.['topic'];
+    const written = typeof topic === 'string' && this.#writes.holdsState(topic) ? [topic] : [];
+    const resources = [...new Set([...(change.resources ?? []), ...written])];
+    this.#record({ ...change, resources, ...result, ...(caller && originOf(caller, change)) });
   }
 
   /** Records that a topic was created automatically, for the caller that last asked for it. */
@@ -362,7 +366,9 @@ export class AuditLog {
     this.#attempt(() => {
       const limits = this.#limitsOf(kind);
       const isRepeat = limits.repeats(source, key) >= KINDS[kind].maxRepeats;
-      const record = isRepeat ? undefined : limits.admit(source, [key], () => this.#format(event, kind));
+      const record = isRepeat
+        ? undefined
+        : limits.admit(source, [key], (isSmall) => this.#format(event, kind, isSmall));
       if (record !== undefined) return this.#write(record, kind);
       limits.omit(source, 1);
       // A credential must stay traceable.
@@ -394,8 +400,9 @@ export class AuditLog {
     }
   }
 
-  #format(event: AuditEvent, kind?: Kind): string {
-    const maxBytes = kind !== undefined && KINDS[kind].isUnprivileged ? MAX_SMALL_RECORD_BYTES : MAX_RECORD_BYTES;
+  #format(event: AuditEvent, kind?: Kind, isSmall = false): string {
+    const maxBytes =
+      isSmall || (kind !== undefined && KINDS[kind].isUnprivileged) ? MAX_SMALL_RECORD_BYTES : MAX_RECORD_BYTES;
     return formatRecord(event, this.options.node, this.options.clock.now(), maxBytes);
   }
 

@@ -104,13 +104,13 @@ export class DirectWrites {
     }
   }
 
-  #holdsState(topic: string): boolean {
+  holdsState(topic: string): boolean {
     return this.#named.includes(topic) || hasConnectName(topic, this.exists);
   }
 
   #pendingOf({ entries, transactionalId }: v1.ProduceRequest): Pending | undefined {
     let topics: Set<string> | undefined;
-    for (const { topic } of entries) if (this.#holdsState(topic)) (topics ??= new Set()).add(topic);
+    for (const { topic } of entries) if (this.holdsState(topic)) (topics ??= new Set()).add(topic);
     return topics && { topics, transactionalId, results: [] };
   }
 
@@ -189,7 +189,7 @@ export class DirectWrites {
       received: (message): undefined => {
         const request = message as v1.TransactRequest;
         transactionalId ||= request.transactionalId;
-        for (const { topic } of request.records) if (this.#holdsState(topic)) topics.add(topic);
+        for (const { topic } of request.records) if (this.holdsState(topic)) topics.add(topic);
       },
       sent: (message) => {
         const { committed, duplicate } = message as v1.TransactResponse;
@@ -207,7 +207,7 @@ export class DirectWrites {
         const { request } = message as v1.ShareConsumeRequest;
         if (request?.$case !== 'start') return;
         const topic = request.start.settings?.deadLetterTopic ?? '';
-        if (this.#holdsState(topic))
+        if (this.holdsState(topic))
           this.report(caller, { topic, ...UNKNOWN, details: { deadLettersOf: request.start.groupId } });
       },
       sent: (message) => message,

@@ -69,11 +69,14 @@ export class EventLimits {
     return this.#sources.get(nameOf(source))?.repeats.get(key) ?? 0;
   }
 
-  /** Returns the record if it is within the limits. Otherwise the caller must `omit` its events. */
-  admit(source: EventSource, keys: readonly string[], format: () => string): string | undefined {
+  /**
+   * Returns the record if it is within the limits. Otherwise the caller must `omit` its events. `isSmall` asks for a
+   * shortened record, because the source has used its bytes for this window.
+   */
+  admit(source: EventSource, keys: readonly string[], format: (isSmall: boolean) => string): string | undefined {
     const usage = this.#usageOf(source);
     if (usage === undefined || usage.isExhausted || usage.records >= this.options.maxRecords) return undefined;
-    const record = format();
+    const record = format(usage.bytes >= MAX_SOURCE_BYTES);
     const bytes = Buffer.byteLength(record);
     usage.isExhausted = !this.#fits(usage, bytes);
     if (usage.isExhausted) return undefined;
