@@ -89,6 +89,8 @@ interface Change {
   readonly action?: string;
   /** A variant without effect, for calls that take effect each time. Default: the same request again. */
   readonly futile?: object;
+  /** The error of a precondition that no call can observe. The call is repeated until it holds. */
+  readonly transientError?: RegExp;
 }
 
 const kept = { topic: 'kept', partition: 0 };
@@ -260,6 +262,8 @@ const CHANGES: Readonly<Record<string, Change>> = {
     state: async () => (await admin().describeCluster()).brokers,
   },
   UnregisterBroker: {
+    // The session of a stopped broker ends a little later.
+    transientError: /still running/,
     request: after(
       async () => {
         await admin().deleteTopics(['moved']);
@@ -321,8 +325,16 @@ test.each(Object.entries(CHANGES))(
     expect(unauthorized).not.toEqual([]);
     expect([await observe(), unauthorized.filter(claimsSuccess)]).toEqual([before, []]);
 
-    const response = await call(name, request);
-    expect({ response, events: await newEvents() }).toEqual({
+    const { response, events } = await until(
+      async () => {
+        const attempt = { response: await call(name, request), events: await newEvents() };
+        const isEarly =
+          attempt.response instanceof Error && row.transientError?.test(attempt.response.message) === true;
+        return (!isEarly || attempt.events.some(claimsSuccess)) && attempt;
+      },
+      { intervalMs: 200 },
+    );
+    expect({ response, events }).toEqual({
       response,
       events: [expect.objectContaining({ action, outcome: 'success', principal: 'User:admin' })],
     });
