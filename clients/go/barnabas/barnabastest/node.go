@@ -5,6 +5,7 @@ package barnabastest
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,6 +38,7 @@ type Node struct {
 	process   *exec.Cmd
 	stdin     io.WriteCloser
 	stdout    *bufio.Scanner
+	isLegacy  bool // The command has no test-server.
 }
 
 // Start starts a node that ends with the test. Each config entry has the form "key=value".
@@ -106,13 +108,21 @@ func (n *Node) Restart() error {
 		return err
 	}
 	n.process, n.stdin, n.stdout = process, stdin, bufio.NewScanner(stdout)
-	return n.readReport("start")
+	err = n.readReport("start")
+	if err != nil && !n.isLegacy && strings.Contains(n.Log(), "unknown command 'test-server'") {
+		n.isLegacy = true
+		return errors.Join(log.Truncate(0), n.Restart())
+	}
+	return err
 }
 
 // Reset replaces the node with an empty one at a new Address, which clients of earlier tests do not know. It starts the
 // node if it is stopped. Tests that reset the same node must not run in parallel.
 func (n *Node) Reset(t testing.TB) {
 	t.Helper()
+	if n.isLegacy {
+		t.Fatal("barnabastest: the barnabas command is too old to reset a node; upgrade it")
+	}
 	if n.process == nil {
 		if err := n.Restart(); err != nil {
 			t.Fatal(err)
@@ -137,7 +147,7 @@ func (n *Node) readReport(action string) error {
 			return fmt.Errorf("barnabastest: the node did not %s: %s", action, report.Error)
 		}
 		if report.Bootstrap != "" {
-			n.Address, n.data = report.Bootstrap, report.DataDir
+			n.Address, n.data = report.Bootstrap, cmp.Or(report.DataDir, n.data)
 			return nil
 		}
 	}
@@ -148,6 +158,16 @@ func (n *Node) readReport(action string) error {
 func (n *Node) arguments() []string {
 	_, port, _ := net.SplitHostPort(n.Address)
 	arguments := []string{"test-server", "--data-dir", n.data, "--port", port}
+	if n.isLegacy {
+		arguments = []string{"start", "--json", "--stop-with-stdin", "--log-level", "warn", "--http-port", "0", "--data-dir", n.data}
+		for key, flag := range map[string][]string{
+			"gateway.listeners=": {"--port", port}, "listeners=": {"--broker-port", "0"}, "controller.listeners=": {"--controller-port", "0"},
+		} {
+			if !slices.ContainsFunc(n.config, func(entry string) bool { return strings.HasPrefix(entry, key) }) {
+				arguments = append(arguments, flag...)
+			}
+		}
+	}
 	for _, entry := range n.config {
 		arguments = append(arguments, "--set", entry)
 	}

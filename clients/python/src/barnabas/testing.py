@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -14,6 +15,7 @@ from pathlib import Path
 
 _START_TIMEOUT = 120.0
 _STOP_TIMEOUT = 15.0
+_REPORT = re.compile(rb'{("error"|.*"bootstrap"):')
 
 
 def find_command() -> list[str]:
@@ -45,8 +47,9 @@ class Node:
         self._process: subprocess.Popen[bytes] | None = None
         self._data = str(self._directory / "data")
         self.address = "127.0.0.1:0"
+        self._is_legacy = False
         try:
-            self.start()
+            self._start_first()
         except BaseException:
             self.close()
             raise
@@ -56,11 +59,33 @@ class Node:
         """The node's warnings and errors so far."""
         return (self._directory / "log").read_text(errors="replace")
 
+    def _start_first(self) -> None:
+        try:
+            self.start()
+        except RuntimeError:
+            if "unknown command 'test-server'" not in self.log:
+                raise
+            self._is_legacy = True
+            (self._directory / "log").unlink()
+            self.start()
+
+    def _arguments(self) -> list[str]:
+        port = ["--port", self.address.rpartition(":")[2]]
+        if not self._is_legacy:
+            return ["test-server", *port]
+        ports = {
+            "gateway.listeners": port,
+            "listeners": ["--broker-port", "0"],
+            "controller.listeners": ["--controller-port", "0"],
+        }
+        flags = [word for key, flag in ports.items() if key not in self._config for word in flag]
+        return ["start", "--json", "--stop-with-stdin", "--log-level", "warn", "--http-port", "0", *flags]
+
     def start(self) -> None:
         """Starts the node again after `stop`, with the same address and data."""
         if self._process is not None:
             return
-        arguments = ["test-server", "--data-dir", self._data, "--port", self.address.rpartition(":")[2]]
+        arguments = [*self._arguments(), "--data-dir", self._data]
         arguments += [word for key, value in self._config.items() for word in ("--set", f"{key}={value}")]
         environment = {name: value for name, value in os.environ.items() if not name.startswith("BARNABAS_")}
         with (self._directory / "log").open("ab") as log:
@@ -74,6 +99,8 @@ class Node:
 
         Starts the node if it is stopped.
         """
+        if self._is_legacy:
+            raise RuntimeError(f"{self._command[-1]} is too old to reset a node. Upgrade it.")
         self.start()
         process = self._process
         assert process is not None and process.stdin is not None
@@ -86,7 +113,7 @@ class Node:
         timer = threading.Timer(_START_TIMEOUT, process.kill)
         timer.start()
         try:
-            line = next((line for line in process.stdout if line.startswith((b'{"bootstrap":', b'{"error":'))), None)
+            line = next((line for line in process.stdout if _REPORT.match(line)), None)
         finally:
             timer.cancel()
         if line is None:
@@ -95,7 +122,7 @@ class Node:
         report = json.loads(line)
         if "error" in report:
             raise RuntimeError(f"The Barnabas node did not {action}: {report['error']}")
-        self.address, self._data = report["bootstrap"], report["dataDir"]
+        self.address, self._data = report["bootstrap"], report.get("dataDir", self._data)
 
     def stop(self) -> None:
         """Stops the node gracefully and keeps its data."""

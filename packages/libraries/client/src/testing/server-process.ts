@@ -1,4 +1,4 @@
-/** One run of `barnabas test-server`, which responds on standard output to the commands on its standard input. */
+/** One run of the internal `test-server` command, which responds on standard output to the commands on its standard input. */
 import { spawn } from 'node:child_process';
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { existsSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** The entry point of `barnabas test-server`. It loads the rest of the program through the module cache. */
+/** The entry point of the internal `test-server` command. It loads the rest of the program through the module cache. */
 import path from 'node:path';
 import { cachedDataVersionTag } from 'node:v8';
 import { ModuleLoader } from './module-loader.js';

@@ -1,5 +1,5 @@
 /**
- * `barnabas test-server --data-dir DIRECTORY [--port N] [--set KEY=VALUE]...`: a node with all roles on free loopback
+ * `test-server --data-dir DIRECTORY [--port N] [--set KEY=VALUE]...`: a node with all roles on free loopback
  * ports, controlled only by its parent process. It reads no configuration from the environment.
  *
  * It prints `{"bootstrap", "dataDir"}` as one line when it is ready. Each line `reset` on standard input gets such a
