@@ -12,6 +12,8 @@ const [step, namespace, release, ...counts] = process.argv.slice(1);
 const [pods, perPod, controllers] = counts.map(Number);
 // The size of the revision that is applied. Earlier charts do not record it.
 const [podsNow, perPodNow, controllersNow] = (process.env.CURRENT_SIZE ?? 'Infinity Infinity Infinity').split(' ').map(Number);
+// The pods of each role when this revision was rendered.
+const podsBefore = JSON.parse(process.env.PODS_BEFORE ?? '{}');
 const PERMIT = 'barnabas.internal/shrink-permit';
 
 const run = (...args) => execFileSync('barnabas', args.map(String), { stdio: 'inherit' });
@@ -25,9 +27,11 @@ function members() {
   for (let attempt = 0; attempt < 3; attempt++) {
     try {
       const cluster = JSON.parse(execFileSync('barnabas', ['cluster', 'describe', '--json'], { timeout: 30_000 }));
-      // Advertised names can be overridden, so the recorded size also identifies members.
+      // Advertised names can be overridden, so the recorded sizes also identify members.
       const own = (role, count) => (node) =>
-        node.address.startsWith(`${release}-${role}-${podOf(node)}.`) || (count < Infinity && podOf(node) < count && slotOf(node) < perPodNow);
+        node.address.startsWith(`${release}-${role}-${podOf(node)}.`) ||
+        podOf(node) < podsBefore[role] ||
+        (count < Infinity && podOf(node) < count && slotOf(node) < perPodNow);
       return { brokers: cluster.brokers.filter(own('broker', podsNow)), voters: cluster.controllers.filter(own('controller', controllersNow)) };
     } catch {
       console.error('Cannot describe the cluster');

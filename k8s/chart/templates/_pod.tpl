@@ -105,7 +105,7 @@ spec:
         - --data-dir=/var/lib/barnabas
         - --log-level={{ $root.Values.logLevel }}
         - --grace-ms={{ include "barnabas.graceMs" $values.terminationGracePeriodSeconds }}
-        {{- with $values.drainSeconds }}
+        {{- with ternary 5 $values.drainSeconds (and (eq .role "broker") (not (hasKey $values "drainSeconds"))) }}
         - --drain-ms={{ mul 1000 (int .) }}
         {{- end }}
       env:

@@ -16,9 +16,11 @@ annotations:
 {{- $name := include "barnabas.name" . }}
 {{- $perPod := int (include "barnabas.perPod" .) }}
 {{- $shrinks := or (gt (int .Values.broker.shrinkFrom) 0) (lookup "batch/v1" "Job" .Release.Namespace (printf "%s-broker-empty" $name)) }}
+{{- $before := dict "broker" (int .Values.broker.shrinkFrom) "controller" 0 }}
 {{- range $role := list "broker" "controller" }}
 {{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace (printf "%s-%s" $name $role) }}
 {{- $shrinks = or $shrinks (gt (int .spec.replicas) (int (index $.Values $role).replicas)) }}
+{{- $_ := set $before $role (max .spec.replicas (get $before $role)) }}
 {{- range (first .spec.template.spec.containers).env }}
 {{- $shrinks = or $shrinks (and (eq .name "BARNABAS_BARNABAS_BROKERS_PER_MACHINE") (gt (int .value) $perPod)) }}
 {{- end }}
@@ -28,6 +30,7 @@ annotations:
 {{- if $shrinks }}{{ $hooks = dict "empty" "pre-upgrade,pre-rollback" "forget" "post-upgrade,post-rollback" }}{{ end }}
 {{- $env := list
   (dict "name" "SHRINK_PROGRAM" "value" (.Files.Get "scripts/shrink.cjs"))
+  (dict "name" "PODS_BEFORE" "value" (toJson $before))
   (dict "name" "CURRENT_SIZE" "valueFrom" (dict "configMapKeyRef" (dict "name" (printf "%s-broker" $name) "key" "release-size" "optional" true))) }}
 {{- $account := "" }}
 {{- if .Values.shrinkPolicy }}
