@@ -7,7 +7,7 @@ from decimal import Decimal
 from typing import Annotated, Any
 
 import pytest
-from pydantic import Field
+from pydantic import BaseModel, Field
 
 from barnabas._avro_codec import AvroCodec
 from barnabas._codecs import Codec
@@ -81,3 +81,22 @@ def test_bytes_are_text_if_the_writer_schema_says_so() -> None:
 
 def test_nil_slices_from_go_are_empty() -> None:
     assert JsonCodec(File).decode(b'{"data":null,"tags":null}', "{}") == File(b"", [])
+
+
+def test_json_accepts_a_subclass_without_new_fields_and_a_model_with_hex_bytes():
+    class Tip(Paid):
+        pass
+
+    class Digest(BaseModel, ser_json_bytes="hex", val_json_bytes="hex"):
+        data: bytes
+
+    assert JsonCodec(Paid).encode(Tip(1)) == b'{"amount":1}'
+    assert JsonCodec(Digest).encode(Digest(data=b"\xff")) == b'{"data":"ff"}'
+
+
+def test_avro_reads_a_decimal_with_the_scale_of_its_writer():
+    writer, reader = (
+        AvroCodec(Decimal, {"type": "bytes", "logicalType": "decimal", "precision": 8, "scale": scale})
+        for scale in (2, 4)
+    )
+    assert reader.decode(writer.encode(Decimal("1.5")), writer.source().text) == Decimal("1.5")

@@ -39,7 +39,9 @@ class Reader:
     def read(self, reader: Node, writer: Node, path: str) -> Any:
         written = self.branch(writer)
         own = written if reader is writer else _match(reader, written, path)
-        value = _logical(own, self._plain(own, written, path))
+        # The stored number has the writer's unit or scale.
+        meaning = written if "logicalType" in own and "logicalType" in written else own
+        value = _logical(meaning, self._plain(own, written, path))
         return self._identify(reader, own, value) if reader["type"] == "union" else value
 
     def _plain(self, reader: Node, writer: Node, path: str) -> Any:
@@ -156,5 +158,5 @@ def _keeps_values(reader: Node, writer: Node) -> bool:
         return False
     if "logicalType" not in reader or "logicalType" not in writer:
         return True
-    own, other = ((one["logicalType"].removeprefix("local-"), one.get("scale", 0)) for one in (reader, writer))
-    return own == other and bool(reader.get("precision", 0) >= writer.get("precision", 0))
+    own, other = (one["logicalType"].removeprefix("local-").partition("-")[0] for one in (reader, writer))
+    return bool(own == other)

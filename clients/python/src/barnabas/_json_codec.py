@@ -28,12 +28,14 @@ class JsonCodec:
         for one in (self._schema, *self._schema.get("$defs", {}).values()):
             if "properties" in one:
                 one.setdefault("additionalProperties", False)
-        self._has_bytes = any(_is_text_bytes(node) for node in nodes_in(self._schema))
+        core_nodes = list(nodes_in(self._adapter.core_schema))
+        self._classes = {node["cls"] for node in core_nodes if node.get("type") in ("dataclass", "model")}
+        is_hex = any(node.get("ser_json_bytes") == "hex" for node in core_nodes)
+        self._has_bytes = not is_hex and any(_is_text_bytes(node) for node in nodes_in(self._schema))
         self._has_json_serializers = any(
-            "function" in node and str(node.get("when_used")).startswith("json")
-            for node in nodes_in(self._adapter.core_schema)
+            "function" in node and str(node.get("when_used")).startswith("json") for node in core_nodes
         )
-        self._is_one_way = any(_is_one_way(node) for node in nodes_in(self._adapter.core_schema))
+        self._is_one_way = any(_is_one_way(node) for node in core_nodes)
 
     def for_events(self) -> JsonCodec:
         """Readers find the event type in the title of the root, which the schema of a recursive class lacks."""
@@ -42,10 +44,11 @@ class JsonCodec:
 
     def source(self) -> Source:
         schema = json.loads(json.dumps(self._schema))
-        for node in [node for node in nodes_in(schema) if isinstance(node.get("default"), str)]:
+        nodes = list(nodes_in(schema)) if self._has_bytes else []
+        for node in [node for node in nodes if isinstance(node.get("default"), str)]:
             if any(_is_text_bytes(one) for one in _branches(schema, node)):
                 node["default"] = base64.b64encode(node["default"].encode()).decode()
-        for node in filter(_is_text_bytes, nodes_in(schema)):
+        for node in filter(_is_text_bytes, nodes):
             for keyword in ("format", "minLength", "maxLength"):
                 node.pop(keyword, None)
             node["contentEncoding"] = "base64"
@@ -60,11 +63,11 @@ class JsonCodec:
         try:
             received = self._read(payload)
         except ValueError:
-            _check_unchanged(value, value, "value")
+            _check_unchanged(value, value, "value", self._classes)
             if not self._is_one_way:
                 raise
         else:
-            _check_unchanged(value, received, "value")
+            _check_unchanged(value, received, "value", self._classes)
         return bytes(payload)
 
     def decode(self, payload: bytes, writer: str) -> Any:
@@ -119,7 +122,7 @@ def _is_one_way(node: Node) -> bool:
     )
 
 
-def _check_unchanged(sent: Any, received: Any, path: str) -> None:
+def _check_unchanged(sent: Any, received: Any, path: str, declared: set[Any]) -> None:
     """Compares the parts that JSON loses silently. Other differences come from the class's own validators."""
     if isinstance(sent, str) and isinstance(received, bytes):
         raise ValueError(f"{path} is text, but would be read as bytes")
@@ -133,7 +136,8 @@ def _check_unchanged(sent: Any, received: Any, path: str) -> None:
         raise ValueError(f"{path} would be read as other bytes")
     own, other = members(sent), members(received)
     if own is not None and other is not None:
-        is_other_class = _origin(sent) is not _origin(received)
+        adds_nothing = type(sent) not in declared and isinstance(sent, type(received)) and own.keys() == other.keys()
+        is_other_class = _origin(sent) is not _origin(received) and not adds_nothing
     else:
         is_other_class = (
             isinstance(sent, enum.Enum) and isinstance(received, enum.Enum) and type(sent) is not type(received)
@@ -146,11 +150,13 @@ def _check_unchanged(sent: Any, received: Any, path: str) -> None:
     sent, received = sent if own is None else own, received if other is None else other
     if isinstance(sent, dict):
         for key, one in sent.items():
-            _check_unchanged(one, received.get(key, one) if isinstance(received, dict) else one, f"{path}.{key}")
+            _check_unchanged(
+                one, received.get(key, one) if isinstance(received, dict) else one, f"{path}.{key}", declared
+            )
     elif isinstance(sent, list | tuple | set | frozenset):
         is_aligned = isinstance(received, list | tuple) and len(received) == len(sent)
         for index, one in enumerate(sent):
-            _check_unchanged(one, received[index] if is_aligned else one, f"{path}[{index}]")
+            _check_unchanged(one, received[index] if is_aligned else one, f"{path}[{index}]", declared)
 
 
 def _origin(value: Any) -> Any:

@@ -22,7 +22,7 @@ export function schemaDecoder(client: BarnabasClient): SchemaDecoder {
       const reader = cache.get(id);
       if (reader === undefined || reader instanceof Error)
         throw reader ?? new Error(`schema ${id} has not been loaded yet`);
-      return reader.decode(bytes, options);
+      return reader.decode(bytes, { ...options, hasPlainUnions: true });
     },
     fields(bytes) {
       const reader = cache.get(headerOf(bytes)?.id ?? -1);

@@ -30,7 +30,7 @@ export function holderInTransaction(holder: Holder): Holder {
   return holder === 'abandoned' ? 'after-loop' : holder;
 }
 
-/** Whether CR2 applies. The default filter is an object without conditions. */
+/** Whether CMR2 applies. The default filter is an object without conditions. */
 export function commitsSkippedRecords({ groupId, enableAutoCommit, filter }: ResolvedConsumerOptions): boolean {
   return groupId !== '' && !enableAutoCommit && toWireFilter(filter) !== undefined;
 }

@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { within } from '../codec/value-codec.js';
-import type { Fields } from '../codec/value-codec.js';
+import type { DecodeOptions, Fields } from '../codec/value-codec.js';
 import { avroProblems, isReadableAs } from './avro-compatibility.js';
 import { AvroCursor } from './avro-cursor.js';
 import { bytesValue } from './avro-decimals.js';
@@ -12,9 +12,9 @@ import { branchName, defaultValue, unionValue } from './avro-input.js';
 import { symbolSet } from './avro-model.js';
 import type { AvroEnum, AvroRecord, AvroType } from './avro-model.js';
 
-export function readAvro(reader: AvroType, writer: AvroType, bytes: Buffer, hasDates: boolean): unknown {
+export function readAvro(reader: AvroType, writer: AvroType, bytes: Buffer, options: DecodeOptions): unknown {
   const cursor = new AvroCursor(bytes);
-  const value = new Decoder(cursor, hasDates).value(reader, writer, '');
+  const value = new Decoder(cursor, options).value(reader, writer, '');
   if (!cursor.isAtEnd) throw new Error('trailing data');
   return value;
 }
@@ -35,7 +35,7 @@ function branchFor(branches: readonly AvroType[], writer: AvroType): AvroType | 
 class Decoder {
   constructor(
     private readonly cursor: AvroCursor,
-    private readonly hasDates: boolean,
+    private readonly options: DecodeOptions,
   ) {}
 
   value(reader: AvroType, writer: AvroType, path: string): unknown {
@@ -47,7 +47,8 @@ class Decoder {
     }
     const branch = branchFor(reader.branches, written);
     if (branch === undefined) throw unreadable(reader, written, path);
-    return unionValue(reader.branches, branch, this.#plain(branch, written, path));
+    const value = this.#plain(branch, written, path);
+    return this.options.hasPlainUnions === true ? value : unionValue(reader.branches, branch, value);
   }
 
   #pick<Item>(items: readonly Item[], kind: string): Item {
@@ -110,7 +111,7 @@ class Decoder {
     if (reader.kind !== 'int' && reader.kind !== 'long')
       return reader.kind === 'float' ? Math.fround(Number(value)) : Number(value);
     const { unitMs } = reader;
-    if (!this.hasDates || unitMs === undefined) return value;
+    if (this.options.hasDates !== true || unitMs === undefined) return value;
     return new Date(Math.floor(unitMs < 1 ? Number(value) / Math.round(1 / unitMs) : Number(value) * unitMs));
   }
 

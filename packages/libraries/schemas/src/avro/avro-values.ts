@@ -22,7 +22,7 @@ export function avroCodec(source: SchemaSource, readerSource?: SchemaSource): Va
   let encoder: Type | undefined;
   return {
     encode: (value) => (encoder ??= encoderOf(schema.resolved().text)).toBuffer(toAvro(type, value, '')),
-    decode: (bytes, { hasDates = false } = {}) => readAvro(reader, type, bytes, hasDates),
+    decode: (bytes, options = {}) => readAvro(reader, type, bytes, options),
     fields: () =>
       new Map(reader.kind === 'record' ? reader.fields.map((field) => [field.name, fieldTypeOf(field.type)]) : []),
     typeName: (bytes) => {
@@ -57,13 +57,8 @@ function fieldTypeOf(type: AvroType): FieldType {
       return scaleOf(type) === undefined ? 'bytes' : 'string';
     case 'array':
       return { items: fieldTypeOf(type.items) };
-    case 'union': {
-      const branches = type.branches.filter(({ kind }) => kind !== 'null');
-      const mayBeWrapped =
-        branches.filter((branch) => 'name' in branch).length > 1 ||
-        (branches.length > 1 && branches.some(({ logicalType }) => logicalType !== undefined));
-      return mayBeWrapped ? 'any' : formatAlternatives(branches.map(fieldTypeOf));
-    }
+    case 'union':
+      return formatAlternatives(type.branches.filter(({ kind }) => kind !== 'null').map(fieldTypeOf));
     default:
       return 'any';
   }

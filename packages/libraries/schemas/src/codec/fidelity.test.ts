@@ -54,6 +54,21 @@ test('an unset proto2 field reads as its default, and stays unset until it is as
   expect(codec.decode(codec.encode(value))).toEqual({ a: 6 });
 });
 
+test('a Protobuf field can come from a getter', () => {
+  const codec = proto('optional int32 total_count = 1;');
+  class Order {
+    readonly #count = 5;
+    get totalCount() {
+      return this.#count;
+    }
+  }
+  expect(codec.decode(codec.encode(new Order()))).toEqual({ total_count: 5 });
+});
+
+test('an ambiguous union can be decoded without the name of its branch', () => {
+  expect(twins.decode(twins.encode({ Refunded: { amount: 1 } }), { hasPlainUnions: true })).toEqual({ amount: 1 });
+});
+
 test('a reader schema rejects a record that it cannot represent', () => {
   const paid = avroCodec(source([record('Paid'), record('Refunded')]), source(record('Paid')));
   expect(paid.decode(paid.encode({ Paid: { amount: 1 } }))).toEqual({ amount: 1 });

@@ -9,7 +9,7 @@ export interface ValueCodec {
   typeName(bytes?: Buffer): string | undefined;
 }
 
-/** The kind of value that a field is decoded to, unless it is null. `any` covers objects and mixed unions. */
+/** The kind of value that a field is decoded to with `hasPlainUnions`, unless it is null. `any` covers objects and mixed unions. */
 export type FieldType =
   | 'boolean'
   | 'integer'
@@ -31,6 +31,8 @@ export function formatAlternatives(types: readonly FieldType[]): FieldType {
 export interface DecodeOptions {
   /** Decodes numbers that the schema marks as times, such as Avro's logical types, as Date objects. */
   readonly hasDates?: boolean;
+  /** Never wraps the value of an Avro union in the name of its branch, even if the branch is then ambiguous. */
+  readonly hasPlainUnions?: boolean;
 }
 
 export type Fields = Readonly<Record<string, unknown>>;

@@ -135,7 +135,7 @@ function toMessage(type: Type, value: unknown, path: string): Record<string, unk
   if (!isFields(value)) throw typeMismatch(path, `an object (${type.name})`, value);
   // Without a prototype, because a field may be named like one of its members.
   const message = Object.create(null) as Record<string, unknown>;
-  for (const [name, given] of Object.entries(value)) {
+  for (const [name, given] of [...Object.entries(value), ...gettersOf(type, value)]) {
     const field = Object.hasOwn(type.fields, name)
       ? type.fields[name]
       : type.fieldsArray.find((field) => camelCase(field.name) === name);
@@ -149,6 +149,21 @@ function toMessage(type: Type, value: unknown, path: string): Record<string, unk
   const missing = type.fieldsArray.find((field) => field.required && !(field.name in message));
   if (missing !== undefined) throw typeMismatch(within(path, missing.name), 'set', undefined);
   return message;
+}
+
+/** The fields that an instance provides through getters of its class. Generated classes keep defaults there as data. */
+function gettersOf(type: Type, value: Fields): [string, unknown][] {
+  const isGetter = (owner: object | null, name: string): boolean => {
+    if (owner === null) return false;
+    const property = Object.getOwnPropertyDescriptor(owner, name);
+    return property === undefined ? isGetter(Reflect.getPrototypeOf(owner), name) : 'get' in property;
+  };
+  if (Reflect.getPrototypeOf(value) === Object.prototype) return [];
+  return type.fieldsArray.flatMap((field): [string, unknown][] => {
+    const names = [field.name, camelCase(field.name)];
+    const getter = names.find((name) => name !== '__proto__' && isGetter(value, name));
+    return getter === undefined || names.some((name) => Object.hasOwn(value, name)) ? [] : [[getter, value[getter]]];
+  });
 }
 
 const camelCase = (name: string): string =>
