@@ -1,4 +1,4 @@
-/** The TypeScript test server, and the the internal `test-server` command process behind it. */
+/** The TypeScript test server, and the internal `test-server` command behind it. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
