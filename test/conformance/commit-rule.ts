@@ -23,10 +23,15 @@ const LOOPS: readonly Style[] = ['records', 'batches', 'stored-batches'];
 const COMMIT_ERRORS = ['STALE_MEMBER_EPOCH', 'FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID', 'INVALID_REQUEST'];
 
 /** Returns the steps of all styles. */
-export async function commitRule(lane: Lane, seed: number, styles = stylesOf(lane)): Promise<string[]> {
+export async function commitRule(
+  lane: Lane,
+  seed: number,
+  styles = stylesOf(lane),
+  stepCount = STEPS,
+): Promise<string[]> {
   const steps: string[] = [];
   await inStyles(styles, async (style) => {
-    steps.push(...(await new RandomizedRun(lane, style, seed).run()));
+    steps.push(...(await new RandomizedRun(lane, style, seed).run(stepCount)));
   });
   return steps;
 }
@@ -34,7 +39,7 @@ export async function commitRule(lane: Lane, seed: number, styles = stylesOf(lan
 /** The checker must catch a consumer that treats a failed record as processed. */
 export async function commitRuleWithInjectedBug(lane: Lane): Promise<void> {
   await inStyles(lane.options.lacksQueues ? ['run'] : ['run', 'queue'], (style) =>
-    assert.rejects(new RandomizedRun(lane, style, 0, true).run(), /committed but not processed: 0\b/),
+    assert.rejects(new RandomizedRun(lane, style, 0, true).run(STEPS), /committed but not processed: 0\b/),
   );
 }
 
@@ -62,12 +67,12 @@ class RandomizedRun {
     this.#isFiltered = style !== 'queue' && this.#chance(0.4);
   }
 
-  async run(): Promise<string[]> {
+  async run(stepCount: number): Promise<string[]> {
     await this.lane.createTopics([this.#topic], PARTITIONS);
     try {
       await this.#produce(8);
       await this.#join();
-      for (let step = 0; step < STEPS; step++) {
+      for (let step = 0; step < stepCount; step++) {
         await this.#step();
         // A closing service waits for its handlers during a few steps, but not until its timeout.
         const overdue = this.#services.filter(({ isClosing }) => isClosing && step % 4 === 0);

@@ -95,7 +95,7 @@ async function main(directory: string): Promise<number> {
     kill: (node: FakeProcess) => node.stop(),
     startNode: (node: FakeProcess) => node.start(),
   } as unknown as Stage['cluster'];
-  const stage: Stage = { cluster, observer, lanes: [lane], directory, records: 60, seeds: [1] };
+  const stage: Stage = { cluster, observer, lanes: [lane], directory, records: 60, seeds: [1], stepCount: 50 };
   let status = 0;
   try {
     await lane.start();

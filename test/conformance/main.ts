@@ -19,7 +19,7 @@ const ROUTES = ['direct', 'nginx'] as const;
 const NAMES = Object.keys(SCENARIOS) as (keyof typeof SCENARIOS)[];
 const HELP = `npm run suite -- conformance [options]
 
-  --short             fewer records, and only ${Object.keys(SHORT_SCENARIOS).join(', ')}
+  --short             fewer records and steps, and only ${Object.keys(SHORT_SCENARIOS).join(', ')}
   --scenarios a,b     any of ${NAMES.join(', ')}
   --libraries a,b     any of ${LIBRARIES.join(', ')}
   --routes a,b        any of ${ROUTES.join(', ')}
@@ -84,7 +84,15 @@ async function main(directory: string): Promise<number> {
   const lanes = programs.flatMap((program) =>
     routes.map((route) => new Lane({ ...program, route, addresses: addresses[route], logs, observer })),
   );
-  const stage: Stage = { cluster, observer, lanes, directory, seeds, records: values.short ? 60 : 300 };
+  const stage: Stage = {
+    cluster,
+    observer,
+    lanes,
+    directory,
+    seeds,
+    stepCount: values.short ? 25 : 50,
+    records: values.short ? 60 : 300,
+  };
   console.log(`lanes: ${lanes.map(({ name }) => name).join(', ')}`);
   try {
     await step('start', () =>

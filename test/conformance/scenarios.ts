@@ -22,6 +22,7 @@ import { waitForTimeouts, withFullPipelines } from './full-pipelines.js';
 import { follow, PARTITIONS, REQUEST_TIMEOUT_MS } from './library-run.js';
 import type { Lane } from './library-run.js';
 import { startProxy } from './proxies.js';
+import { stylesOf } from './service.js';
 
 export interface Stage {
   readonly cluster: ProcessCluster;
@@ -31,6 +32,8 @@ export interface Stage {
   /** The number of records that each lane produces around one fault. */
   readonly records: number;
   readonly seeds: readonly number[];
+  /** The number of steps for each seed and consumption style. */
+  readonly stepCount: number;
 }
 
 /** Runs a step in all lanes, and rejects with the failures of all. */
@@ -284,7 +287,9 @@ function inEachLibrary(step: (lane: Lane, all: readonly Lane[]) => Promise<void>
 async function seededCommitRule(stage: Stage): Promise<void> {
   for (const seed of stage.seeds) {
     const steps: string[] = [];
-    await inEachLibrary(async (lane) => void steps.push(...(await commitRule(lane, seed))))(stage);
+    await inEachLibrary(
+      async (lane) => void steps.push(...(await commitRule(lane, seed, stylesOf(lane), stage.stepCount))),
+    )(stage);
     const counts = ['return', 'fail', 'commit', 'outside-commit', 'join', 'close'].map(
       (action) => `${steps.filter((step) => step.startsWith(action)).length} ${action}`,
     );
