@@ -10,12 +10,16 @@ import { deferred } from '@barnabas/common';
 import type { RunningNode } from '../start-node.js';
 
 const STOP_GRACE_MS = 2_000;
+/** A start mostly waits for the disk, so several at once keep up with short tests. */
+const MAX_SPARES = 4;
 
 export class NodeRotation {
   readonly #failed = deferred<never>();
   #current: RunningNode | undefined;
-  /** Resolves with undefined if it cannot run beside the current node. */
-  #spare: Promise<RunningNode | undefined> | undefined;
+  /** Each resolves with undefined if it cannot run beside the current node. */
+  readonly #spares: Promise<RunningNode | undefined>[] = [];
+  /** One until a reset has used a spare, because many servers are never reset. */
+  #wantedSpares = 1;
   #retired: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -31,21 +35,23 @@ export class NodeRotation {
     return this.#failed.promise;
   }
 
-  /** Starts the next node in the background. */
+  /** Starts the next nodes in the background. */
   prepare(): void {
     // A port that the configuration fixes is still in use. `reset` tries again, and reports any other error.
-    this.#spare ??= this.#startEmpty().catch(() => undefined);
+    while (this.#spares.length < this.#wantedSpares) this.#spares.push(this.#startEmpty().catch(() => undefined));
   }
 
   /** Replaces the current node, and resolves with the new one. */
   async reset(): Promise<RunningNode> {
     this.prepare();
-    const [spare, previous] = [await this.#spare, this.#current];
-    this.#spare = this.#current = undefined;
+    const [spare, previous] = [await this.#spares[0], this.#current];
+    void this.#spares.shift();
+    this.#current = undefined;
     if (spare === undefined) {
       await this.#discard(previous);
       return this.#use(await this.#startEmpty());
     }
+    this.#wantedSpares = MAX_SPARES;
     // In the next turn, so that the caller can respond first.
     const discarded = new Promise((resolve) => setImmediate(resolve)).then(() => this.#discard(previous));
     this.#retired = Promise.all([this.#retired, discarded]).then(() => undefined, this.#failed.reject);
@@ -54,8 +60,8 @@ export class NodeRotation {
 
   /** Stops all nodes, and keeps the data of the current one. */
   async stop(): Promise<void> {
-    const spare = this.#spare?.then((node) => this.#discard(node));
-    await Promise.all([this.#current?.stop(STOP_GRACE_MS), spare, this.#retired]);
+    const spares = this.#spares.map(async (spare) => this.#discard(await spare));
+    await Promise.all([this.#current?.stop(STOP_GRACE_MS), ...spares, this.#retired]);
   }
 
   #use(node: RunningNode): RunningNode {
