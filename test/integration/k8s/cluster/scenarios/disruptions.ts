@@ -7,6 +7,10 @@ import type { Namespace } from '../namespace.js';
 import { POLLING } from '../release.js';
 import type { Context } from './scenario.js';
 
+/** Prints "True," for each pod that is ready and not terminating. */
+const POD_STATES =
+  'jsonpath={range .items[*]}{.metadata.deletionTimestamp}{.status.conditions[?(@.type=="Ready")].status},{end}';
+
 /** Returns false if the disruption budget rejects the eviction. */
 async function tryEvict(namespace: Namespace, name: string): Promise<boolean> {
   const request = JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } });
@@ -29,9 +33,13 @@ async function tryEvict(namespace: Namespace, name: string): Promise<boolean> {
 /** Evicts every pod as soon as its disruption budget allows. */
 export async function eviction({ namespace, release, load }: Context): Promise<void> {
   const evictAll = async (role: string): Promise<void> => {
-    for (const [index, pod] of (await release.pods(role)).entries()) {
-      if (index > 0) assert.equal(await tryEvict(namespace, pod), false, `Two ${role} pods were evicted at once`);
+    const pods = await release.pods(role);
+    for (const pod of pods) {
       await waitFor(`the eviction of ${pod}`, () => tryEvict(namespace, pod), { intervalMs: 2_000 });
+      // A replacement may be ready before the next request arrives, so the pods show whether the budget held.
+      const states = await namespace.kubectl('get', 'pods', '-l', release.selector(role), '-o', POD_STATES);
+      const available = states.split(',').filter((state) => state === 'True');
+      assert.ok(available.length >= pods.length - 1, `Two ${role} pods were unavailable at once: ${states}`);
     }
   };
   await Promise.all(['controller', 'broker', 'gateway', 'connect'].map(evictAll));
