@@ -82,7 +82,7 @@ class RandomizedRun {
       await this.#closeAll(() => this.#outcome());
       await this.#check();
       await this.#catchUp();
-      this.#services.forEach(checkCommitErrors);
+      for (const service of this.#services) checkCommitErrors(service, this.style);
       return this.#steps;
     } catch (error) {
       throw new Error(`seed ${this.seed}: ${(error as Error).message}\n  ${this.#steps.join('; ')}`, { cause: error });
@@ -219,11 +219,12 @@ class RandomizedRun {
   }
 }
 
-function checkCommitErrors({ run: { events } }: Service): void {
+function checkCommitErrors({ run: { events } }: Service, style: Style): void {
   const kinds = events.map(({ event }) => event);
   for (const [index, { event, code = '', message }] of events.entries()) {
-    // Closing does not wait for the code after a failed loop, so its commit may lose its connection.
-    const racesWithClose = kinds.slice(0, index).includes('closing') && kinds.includes('interrupted', index);
+    // Closing does not wait for the code after a poll or a failed loop, so its commit may lose its connection.
+    const racesWithClose =
+      kinds.slice(0, index).includes('closing') && (style === 'poll' || kinds.includes('interrupted', index));
     assert(event !== 'commitFailed' || racesWithClose || COMMIT_ERRORS.includes(code), `a commit failed: ${message}`);
   }
 }
