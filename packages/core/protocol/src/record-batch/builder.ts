@@ -167,12 +167,13 @@ export class BatchBuilder {
   }
 
   /** Like `build`, with a function that compresses the records elsewhere, such as in a worker thread. */
-  async buildWith(
+  static async buildWith(
+    builder: BatchBuilder,
     compressor: (type: CompressionType, data: Uint8Array) => Promise<Uint8Array>,
     fields: BatchFields,
   ): Promise<Buffer> {
-    const records = this.#buffer.subarray(layout.RECORDS_AT, this.#position);
-    return this.#build(fields, await compressor(this.#compression, records));
+    const records = builder.#buffer.subarray(layout.RECORDS_AT, builder.#position);
+    return builder.#build(fields, await compressor(builder.#compression, records));
   }
 
   #build(fields: BatchFields, compressed: Uint8Array | undefined): Buffer {

@@ -25,8 +25,8 @@ export type QueueHandler = (
 ) => Promise<RecordBytes | undefined | void> | RecordBytes | undefined | void;
 
 export interface QueueWorkerParts {
-  readonly name: string;
-  readonly onClosed: () => void;
+  readonly name?: string;
+  readonly onClosed?: () => void;
   readonly consumer: QueueConsumer;
   readonly handler: QueueHandler;
   readonly reply: (record: QueueRecord, response: RecordBytes) => Promise<void>;
@@ -64,12 +64,12 @@ export class QueueWorker {
     await waitForApplication(this.parts, handled, timeoutMs ?? Number.POSITIVE_INFINITY);
     this.#renewal?.cancel();
     await this.parts.consumer.close(timeoutMs);
-    this.parts.onClosed();
+    this.parts.onClosed?.();
     this.#done.resolve();
   }
 
   async #fail(error: unknown): Promise<void> {
-    this.parts.logger.error(`The worker of queue ${this.parts.name} has stopped`, {
+    this.parts.logger.error(`The worker of queue ${this.parts.name ?? '(unnamed)'} has stopped`, {
       error,
       action: 'fix the cause and call process() again; await worker.done to handle this error',
     });

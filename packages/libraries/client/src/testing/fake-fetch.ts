@@ -6,7 +6,7 @@ import type { Timer, Timers } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BidiHandler, MessageStream } from '@barnabas/rpc';
 import type { FakeNode } from './fake-node.js';
-import type { FakePartition } from './fake-partition.js';
+import { FakePartition } from './fake-partition.js';
 import type { FindPartition } from './fake-produce.js';
 
 /** Kafka's max.partition.fetch.bytes. */
@@ -166,7 +166,8 @@ class FakeFetchSession {
     }
     const isReadCommitted = subscription.request.isolationLevel === v1.IsolationLevel.READ_COMMITTED;
     const { bytes, nextOffset } = partition.read(subscription.offset, subscription.maxBytes, isReadCommitted);
-    const isFull = nextOffset < (isReadCommitted ? partition.lastStableOffset : partition.logEndOffset);
+    const isFull =
+      nextOffset < (isReadCommitted ? FakePartition.lastStableOffsetOf(partition) : partition.logEndOffset);
     if (bytes.length === 0 || !this.#isDue(subscription, isFull ? Infinity : bytes.length)) return false;
     subscription.offset = nextOffset;
     this.#credit -= bytes.length;
@@ -210,7 +211,9 @@ class FakeFetchSession {
   }
 }
 
-function stateOf({ logEndOffset, lastStableOffset, logStartOffset, leaderEpoch }: FakePartition) {
+function stateOf(partition: FakePartition) {
+  const { logEndOffset, logStartOffset, leaderEpoch } = partition;
+  const lastStableOffset = FakePartition.lastStableOffsetOf(partition);
   return { highWatermark: logEndOffset, lastStableOffset, logStartOffset, leaderEpoch };
 }
 

@@ -33,7 +33,7 @@ export interface FakeGroupPorts {
   readonly leaderOf: (partition: number) => { readonly id: number; readonly address: string };
   readonly timers: Timers | undefined;
   /** Holds transactional offset commits until their transactions end. */
-  readonly transactions: FakeTransactions;
+  readonly transactions: Pick<FakeTransactions, 'add'>;
 }
 
 interface HeldHeartbeat {

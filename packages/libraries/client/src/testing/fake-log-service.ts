@@ -5,7 +5,7 @@ import type { ServiceRegistration } from '@barnabas/rpc';
 import { fetchHandler } from './fake-fetch.js';
 import type { FakeFetchPorts } from './fake-fetch.js';
 import type { FakeNode } from './fake-node.js';
-import type { FakePartition } from './fake-partition.js';
+import { FakePartition } from './fake-partition.js';
 import { produceHandler, produceStreamHandler } from './fake-produce.js';
 import type { FakeProducePorts, FindPartition } from './fake-produce.js';
 import { checkKeyIndex } from './fake-topic-config.js';
@@ -35,7 +35,7 @@ function readKey(node: FakeNode, find: FindPartition, request: v1.ReadKeyRequest
   const at = { partition, endOffset: -1, nextOffset: -1, records: [] };
   try {
     const found = find(node, topic, partition);
-    checkKeyIndex(topic, found.setting);
+    checkKeyIndex(topic, FakePartition.settingsOf(found));
     const endOffset = endOf(found, request);
     const all = found
       .records({ skipAborted: request.isolationLevel === v1.IsolationLevel.READ_COMMITTED })
@@ -50,7 +50,9 @@ function readKey(node: FakeNode, find: FindPartition, request: v1.ReadKeyRequest
 }
 
 function endOf(partition: FakePartition, { isolationLevel }: { readonly isolationLevel: v1.IsolationLevel }): number {
-  return isolationLevel === v1.IsolationLevel.READ_COMMITTED ? partition.lastStableOffset : partition.logEndOffset;
+  return isolationLevel === v1.IsolationLevel.READ_COMMITTED
+    ? FakePartition.lastStableOffsetOf(partition)
+    : partition.logEndOffset;
 }
 
 function isSame(one: Uint8Array | null, other: Uint8Array): boolean {

@@ -85,12 +85,14 @@ export class FakePartition {
   }
 
   /** The first offset of the oldest open transaction, or the log end offset if there is none. */
-  get lastStableOffset(): number {
-    return this.#batches.find(({ outcome }) => outcome === 'open')?.header.baseOffset ?? this.#logEndOffset;
+  static lastStableOffsetOf(log: FakePartition): number {
+    return log.#batches.find(({ outcome }) => outcome === 'open')?.header.baseOffset ?? log.#logEndOffset;
   }
 
-  /** Returns the value of a topic configuration key, or undefined if neither the topic nor its broker sets it. */
-  readonly setting = (key: string): string | undefined => this.#options.setting?.(key);
+  /** Looks up topic configuration keys. A key is undefined if neither the topic nor its broker sets it. */
+  static settingsOf(log: FakePartition): (key: string) => string | undefined {
+    return (key) => log.#options.setting?.(key);
+  }
 
   /** Batches as stored, without the markers that a coordinator has written. */
   get batches(): readonly Buffer[] {
@@ -111,10 +113,10 @@ export class FakePartition {
    */
   append(batches: Buffer, condition?: WireCondition): AppendResult {
     const bytes = Buffer.from(batches);
-    const maxBatchBytes = Number(this.setting('max.message.bytes') ?? this.#options.maxMessageBytes);
+    const maxBatchBytes = Number(FakePartition.settingsOf(this)('max.message.bytes') ?? this.#options.maxMessageBytes);
     const slices = [...splitBatches(bytes)];
     for (const { at } of slices) validateBatch(bytes, at, { maxBatchBytes });
-    const logAppendTimeMs = admitBatches(bytes, this.setting, this.#now());
+    const logAppendTimeMs = admitBatches(bytes, FakePartition.settingsOf(this), this.#now());
     let first: number | undefined;
     for (const { header, bytes: batch } of slices) {
       const known = this.#checkSequence(header);
@@ -129,15 +131,20 @@ export class FakePartition {
   }
 
   /** Whether the producer has batches here whose transaction has not ended. */
-  hasOpenTransaction(producerId: number): boolean {
-    return this.#batches.some(({ header, outcome }) => outcome === 'open' && header.producerId === producerId);
+  static hasOpenTransaction(log: FakePartition, producerId: number): boolean {
+    return log.#batches.some(({ header, outcome }) => outcome === 'open' && header.producerId === producerId);
   }
 
   /** Ends the producer's transaction with a coordinator's marker, which takes one offset. */
-  endTransaction(producerId: number, producerEpoch: number, outcome: TransactionOutcome): void {
-    this.#decide(producerId, outcome);
-    const marker = { outcome, producerId, producerEpoch, coordinatorEpoch: 0, timestamp: this.#now() };
-    this.appendUnchecked(buildTransactionMarker(marker), 1);
+  static endTransaction(
+    log: FakePartition,
+    producerId: number,
+    producerEpoch: number,
+    outcome: TransactionOutcome,
+  ): void {
+    log.#decide(producerId, outcome);
+    const marker = { outcome, producerId, producerEpoch, coordinatorEpoch: 0, timestamp: log.#now() };
+    log.appendUnchecked(buildTransactionMarker(marker), 1);
   }
 
   /** Stores bytes unchanged except for their offsets. Use it for control batches and corrupt batches. */
@@ -226,7 +233,7 @@ export class FakePartition {
   }
 
   #check({ expectedEndOffset, keys }: WireCondition): void {
-    if (keys.length > 0) checkKeyIndex(this.topic, this.setting);
+    if (keys.length > 0) checkKeyIndex(this.topic, FakePartition.settingsOf(this));
     const conflict = (actualOffset: number, keyIndex?: number): BarnabasError =>
       new BarnabasError('APPEND_CONFLICT', 'the condition does not hold', { actualOffset, keyIndex });
     if (expectedEndOffset !== undefined && expectedEndOffset !== this.#logEndOffset) throw conflict(this.#logEndOffset);

@@ -2,7 +2,7 @@
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BidiHandler, MessageStream } from '@barnabas/rpc';
 import type { FakeNode } from './fake-node.js';
-import type { FakePartition } from './fake-partition.js';
+import { FakePartition } from './fake-partition.js';
 import type { FakeTransactions } from './fake-transaction-service.js';
 import type { Interception } from './interception.js';
 import { unsupported } from './unsupported.js';
@@ -91,7 +91,7 @@ function handle(
 
 function checkInSync({ replicaCounts }: FakeProducePorts, log: FakePartition): void {
   const { all, inSync } = replicaCounts(log);
-  const required = Math.min(all, Number(log.setting('min.insync.replicas') ?? 0));
+  const required = Math.min(all, Number(FakePartition.settingsOf(log)('min.insync.replicas') ?? 0));
   if (inSync >= required) return;
   const text = `${log.topic}-${log.partition} has ${inSync} in-sync replicas, but min.insync.replicas requires ${required}`;
   throw new BarnabasError('NOT_ENOUGH_REPLICAS', text);

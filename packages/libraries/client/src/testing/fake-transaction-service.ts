@@ -7,7 +7,7 @@ import { BarnabasError, errorToProto, readBatchHeader, toBarnabasError, v1 } fro
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { FakeNode } from './fake-node.js';
-import type { FakePartition } from './fake-partition.js';
+import { FakePartition } from './fake-partition.js';
 import { unsupportedMethods } from './unsupported.js';
 
 interface FakeTransaction {
@@ -56,7 +56,7 @@ export class FakeTransactions {
     const transaction = this.#current({ transactionalId, producerId, producerEpoch });
     const result = append();
     // A producer may commit a single-partition transaction itself.
-    if (partition.hasOpenTransaction(producerId)) transaction.partitions.add(partition);
+    if (FakePartition.hasOpenTransaction(partition, producerId)) transaction.partitions.add(partition);
     else transaction.partitions.delete(partition);
     this.#updateTimer(transaction);
     return result;
@@ -117,7 +117,8 @@ export class FakeTransactions {
     transaction.producerEpoch++;
     const outcome = commit ? 'commit' : 'abort';
     for (const part of parts.splice(0)) part[outcome]?.();
-    for (const partition of partitions) partition.endTransaction(producerId, transaction.producerEpoch, outcome);
+    for (const partition of partitions)
+      FakePartition.endTransaction(partition, producerId, transaction.producerEpoch, outcome);
     partitions.clear();
     this.#updateTimer(transaction);
   }

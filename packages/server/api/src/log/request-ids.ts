@@ -203,7 +203,7 @@ function* batchOf(
   const fields = { producerId: producer.producerId, producerEpoch: producer.producerEpoch, baseSequence };
   const isSlow = compression !== 'none' && builder.sizeInBytes > MAX_INLINE_COMPRESSION_BYTES;
   if (!isSlow || ports.timers?.slicer === undefined) return builder.build(fields);
-  return yield* waitFor(builder.buildWith(compressInWorker, fields));
+  return yield* waitFor(BatchBuilder.buildWith(builder, compressInWorker, fields));
 }
 
 /** Covers keys, values and headers. Timestamps and trace contexts are left out: a retry may renew them. */
