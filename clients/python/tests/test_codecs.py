@@ -83,7 +83,7 @@ def test_nil_slices_from_go_are_empty() -> None:
     assert JsonCodec(File).decode(b'{"data":null,"tags":null}', "{}") == File(b"", [])
 
 
-def test_json_accepts_a_subclass_without_new_fields_and_a_model_with_hex_bytes():
+def test_json_accepts_a_subclass_without_new_fields_and_a_model_with_hex_bytes() -> None:
     class Tip(Paid):
         pass
 
@@ -94,7 +94,7 @@ def test_json_accepts_a_subclass_without_new_fields_and_a_model_with_hex_bytes()
     assert JsonCodec(Digest).encode(Digest(data=b"\xff")) == b'{"data":"ff"}'
 
 
-def test_avro_reads_a_decimal_with_the_scale_of_its_writer():
+def test_avro_reads_a_decimal_with_the_scale_of_its_writer() -> None:
     writer, reader = (
         AvroCodec(Decimal, {"type": "bytes", "logicalType": "decimal", "precision": 8, "scale": scale})
         for scale in (2, 4)
