@@ -202,6 +202,6 @@ else {
       await run(line, line);
     const self = [process.execPath, fileURLToPath(import.meta.url), '--inside', ...selectedPages];
     const { status } = spawnSync('unshare', [...namespaces, '--', ...self], { cwd: root, stdio: 'inherit' });
-    process.exitCode = status ?? 1;
+    if (status !== 0) process.exitCode = status ?? 1;
   }
 }
