@@ -19,6 +19,8 @@ export class Simulation {
   readonly hasJournals: boolean;
   /** These check every decision of the rule for destroying data, and get the name of the node that made it. */
   readonly destructionChecks: ((decision: DestructionDecision, node: string) => void)[] = [];
+  /** Errors that a simulated application throws on purpose, and that the client logs. */
+  readonly applicationErrors = new WeakSet<Error>();
   #failure: Error | undefined;
 
   constructor(seed: number) {

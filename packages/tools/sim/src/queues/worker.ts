@@ -66,7 +66,9 @@ export class WorkerSlot {
         const action = this.#choose();
         if (action === 'RELEASE' || action === 'REJECT') {
           ledger.requested(this.group, record, action);
-          throw action === 'REJECT' ? new RejectRecord('it is wrong') : new Error('not now');
+          const error = action === 'REJECT' ? new RejectRecord('it is wrong') : new Error('not now');
+          this.world.applicationErrors.add(error);
+          throw error;
         }
         ledger.requested(this.group, record, 'ACCEPT');
       },

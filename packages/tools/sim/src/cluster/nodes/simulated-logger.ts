@@ -19,6 +19,7 @@ export function simulatedLogger(
     sim.onLog?.(name, message, facts);
     if (level === 'error') sim.counters.count(`error: ${message}`);
     if (sim.isExpectedError?.(error) === true) return;
+    if (error instanceof Error && sim.applicationErrors.has(error)) return;
     if (error instanceof Error && !(error instanceof BarnabasError || error instanceof StoreError)) sim.fail(error);
   };
   const logger: Logger = {
