@@ -384,7 +384,10 @@ module.exports = {
       name: 'cores-are-pure',
       comment: 'a core takes time, randomness, disk and network from outside',
       severity: 'error',
-      from: { path: `\\/src\\/${CORE}\\/`, pathNot: '\\.test\\.ts$' },
+      from: {
+        path: [`\\/src\\/${CORE}\\/`, allFilesOf('packages/server/metadata/src/placement')],
+        pathNot: '\\.test\\.ts$',
+      },
       to: { dependencyTypes: ['core', 'npm', 'npm-dev'], pathNot: '^packages\\/' },
     },
   ],

@@ -1,10 +1,8 @@
 /** Broker states in a metadata image, as used by leader election and replica placement. */
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
+import { serves } from '@barnabas/metadata/placement';
 
-/** Whether the broker is serving (neither fenced nor in controlled shutdown), so it may lead and join an ISR. */
-export function serves(broker: BrokerImage | undefined): boolean {
-  return broker !== undefined && !broker.fenced && !broker.inControlledShutdown;
-}
+export { serves };
 
 /** Whether the broker is unfenced. One in controlled shutdown may keep its current roles but gets no new ones. */
 export function isUp(broker: BrokerImage | undefined): boolean {

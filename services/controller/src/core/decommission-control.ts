@@ -8,6 +8,7 @@
  */
 import type { Random } from '@barnabas/common';
 import type { BrokerImage, ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
+import { ReplicaPlacer } from '@barnabas/metadata/placement';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import type { BrokerSessions } from './broker-sessions.js';
@@ -19,7 +20,6 @@ import { targetOf } from './partition-change.js';
 import { sortedTopics } from './partition-names.js';
 import { beginReassignment, cancellation } from './reassignment-control.js';
 import { placeableBrokers } from './replica-assignment.js';
-import { ReplicaMover } from './replica-placement.js';
 
 type Progress = Omit<v1.DecommissionBrokerResponse, 'metadataOffset'>;
 
@@ -108,7 +108,7 @@ function moveAway(
   const stuck: v1.PartitionReassignmentResult[] = [];
   for (const topic of topics) {
     if (!topic.partitions.some((partition) => partition.replicas.includes(brokerId))) continue;
-    const mover = new ReplicaMover({ brokers, existing: topic.partitions.map(targetOf), random });
+    const mover = new ReplicaPlacer({ brokers, existing: topic.partitions.map(targetOf), random });
     for (const [number, partition] of topic.partitions.entries()) {
       const leaving = leavingOf(partition, brokerId, elections);
       if (leaving.length === 0) continue;

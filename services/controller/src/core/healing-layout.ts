@@ -1,16 +1,15 @@
 /** The cluster as self-healing sees it: where replicas are or will be, which brokers can take more, and their disks. */
-import { machineOf } from '@barnabas/common';
 import { HEALING_LEFT_PREFIX } from '@barnabas/metadata';
 import type { HealingMoveImage, MetadataImage } from '@barnabas/metadata';
+import { compareRanks, failureDomains, keepsSpread, spreadRank } from '@barnabas/metadata/placement';
+import type { Domains, PlacementBroker } from '@barnabas/metadata/placement';
 import type { internal } from '@barnabas/protocol';
-import { keepsSpread } from './balancer.js';
 import { moveKey } from './healing-history.js';
 import type { HealingHistory } from './healing-history.js';
 import type { HealingRules } from './healing-rules.js';
 import type { PartitionAt } from './leader-election.js';
 import { targetOf } from './partition-change.js';
 import { placeableBrokers } from './replica-assignment.js';
-import type { PlacementBroker } from './replica-placement.js';
 
 /** A repair may fill a disk up to this fraction, because a missing replica is the greater risk. */
 const MAX_REPAIR_USAGE = 0.95;
@@ -27,7 +26,7 @@ export class HealingLayout {
   readonly partitions: readonly PartitionAt[];
   /** The serving brokers that accept replicas, sorted by id. */
   readonly open: readonly PlacementBroker[];
-  readonly #domains: readonly ReadonlyMap<number, string>[];
+  readonly #domains: readonly Domains[];
   /** For each kind of domain, how many the open brokers cover. */
   readonly #openDomains: readonly number[];
   readonly #counts = new Map<number, number>();
@@ -44,10 +43,7 @@ export class HealingLayout {
   ) {
     const brokers = [...image.brokers.values()];
     this.open = placeableBrokers(image).filter(({ id, serving }) => serving && !withFailedDisks.has(id));
-    this.#domains = rules.domains(
-      new Map(brokers.map((broker) => [broker.id, machineOf(broker)])),
-      new Map(brokers.map(({ id, rack }) => [id, rack])),
-    );
+    this.#domains = rules.domains(...failureDomains(brokers));
     this.#openDomains = this.#domains.map(
       (domainByBroker) => new Set(this.open.map(({ id }) => domainByBroker.get(id))).size,
     );
@@ -89,13 +85,9 @@ export class HealingLayout {
     const free = this.open
       .map(({ id }) => id)
       .filter((id) => !others.includes(id) && !partitionRef.partition.offlineReplicas.includes(id));
-    let best = free;
-    for (const domainByBroker of this.#domains) {
-      const shared = (id: number): number =>
-        others.filter((other) => domainByBroker.get(other) === domainByBroker.get(id)).length;
-      const minShared = Math.min(...best.map(shared));
-      best = best.filter((id) => shared(id) === minShared);
-    }
+    const rankOf = (id: number): readonly number[] => spreadRank(this.#domains, others, id);
+    const [bestRank = []] = free.map(rankOf).sort(compareRanks);
+    const best = free.filter((id) => compareRanks(rankOf(id), bestRank) === 0);
     const usage = (id: number): number => this.#usageWith(id, partitionRef);
     const penalty = (id: number): number =>
       Number(this.#suspect.has(id) || usage(id) > this.rules.settings.maxDiskUsage);

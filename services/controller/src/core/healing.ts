@@ -20,8 +20,8 @@
  */
 import { effectiveTopicValue, HEALING_MOVES_KEY, healingMovesOf, NO_LEADER, stateRecord } from '@barnabas/metadata';
 import type { ConfiguredBroker, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
+import { balance } from '@barnabas/metadata/placement';
 import { internal } from '@barnabas/protocol';
-import { balance } from './balancer.js';
 import { serves } from './broker-states.js';
 import { Plan } from './decision.js';
 import type { Decision } from './decision.js';

@@ -24,7 +24,6 @@ export * from './partition-names.js';
 export * from './producer-id-control.js';
 export * from './reassignment-control.js';
 export * from './replica-assignment.js';
-export * from './replica-placement.js';
 export type * from './settings.js';
 export { ClockReadings } from './clock-readings.js';
 export { describeTenants } from './tenant-control.js';

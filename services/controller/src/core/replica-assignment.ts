@@ -7,13 +7,13 @@
 import type { Random } from '@barnabas/common';
 import { ALL_LOG_DIRS, cordonedLogDirs, remoteBroker, REPLICATION_METADATA_VERSION } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
+import { placeReplicas } from '@barnabas/metadata/placement';
+import type { PlacementBroker } from '@barnabas/metadata/placement';
 import { BarnabasError } from '@barnabas/protocol';
 import { internal } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { serves } from './broker-states.js';
 import { isReplicationServed } from './leader-election.js';
-import { placeReplicas } from './replica-placement.js';
-import type { PlacementBroker } from './replica-placement.js';
 
 export interface AssignmentRequest {
   readonly image: MetadataImage;

@@ -1,12 +1,12 @@
 /**
  * `barnabas reassign …`: reads and writes reassignment plans and reports progress.
- * packages/tools/declarative-config/src/core/replica-planner.ts decides replica placement.
+ * @barnabas/metadata/placement decides replica placement.
  */
 import { writeFile } from 'node:fs/promises';
 import type { Admin } from '@barnabas/client';
-import { movedReplicas, planReassignment } from '@barnabas/state/replicas';
-import type { PartitionReplicas } from '@barnabas/state/replicas';
+import { movedReplicas, planReassignment } from '@barnabas/metadata/placement';
 import { writeFailure } from '@barnabas/common/text';
+import type { PartitionReplicas } from '@barnabas/metadata/placement';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError } from '../errors.js';
 import { formatPlan, parsePlan } from '../reassign/plan-file.js';
@@ -48,7 +48,10 @@ export const generate: Action<GenerateFlags> = async (context, _args, flags) => 
       `Cannot place ${count(wanted, 'replica')}: the number of eligible brokers is ${allowed.length}`,
     );
   }
-  const plan = planReassignment(before, { brokers: allowed, replicationFactor: flags.replicationFactor });
+  // Brokers that the user names get their share of replicas even while they are down.
+  const planned =
+    flags.brokers === undefined ? allowed : allowed.map(({ id, rack, machine }) => ({ id, rack, machine }));
+  const plan = planReassignment(before, { brokers: planned, replicationFactor: flags.replicationFactor });
   const changed = plan.filter((item, index) => !isEqual(item.replicas, before[index]?.replicas ?? []));
   if (flags.backup !== undefined) await writeBackup(flags.backup, `${formatPlan(before)}\n`);
   if (changed.length === 0) {

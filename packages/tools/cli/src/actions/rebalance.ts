@@ -1,20 +1,18 @@
 /**
  * `barnabas rebalance`: measures broker load, evens it out by moving a few partitions at a time, and reports the
- * effect. rebalance/balancer.ts selects the moves.
+ * effect. @barnabas/metadata/placement selects the moves.
  */
 import { writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PartialFailureError } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
-import { movedReplicas } from '@barnabas/state/replicas';
-import type { PartitionReplicas } from '@barnabas/state/replicas';
+import { balance, movedReplicas } from '@barnabas/metadata/placement';
 import { writeFailure } from '@barnabas/common/text';
+import type { Balance, Load, PartitionReplicas } from '@barnabas/metadata/placement';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK } from '../errors.js';
 import { formatPlan } from '../reassign/plan-file.js';
 import { begin, moveStatuses, unthrottle } from '../reassign/moves.js';
-import { balance } from '../rebalance/balancer.js';
-import type { Balance, Load } from '../rebalance/balancer.js';
 import { measureLoads } from '../rebalance/partition-loads.js';
 import type { ClusterLoads } from '../rebalance/partition-loads.js';
 import { count, formatBytes } from '../text/quantities.js';

@@ -4,10 +4,10 @@
  */
 import { PartialFailureError } from '@barnabas/client';
 import type { Admin, OngoingReassignment, ReplicaLogDir, TopicDescription } from '@barnabas/client';
+import type { PartitionReplicas } from '@barnabas/metadata/placement';
 import { CliError, hasCode } from '../errors.js';
 import { count } from '../text/quantities.js';
 import { ANY_DIRECTORY } from './plan-file.js';
-import type { PartitionReplicas } from '@barnabas/state/replicas';
 import { throttlesFor, withoutThrottles } from './throttles.js';
 import type { Move } from './throttles.js';
 

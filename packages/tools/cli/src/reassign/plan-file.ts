@@ -1,8 +1,8 @@
 /** Reassignment plan files in the format of kafka-reassign-partitions. That tool's output is also accepted as input. */
 import { z } from 'zod';
+import type { PartitionReplicas } from '@barnabas/metadata/placement';
 import { CliError } from '../errors.js';
 import { parseJson } from '../text/json-file.js';
-import type { PartitionReplicas } from '@barnabas/state/replicas';
 
 /** Lets the broker choose the directory. */
 export const ANY_DIRECTORY = 'any';

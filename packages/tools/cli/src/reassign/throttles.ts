@@ -4,7 +4,7 @@
  * in bytes per second. Pure.
  */
 import type { AlterConfigOp, AlterConfigs } from '@barnabas/client';
-import type { PartitionReplicas } from '@barnabas/state/replicas';
+import type { PartitionReplicas } from '@barnabas/metadata/placement';
 
 const TOPIC_KEYS = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas'] as const;
 const BROKER_KEYS = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate'] as const;

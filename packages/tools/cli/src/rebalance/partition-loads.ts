@@ -3,9 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Admin, BrokerLogDirs, OffsetQuery } from '@barnabas/client';
 import { countRecordsFrom } from '@barnabas/client/internals';
 import { machineOf } from '@barnabas/common';
+import { serves } from '@barnabas/metadata/placement';
+import type { BalancedBroker, PartitionLoad } from '@barnabas/metadata/placement';
 import { CliError } from '../errors.js';
 import { nameOf, placesOf } from '../reassign/moves.js';
-import type { BalancedBroker, PartitionLoad } from './balancer.js';
 
 export interface ClusterLoads {
   readonly brokers: readonly BalancedBroker[];
@@ -27,9 +28,9 @@ export async function measureLoads(admin: Admin, measureMs: number, signal: Abor
   const reachable = new Map(
     directories.filter(({ error }) => error === undefined).map((directory) => [directory.brokerId, directory]),
   );
-  const serving = cluster.brokers.filter(({ id, decommissioning, inControlledShutdown, fenced }) => {
-    return reachable.has(id) && !(decommissioning || inControlledShutdown || fenced);
-  });
+  const serving = cluster.brokers.filter(
+    (broker) => reachable.has(broker.id) && serves(broker) && !broker.decommissioning,
+  );
   const sizes = sizesOf([...reachable.values()]);
   const partitions = topics.flatMap((topic) =>
     placesOf(topic).map((place): PartitionLoad => {

@@ -8,7 +8,6 @@ export * from './group.js';
 export * from './kinds.js';
 export * from './creation-order.js';
 export * from './plan.js';
-export * from './replica-planner.js';
 export * from './schema.js';
 export * from './sql-statement.js';
 export * from './strimzi.js';

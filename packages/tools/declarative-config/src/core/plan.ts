@@ -1,6 +1,6 @@
 /** A plan: the steps that take a cluster from its current state to the declared state, or the reason there are none. */
 import type { AlterConfigOp, ConfigResource, NewSchema, NewTopic, ShareGroupConfig } from '@barnabas/client';
-import type { PartitionReplicas } from './replica-planner.js';
+import type { PartitionReplicas } from '@barnabas/metadata/placement';
 
 export type InitialState = 'RUNNING' | 'PAUSED' | 'STOPPED';
 export type Mechanism = 'SCRAM-SHA-256' | 'SCRAM-SHA-512';

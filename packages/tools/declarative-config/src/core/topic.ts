@@ -3,12 +3,12 @@
  * what is declared.
  */
 import { topicConfig } from '@barnabas/metadata';
+import { planReassignment } from '@barnabas/metadata/placement';
+import type { PlannedBroker } from '@barnabas/metadata/placement';
 import { settingsAsTexts } from './check-fields.js';
 import type { Values } from './check-fields.js';
 import { plan, settingsStep } from './plan.js';
 import type { Plan, Step, Texts } from './plan.js';
-import { planReassignment } from './replica-planner.js';
-import type { PlannedBroker } from './replica-planner.js';
 
 export interface TopicSpec {
   readonly partitions?: number;

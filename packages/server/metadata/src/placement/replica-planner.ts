@@ -7,18 +7,19 @@
  *   RP1  a partition has the requested number of replicas, each on a different allowed broker
  *   RP2  no machine holds more replicas of a partition than necessary and, subject to that, neither does any rack:
  *        counts differ by at most one, as far as their sizes allow
- *   RP3  no replica can move to a broker with two fewer replicas without violating RP1 or RP2; with one rack or none,
- *        and one broker per machine, replica counts therefore differ by at most one between brokers
+ *   RP3  no replica can move to a serving broker with two fewer replicas without violating RP1 or RP2; with one rack or
+ *        none, and one broker per machine, replica counts therefore differ by at most one between serving brokers
  *   RP4  the same holds for preferred leaders, chosen among each partition's replicas
  *   RP5  planning is idempotent, and does not change an assignment that already satisfies RP2 to RP4
+ *   RP6  a broker that is not serving gets a new replica only if RP1 or RP2 requires it
  *
  * Balance is measured only over the partitions being planned. Other partitions are ignored.
  */
-import { machineOf } from '@barnabas/common';
 import type { BrokerPlace } from '@barnabas/common';
+import { failureDomains, keepsSpread, ledBy, pickBest, replaceReplica, serves, spreadRank } from './rules.js';
+import type { BrokerLiveness, Domains } from './rules.js';
 
-/** Brokers without a rack are treated as sharing one rack. */
-export type PlannedBroker = BrokerPlace;
+export type PlannedBroker = BrokerPlace & BrokerLiveness;
 
 export interface PartitionReplicas {
   readonly topic: string;
@@ -51,53 +52,56 @@ export function planReassignment(
   return drafts.map(({ topic, partition, replicas }) => ({ topic, partition, replicas: [...replicas] }));
 }
 
-/** The maximum number of a partition's replicas per machine and per rack. */
-interface Limits {
-  readonly machines: ReadonlyMap<string, number>;
-  readonly racks: ReadonlyMap<string, number>;
-}
-
 interface Draft {
   readonly topic: string;
   readonly partition: number;
   readonly wanted: number;
-  readonly limits: Limits;
   replicas: number[];
 }
 
 class Planner {
-  readonly #racks: ReadonlyMap<number, string>;
-  readonly #machines: ReadonlyMap<number, string>;
+  readonly #domains: readonly Domains[];
+  readonly #serving: ReadonlySet<number>;
   /** The replica count of each broker, ordered by broker id. */
   readonly #loads: Map<number, number>;
-  readonly #limits = new Map<number, Limits>();
 
   constructor(brokers: readonly PlannedBroker[]) {
     const sorted = [...brokers].sort((one, other) => one.id - other.id);
-    this.#racks = new Map(sorted.map(({ id, rack }) => [id, rack]));
-    this.#machines = new Map(sorted.map((broker) => [broker.id, machineOf(broker)]));
+    this.#domains = failureDomains(sorted);
+    this.#serving = new Set(sorted.filter(serves).map(({ id }) => id));
     this.#loads = new Map(sorted.map(({ id }) => [id, 0]));
   }
 
-  /** Keeps up to `wanted` existing replicas that are on eligible brokers and within the machine and rack limits. */
+  /** Keeps as many existing replicas as RP1 and RP2 allow, preferring those that come first in the list. */
   add(topic: string, partition: number, replicas: readonly number[], wanted: number): Draft {
-    const draft: Draft = { topic, partition, wanted, limits: this.#limitsFor(wanted), replicas: [] };
-    for (const id of new Set(replicas)) {
-      if (draft.replicas.length < wanted && this.#mayAdd(draft, id)) this.#placeReplica(draft, id);
-    }
-    return draft;
+    const spread = this.#complete([], wanted, (id) => [replicas.includes(id) ? 0 : 1, replicas.indexOf(id)]);
+    const kept = [...new Set(replicas)].filter((id) => spread.includes(id));
+    for (const id of kept) this.#count(id, 1);
+    return { topic, partition, wanted, replicas: kept };
   }
 
-  /** Adds each partition's missing replicas, always on the least loaded broker. */
+  /** Adds each partition's missing replicas, on the least loaded brokers. */
   fill(drafts: readonly Draft[]): void {
     for (const draft of drafts) {
-      while (draft.replicas.length < draft.wanted) {
-        const next = this.#leastLoaded((id) => this.#mayAdd(draft, id));
-        // RP2: any placement within the limits leaves capacity for the remaining replicas.
-        if (next === undefined) throw new Error(`Not enough brokers for ${draft.wanted} replicas`);
-        this.#placeReplica(draft, next);
-      }
+      const { replicas, wanted } = draft;
+      draft.replicas = this.#complete(replicas, wanted, (id) => [
+        this.#serving.has(id) ? 0 : 1,
+        this.#loads.get(id) ?? 0,
+      ]);
+      for (const id of draft.replicas.slice(replicas.length)) this.#count(id, 1);
     }
+  }
+
+  /** Extends a list to `wanted` replicas. `preference` ranks the brokers that spread them equally well. */
+  #complete(replicas: readonly number[], wanted: number, preference: (id: number) => readonly number[]): number[] {
+    const chosen = [...replicas];
+    while (chosen.length < wanted) {
+      const free = [...this.#loads.keys()].filter((id) => !chosen.includes(id));
+      const best = pickBest(free, (id) => [...spreadRank(this.#domains, chosen, id), ...preference(id)]);
+      if (best === undefined) throw new Error(`Not enough brokers for ${wanted} replicas`);
+      chosen.push(best);
+    }
+    return chosen;
   }
 
   /** Moves single replicas to less loaded brokers as long as that improves the balance. */
@@ -112,6 +116,7 @@ class Planner {
     for (const [from, fromLoad] of byLoad) {
       for (const [to, toLoad] of byLoad.toReversed()) {
         if (fromLoad - toLoad < 2) break;
+        if (!this.#serving.has(to)) continue;
         const held = byBroker.get(from);
         const draft = this.#movable(held ?? new Set(), from, to);
         if (draft === undefined) continue;
@@ -128,79 +133,22 @@ class Planner {
   #movable(held: ReadonlySet<Draft>, from: number, to: number): Draft | undefined {
     let leader: Draft | undefined;
     for (const draft of held) {
-      if (!this.#mayMove(draft, from, to)) continue;
+      if (draft.replicas.includes(to) || !keepsSpread(this.#domains, draft.replicas, from, to)) continue;
       if (draft.replicas[0] !== from) return draft;
       leader ??= draft;
     }
     return leader;
   }
 
-  #mayMove(draft: Draft, from: number, to: number): boolean {
-    const left = { ...draft, replicas: draft.replicas.filter((id) => id !== from) };
-    return !draft.replicas.includes(to) && this.#hasCapacity(left, to);
-  }
-
   #move(draft: Draft, from: number, to: number): void {
-    draft.replicas = draft.replicas.map((id) => (id === from ? to : id));
+    draft.replicas = replaceReplica(draft.replicas, from, to);
     this.#count(from, -1);
     this.#count(to, 1);
-  }
-
-  #mayAdd(draft: Draft, id: number): boolean {
-    return this.#racks.has(id) && !draft.replicas.includes(id) && this.#hasCapacity(draft, id);
-  }
-
-  #hasCapacity({ replicas, limits }: Draft, id: number): boolean {
-    const isWithin = (domains: ReadonlyMap<number, string>, max: ReadonlyMap<string, number>): boolean => {
-      const domain = domains.get(id) ?? '';
-      return replicas.filter((other) => domains.get(other) === domain).length < (max.get(domain) ?? 0);
-    };
-    return isWithin(this.#machines, limits.machines) && isWithin(this.#racks, limits.racks);
-  }
-
-  #placeReplica(draft: Draft, id: number): void {
-    draft.replicas.push(id);
-    this.#count(id, 1);
   }
 
   #count(id: number, change: number): void {
     this.#loads.set(id, (this.#loads.get(id) ?? 0) + change);
   }
-
-  #leastLoaded(allowed: (id: number) => boolean): number | undefined {
-    let best: number | undefined;
-    for (const [id, load] of this.#loads) {
-      if (allowed(id) && (best === undefined || load < (this.#loads.get(best) ?? 0))) best = id;
-    }
-    return best;
-  }
-
-  /** RP2: computes the machine limits first, then the rack limits from the capacity of their machines. */
-  #limitsFor(wanted: number): Limits {
-    const existing = this.#limits.get(wanted);
-    if (existing !== undefined) return existing;
-    const machines = levelled(sumsOf([...this.#machines.values()].map((machine) => [machine, 1])), wanted);
-    const racks = new Map([...this.#machines].map(([id, machine]) => [machine, this.#racks.get(id) ?? '']));
-    const capacity = sumsOf([...machines].map(([machine, max]) => [racks.get(machine) ?? '', max]));
-    const limits = { machines, racks: levelled(capacity, wanted) };
-    this.#limits.set(wanted, limits);
-    return limits;
-  }
-}
-
-function sumsOf(amounts: readonly (readonly [key: string, amount: number])[]): ReadonlyMap<string, number> {
-  const sums = new Map<string, number>();
-  for (const [key, amount] of amounts) sums.set(key, (sums.get(key) ?? 0) + amount);
-  return sums;
-}
-
-/** Caps the sizes at the lowest level at which their sum still reaches `wanted`. */
-function levelled(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyMap<string, number> {
-  const capacity = (level: number) => [...sizes.values()].reduce((sum, size) => sum + Math.min(size, level), 0);
-  const highest = Math.max(0, ...sizes.values());
-  let level = 0;
-  while (capacity(level) < wanted && level < highest) level++;
-  return new Map([...sizes].map(([key, size]) => [key, Math.min(size, level)]));
 }
 
 /** RP4: changes the order of replicas only, which moves no data. */
@@ -208,7 +156,7 @@ function balanceLeaders(drafts: readonly Draft[], before: readonly PartitionRepl
   // The previous leader remains the leader if it still has a replica.
   drafts.forEach((draft, index) => {
     const leader = before[index]?.replicas[0];
-    if (leader !== undefined && draft.replicas.includes(leader)) putFirst(draft, leader);
+    if (leader !== undefined && draft.replicas.includes(leader)) draft.replicas = ledBy(draft.replicas, leader);
   });
   const leaderCounts = new Map<number, number>();
   const leadsOf = (id: number | undefined) => (id === undefined ? 0 : (leaderCounts.get(id) ?? 0));
@@ -221,14 +169,10 @@ function balanceLeaders(drafts: readonly Draft[], before: readonly PartitionRepl
       const [best] = others.sort((one, other) => leadsOf(one) - leadsOf(other) || one - other);
       if (leader === undefined || best === undefined || leadsOf(leader) - leadsOf(best) < 2) continue;
       leaderCounts.set(leader, leadsOf(leader) - 1).set(best, leadsOf(best) + 1);
-      putFirst(draft, best);
+      draft.replicas = ledBy(draft.replicas, best);
       changed = true;
     }
   }
-}
-
-function putFirst(draft: Draft, leader: number): void {
-  if (draft.replicas[0] !== leader) draft.replicas = [leader, ...draft.replicas.filter((id) => id !== leader)];
 }
 
 /** Counts the replicas that a plan places on brokers that did not hold the partition before. */

@@ -1,9 +1,11 @@
-import { machineOf } from '@barnabas/common';
+import { SeededRandom, machineOf } from '@barnabas/common';
 import fc from 'fast-check';
+import { balance } from './balancer.js';
+import { ReplicaPlacer } from './replica-placement.js';
 import { movedReplicas, planReassignment } from './replica-planner.js';
 import type { PartitionReplicas, PlannedBroker } from './replica-planner.js';
 
-const RUNS = { numRuns: 300 };
+const RUNS = { numRuns: 300, seed: 1 };
 
 /** Random clusters: optional racks and shared machines, replicas on current or removed brokers, and a target factor. */
 const clusters = fc
@@ -38,32 +40,24 @@ function toPartitions(lists: readonly (readonly number[])[]): readonly Partition
 const loadsOf = (plan: readonly PartitionReplicas[], brokers: readonly PlannedBroker[]) =>
   new Map(brokers.map(({ id }) => [id, plan.filter(({ replicas }) => replicas.includes(id)).length]));
 
-/** Distributes `wanted` items one by one to the emptiest place. Implemented independently of the planner. */
-function distributeEvenly(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyMap<string, number> {
-  const given = new Map([...sizes.keys()].map((domain) => [domain, 0]));
-  for (let placedCount = 0; placedCount < wanted; placedCount++) {
-    const [domain] = [...given]
-      .filter(([name, count]) => count < (sizes.get(name) ?? 0))
-      .sort((a, b) => a[1] - b[1])[0] ?? [''];
-    given.set(domain, (given.get(domain) ?? 0) + 1);
+/** Counts the pairs of replicas that share a machine and, with less weight, a rack. Independent of rules.ts. */
+function crowding(used: readonly PlannedBroker[]): number {
+  const pairs = (names: readonly string[]) => names.flatMap((one) => names.filter((other) => other === one)).length;
+  return 100 * pairs(used.map(machineOf)) + pairs(used.map(({ rack }) => rack));
+}
+
+/** Checks replica lists against an exhaustive search for the best spread. */
+function expectBestSpread(brokers: readonly PlannedBroker[], lists: readonly (readonly number[])[]): void {
+  const lowest = new Map<number, number>();
+  for (let mask = 1; mask < 2 ** brokers.length; mask++) {
+    const used = brokers.filter((_, index) => ((mask >> index) & 1) === 1);
+    lowest.set(used.length, Math.min(crowding(used), lowest.get(used.length) ?? Infinity));
   }
-  return given;
+  const actual = lists.map((replicas) => crowding(brokers.filter(({ id }) => replicas.includes(id))));
+  expect(actual).toEqual(lists.map(({ length }) => lowest.get(length)));
 }
 
-const sizesOf = (domains: readonly string[]): ReadonlyMap<string, number> =>
-  new Map(domains.map((domain) => [domain, domains.filter((other) => other === domain).length]));
-
-/** The lowest possible replica count on the fullest machine and, under that limit, on the fullest rack. */
-function fullest(
-  brokers: readonly PlannedBroker[],
-  wanted: number,
-): { readonly machine: number; readonly rack: number } {
-  const machine = Math.max(...distributeEvenly(sizesOf(brokers.map(machineOf)), wanted).values());
-  const taking = brokers.filter((broker, index) => {
-    return brokers.slice(0, index).filter((other) => machineOf(other) === machineOf(broker)).length < machine;
-  });
-  return { machine, rack: Math.max(...distributeEvenly(sizesOf(taking.map(({ rack }) => rack)), wanted).values()) };
-}
+const listsOf = (plan: readonly PartitionReplicas[]) => plan.map(({ replicas }) => replicas);
 
 test('RP1: every partition has the requested number of replicas, on distinct allowed brokers', () => {
   fc.assert(
@@ -83,17 +77,41 @@ test('RP1: every partition has the requested number of replicas, on distinct all
   );
 });
 
-test('RP2: no machine or rack holds more replicas of a partition than necessary', () => {
+test('RP2: reassignment, topic creation, decommissioning and rebalancing all reach the best possible spread', () => {
+  fc.assert(
+    fc.property(clusters, fc.nat(), ({ partitions, ...options }, seed) => {
+      const brokers = options.brokers.map((broker) => ({ ...broker, serving: true, diskBytes: undefined }));
+      const random = new SeededRandom(seed);
+      const plan = planReassignment(partitions, options);
+      const placer = new ReplicaPlacer({ brokers, random });
+      const created = plan.map(({ replicas }) => placer.place(replicas.length));
+      const loads = plan.map((one) => ({ ...one, sizeBytes: random.below(1e9), bytesPerSecond: 0, isBusy: false }));
+      const { changes } = balance(loads, { brokers, tolerance: 0.1, maxBytes: Infinity });
+      expectBestSpread(brokers, [...listsOf(plan), ...created, ...listsOf(changes)]);
+
+      const remaining = brokers.slice(1);
+      const mover = new ReplicaPlacer({ brokers: remaining, random, existing: created });
+      const moved = created.filter(({ length }) => length <= remaining.length).map((ids) => mover.move(ids, [1]) ?? []);
+      expectBestSpread(remaining, moved);
+    }),
+    RUNS,
+  );
+});
+
+test('RP6: a fenced broker gets new replicas only if the replication factor or the spread requires it', () => {
   fc.assert(
     fc.property(clusters, ({ partitions, ...options }) => {
-      const byId = new Map(options.brokers.map((broker) => [broker.id, broker]));
-      for (const { replicas } of planReassignment(partitions, options)) {
-        const used = replicas.flatMap((id) => byId.get(id) ?? []);
-        const max = (domains: readonly string[]) => Math.max(...sizesOf(domains).values());
-        const must = fullest(options.brokers, replicas.length);
-        expect(max(used.map(machineOf))).toBeLessThanOrEqual(must.machine);
-        expect(max(used.map(({ rack }) => rack))).toBeLessThanOrEqual(must.rack);
-      }
+      const brokers = options.brokers.map((broker) => ({ ...broker, fenced: broker.id === 1 }));
+      const plan = planReassignment(partitions, { ...options, brokers });
+      expectBestSpread(brokers, listsOf(plan));
+      expect(planReassignment(plan, { brokers })).toEqual(plan);
+      plan.forEach(({ replicas }, index) => {
+        if (!replicas.includes(1) || partitions[index]?.replicas.includes(1) === true) return;
+        const used = brokers.filter(({ id }) => replicas.includes(id));
+        for (const other of brokers.filter((broker) => !used.includes(broker))) {
+          expect(crowding([other, ...used.slice(1)])).toBeGreaterThan(crowding(used));
+        }
+      });
     }),
     RUNS,
   );

@@ -15,15 +15,10 @@
  *
  * Among moves with similar gains, those that spread a topic across more brokers are preferred.
  */
-import { machineOf } from '@barnabas/common';
 import type { BrokerPlace } from '@barnabas/common';
-
-export interface PartitionReplicas {
-  readonly topic: string;
-  readonly partition: number;
-  /** Broker ids, the preferred leader first. */
-  readonly replicas: readonly number[];
-}
+import type { PartitionReplicas } from './replica-planner.js';
+import { failureDomains, keepsSpread, ledBy, replaceReplica } from './rules.js';
+import type { Domains } from './rules.js';
 
 export interface BalancedBroker extends BrokerPlace {
   /** The total capacity for logs on the broker, or undefined if unknown. */
@@ -96,8 +91,7 @@ interface Draft extends PartitionLoad {
 
 class Balancer {
   readonly #drafts: readonly Draft[];
-  readonly #racks: ReadonlyMap<number, string>;
-  readonly #machines: ReadonlyMap<number, string>;
+  readonly #domains: readonly Domains[];
   readonly #loads: Map<number, number[]>;
   /** The target of each load kind, or 0 if it is ignored. For disks it is a fraction of the capacity. */
   readonly #means: readonly number[];
@@ -114,8 +108,7 @@ class Balancer {
   ) {
     const { brokers } = options;
     this.#minGain = options.oneMove === undefined ? MIN_GAIN : 0;
-    this.#racks = new Map(brokers.map(({ id, rack }) => [id, rack]));
-    this.#machines = new Map(brokers.map((broker) => [broker.id, machineOf(broker)]));
+    this.#domains = failureDomains(brokers);
     // Unless all disk capacities are known, treat them as equal.
     const areKnown = brokers.every(({ diskBytes }) => diskBytes !== undefined && diskBytes > 0);
     this.#capacities = new Map(brokers.map(({ id, diskBytes }) => [id, areKnown ? (diskBytes ?? 1) : 1]));
@@ -233,7 +226,7 @@ class Balancer {
   /** Checks BA1 and BA2. A replica on an excluded broker is never moved. */
   #mayMove(replicas: readonly number[], from: number, to: number): boolean {
     if (replicas.includes(to) || !this.#loads.has(from)) return false;
-    return keepsSpread([this.#machines, this.#racks], replicas, from, to);
+    return keepsSpread(this.#domains, replicas, from, to);
   }
 
   /** Returns undefined if the change exceeds the free space or the copy limit. */
@@ -286,29 +279,6 @@ class Balancer {
       for (const kind of KINDS) load[kind] = (load[kind] ?? 0) + sign * replicaLoad[kind];
     });
   }
-}
-
-/** BA2. Each of `domains` maps brokers to their machines or to their racks. */
-export function keepsSpread(
-  domains: readonly ReadonlyMap<number, string>[],
-  replicas: readonly number[],
-  from: number,
-  to: number,
-): boolean {
-  return domains.every((domainByBroker) => {
-    const [old, next] = [domainByBroker.get(from), domainByBroker.get(to)];
-    const replicasIn = (domain: string | undefined) =>
-      replicas.filter((id) => domainByBroker.get(id) === domain).length;
-    return old === next || replicasIn(next) < replicasIn(old);
-  });
-}
-
-function ledBy(replicas: readonly number[], leader: number): readonly number[] {
-  return [leader, ...replicas.filter((id) => id !== leader)];
-}
-
-function replaceReplica(replicas: readonly number[], from: number, to: number): readonly number[] {
-  return replicas.map((id) => (id === from ? to : id));
 }
 
 const rank = ({ gain, spread }: Change): number => gain * (1 + 0.05 * Math.max(-10, Math.min(10, spread)));

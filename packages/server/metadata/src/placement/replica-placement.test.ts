@@ -1,6 +1,6 @@
 import { SeededRandom, machineOf } from '@barnabas/common';
 import fc from 'fast-check';
-import { ReplicaMover, placeReplicas } from './replica-placement.js';
+import { ReplicaPlacer, placeReplicas } from './replica-placement.js';
 import type { PlacementBroker } from './replica-placement.js';
 
 interface Case {
@@ -152,7 +152,7 @@ test('moves a replica off a broker to an unused rack if possible, and leaves the
       const serving = brokers.filter((broker) => broker.serving);
       const rackOf = new Map(input.brokers.map(({ id, rack }) => [id, rack]));
       const racks = new Set(serving.map(({ rack }) => rack));
-      const mover = new ReplicaMover({ brokers, existing: lists, random: new SeededRandom(input.seed) });
+      const mover = new ReplicaPlacer({ brokers, existing: lists, random: new SeededRandom(input.seed) });
       for (const replicas of lists.filter((list) => list.includes(leaving))) {
         const moved = mover.move(replicas, [leaving]);
         if (serving.length < input.replicationFactor) {
@@ -238,7 +238,7 @@ describe('several brokers on a machine', () => {
   test('moves a replica to a machine that has no replica of the partition', () => {
     const brokers = brokersOn([[2, 2, 2]]);
     const existing = [[1, 3]];
-    const mover = new ReplicaMover({ brokers, existing, random: new SeededRandom(1) });
+    const mover = new ReplicaPlacer({ brokers, existing, random: new SeededRandom(1) });
     expect(mover.move([1, 3], [3])?.[1]).toBeGreaterThan(4);
   });
 

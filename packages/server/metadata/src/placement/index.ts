@@ -1,0 +1,5 @@
+/** Replica placement for the controller, the CLI and declarative configuration. Pure. */
+export * from './balancer.js';
+export * from './replica-placement.js';
+export * from './replica-planner.js';
+export * from './rules.js';
