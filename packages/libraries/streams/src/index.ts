@@ -3,20 +3,20 @@
  */
 export { StreamsBuilder, Stores } from './dsl/builder.js';
 export type { StreamsBuilderOptions } from './dsl/builder.js';
-export { BranchedKStream, KStream } from './dsl/stream.js';
+export { BranchedKStream, KStream } from './dsl/fluent-api.js';
 export {
   CogroupedKStream,
   KGroupedStream,
   SessionWindowedKStream,
   TimeWindowedKStream,
-} from './dsl/grouped-stream.js';
+} from './dsl/fluent-api.js';
 export type {
   FinalSessionsKStream,
   SessionWindowedCogroupedKStream,
   TimeWindowedCogroupedKStream,
-} from './dsl/grouped-stream.js';
-export { KGroupedTable, KTable } from './dsl/table.js';
-export type { WithDeletions } from './dsl/table.js';
+} from './dsl/fluent-api.js';
+export { KGroupedTable, KTable } from './dsl/fluent-api.js';
+export type { WithDeletions } from './dsl/fluent-api.js';
 export type { ValueTransformerWithKey } from './processors/table-view.js';
 export { GlobalKTable } from './dsl/global-table.js';
 export { Suppressed } from './dsl/options.js';

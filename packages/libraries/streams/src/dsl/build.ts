@@ -36,6 +36,23 @@ export interface StreamState {
   readonly topics: readonly string[];
 }
 
+/** A table's position in the graph, and how its rows are looked up. */
+export interface TableState {
+  readonly build: Build;
+  readonly state: StreamState;
+  readonly traits: TableTraits;
+  readonly view: TableView;
+  /** The name by which the table's state store can be queried. */
+  readonly store?: string | undefined;
+  readonly windowGraceMs?: number | undefined;
+}
+
+/** A table that an operator reads. */
+export interface TableInput extends Pick<TableState, 'build' | 'state' | 'traits'> {
+  /** The table for lookups: a source gets a store if it has none. */
+  materialized(): TableView;
+}
+
 /** Number of time spans per retention period, which sets the granularity of windowed state. */
 const SPANS_PER_RETENTION = 16;
 

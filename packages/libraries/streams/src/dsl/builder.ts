@@ -9,11 +9,10 @@ import type { SourceOptions, StoreSpec } from '../topology/nodes.js';
 import type { AnyProcessor, Processor } from '../topology/processor.js';
 import { Build, isVersioned, storedTraits, storeOnDemand } from './build.js';
 import type { AnyMaterialized, AnySerde, Optimization } from './build.js';
+import { KStream, KTable } from './fluent-api.js';
+import type { WithDeletions } from './fluent-api.js';
 import { GlobalKTable } from './global-table.js';
 import type { Logging, Materialized, SourceSettings } from './options.js';
-import { KStream } from './stream.js';
-import { KTable } from './table.js';
-import type { WithDeletions } from './table.js';
 
 type AnySettings = SourceSettings<unknown, unknown>;
 

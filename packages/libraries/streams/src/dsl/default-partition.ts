@@ -7,14 +7,14 @@
  */
 import { partitionForKey } from '@barnabas/client';
 import { formerSerde, internalSerde } from '../serdes.js';
+import type { Serde } from '../serdes.js';
 import type { Topology } from '../topology/graph.js';
-import type { AnySerde } from './build.js';
 
 export function defaultPartition(topology: Topology, topic: string, key: unknown, partitions: number): number {
   return partitionForKey(partitioningSerde(topology, topic).serialize(key), partitions);
 }
 
-export function partitioningSerde(topology: Topology, topic: string): AnySerde {
+export function partitioningSerde(topology: Topology, topic: string): Serde<unknown> {
   const internal = new Set(topology.internalTopics.map(({ name }) => name));
   const together = new Set([topic]);
   for (let previousSize = 0; previousSize < together.size; ) {

@@ -16,8 +16,7 @@ import type { Joiner } from '../processors/table-steps.js';
 import { Serdes, formerSerde, internalSerde } from '../serdes.js';
 import { SubscriptionStore } from '../state/subscription-store.js';
 import { storeOnDemand } from './build.js';
-import type { AnyMaterialized, AnySerde } from './build.js';
-import { KTable } from './table.js';
+import type { AnyMaterialized, AnySerde, TableInput, TableState } from './build.js';
 
 interface ForeignKeyJoin {
   readonly foreignKeyOf: (value: unknown, key: unknown) => unknown;
@@ -32,11 +31,11 @@ const tableSerde = (serde: AnySerde | undefined): AnySerde =>
   serde === undefined || serde === internalSerde ? formerSerde : serde;
 
 export function joinByForeignKey(
-  left: KTable<unknown, unknown>,
-  right: KTable<unknown, unknown>,
+  left: TableInput,
+  right: TableInput,
   { foreignKeyOf, joiner, isLeftJoin, name }: ForeignKeyJoin,
   materialized: AnyMaterialized | undefined,
-): KTable<unknown, unknown> {
+): TableState {
   const { build } = left;
   const { topology } = build;
   const [key, value] = [tableSerde(left.state.key), tableSerde(left.state.value)];
@@ -108,5 +107,5 @@ export function joinByForeignKey(
   topology.addProcessor(output, () => tableSource(kept.name, kept.traits), responseName);
   const topics = [...left.state.topics, responses];
   const state = { ...serdes, node: output, isRekeyed: false, topics };
-  return new KTable(build, state, kept.traits, kept.view, materialized?.name);
+  return { build, state, traits: kept.traits, view: kept.view, store: materialized?.name };
 }

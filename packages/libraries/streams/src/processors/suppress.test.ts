@@ -1,7 +1,7 @@
 /** How downstream operators see a suppressed table. */
 import { StreamsBuilder } from '../dsl/builder.js';
 import { Suppressed } from '../dsl/options.js';
-import type { KStream } from '../dsl/stream.js';
+import type { KStream } from '../dsl/fluent-api.js';
 import { Serdes } from '../serdes.js';
 import { TopologyTestDriver } from '../test-driver.js';
 
