@@ -13,7 +13,7 @@ import uuid
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from ._connection import WARN_AFTER, Backoff, Connection, Method, log
 from ._monitor import Monitor
@@ -32,8 +32,6 @@ from .v1.log_service_pb2 import (
 
 if TYPE_CHECKING:
     from opentelemetry.trace import Span
-
-    from ._producer import ProducerCore
 
 PRODUCE = Method("LogService/Produce", ProduceResponse)
 # The servers' cost is mostly per request, so a batch keeps growing while a request is in flight, unless it is full,
@@ -98,10 +96,28 @@ class _Request:
         self.correlation_id = 0
 
 
+class LaneOwner(Protocol):
+    """The part of a producer that its lanes use."""
+
+    connection: Connection
+    monitor: Monitor
+    compression: str | None
+    delivery_timeout: float
+    closed: bool
+    aborted: bool
+    is_dropped: bool
+
+    def check_compression(self, response: ProduceResponse) -> None: ...
+
+    def complete(self, batch: Batch) -> None: ...
+
+    def remove(self, lane: Lane) -> None: ...
+
+
 class Lane:
     """The producer's lock guards `batches`. Only the lane's thread uses the rest."""
 
-    def __init__(self, producer: ProducerCore, streams: ProduceStreams, topic: str, partition: int | None) -> None:
+    def __init__(self, producer: LaneOwner, streams: ProduceStreams, topic: str, partition: int | None) -> None:
         self.topic = topic
         self.partition = partition
         self.batches: deque[Batch] = deque()

@@ -135,7 +135,7 @@ class ProducerCore:
         if delivery_timeout > _MAX_DELIVERY_TIMEOUT:
             raise ValueError(f"delivery_timeout must be at most {_MAX_DELIVERY_TIMEOUT:g} s, not {delivery_timeout}.")
         self.monitor = Monitor()
-        self.compression = None if compression == "none" else compression
+        self.compression: str | None = None if compression == "none" else compression
         self.closed = False
         self.connection = connection
         self._owner = owner

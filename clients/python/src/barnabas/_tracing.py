@@ -8,7 +8,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 try:
     from opentelemetry import context, propagate, trace
@@ -21,11 +21,25 @@ if TYPE_CHECKING:
     from opentelemetry.context import Context
     from opentelemetry.trace import Span, Tracer
 
-    from .records import Record, RecordMetadata
-
 _MAX_LINKS = 128
 _NOTHING = nullcontext()
 _tracer: Tracer | None = None
+
+
+class _Position(Protocol):
+    @property
+    def partition(self) -> int: ...
+
+    @property
+    def offset(self) -> int: ...
+
+
+class _Record(_Position, Protocol):
+    @property
+    def topic(self) -> str: ...
+
+    @property
+    def headers(self) -> Sequence[tuple[str, bytes | None]]: ...
 
 
 def tracer() -> Tracer | None:
@@ -60,7 +74,7 @@ def _attributes(operation: str, topic: str | None) -> dict[str, str | int]:
     }
 
 
-def _place(record: Record | RecordMetadata) -> dict[str, str | int]:
+def _place(record: _Position) -> dict[str, str | int]:
     return {"messaging.destination.partition.id": str(record.partition), "messaging.kafka.offset": record.offset}
 
 
@@ -75,7 +89,7 @@ def begin_send(topic: str) -> Span | None:
     return active.start_span(f"send {topic}", kind=trace.SpanKind.PRODUCER, attributes=_attributes("send", topic))
 
 
-def end_send(span: Span | None, outcome: RecordMetadata | BaseException | None) -> None:
+def end_send(span: Span | None, outcome: _Position | BaseException | None) -> None:
     if span is None:
         return
     if isinstance(outcome, BaseException):
@@ -85,7 +99,7 @@ def end_send(span: Span | None, outcome: RecordMetadata | BaseException | None) 
     span.end()
 
 
-def _begin_process(active: Tracer, records: Sequence[Record], group: str | None) -> tuple[Span, Context]:
+def _begin_process(active: Tracer, records: Sequence[_Record], group: str | None) -> tuple[Span, Context]:
     """One record's span is a child of its producer's. A batch's span has links to the producers instead."""
     first = records[0]
     topic = first.topic if all(one.topic == first.topic for one in records) else None
@@ -101,18 +115,18 @@ def _begin_process(active: Tracer, records: Sequence[Record], group: str | None)
     return span, trace.set_span_in_context(span, parent)
 
 
-def in_handler(record: Record, group: str) -> AbstractContextManager[None]:
+def in_handler(record: _Record, group: str) -> AbstractContextManager[None]:
     """Runs a handler in a process span, or without a tracer provider, in the producer's context."""
     return _processing([record], group, True) if tracer() or (ENABLED and record.headers) else _NOTHING
 
 
-def in_loop(item: Record | list[Record], group: str | None, *, current: bool) -> AbstractContextManager[None]:
+def in_loop(item: _Record | Sequence[_Record], group: str | None, *, current: bool) -> AbstractContextManager[None]:
     """The span for the body of a loop. An asynchronous generator cannot make it `current`, as it may end elsewhere."""
-    return _NOTHING if tracer() is None else _processing(item if isinstance(item, list) else [item], group, current)
+    return _NOTHING if tracer() is None else _processing(item if isinstance(item, Sequence) else [item], group, current)
 
 
 @contextmanager
-def _processing(records: Sequence[Record], group: str | None, current: bool) -> Iterator[None]:
+def _processing(records: Sequence[_Record], group: str | None, current: bool) -> Iterator[None]:
     active = tracer()
     span, inner = (None, extract(records[0].headers)) if active is None else _begin_process(active, records, group)
     token, thread = context.attach(inner) if current and inner else None, threading.get_ident()
