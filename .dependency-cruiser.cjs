@@ -1,16 +1,15 @@
 // The imports that each folder may use. Any other import is an error.
 
-/** The folders that each role may import, besides its own. The table below narrows this for each package. */
-const roles = {
-  'packages/core': [],
-  'packages/libraries': ['packages/core'],
-  'packages/server': ['packages/core', 'packages/libraries/client'],
-  services: ['packages/core', 'packages/libraries', 'packages/server', 'packages/front-ends/edge'],
-  'packages/front-ends': ['packages/core', 'packages/libraries', 'packages/server'],
-  'packages/tools': ['packages/core', 'packages/libraries', 'packages/server', 'services'],
-};
-/** Only the table applies to these: the node assembles a server from all parts, and the registry runs inside nodes. */
-const crossRole = ['packages/server/node', 'packages/libraries/schemas/src/registry'];
+/** The layers, lowest first. No file imports from a later layer. The table below narrows this for each package. */
+const layers = [
+  'packages/core',
+  'packages/libraries',
+  'packages/server',
+  'packages/front-ends',
+  'services',
+  'packages/assembly',
+  'packages/tools',
+];
 
 /** The imports of ACL and quota enforcement. */
 const guardBase = ['packages/core/common', 'packages/core/protocol', 'packages/core/rpc', 'packages/server/metadata'];
@@ -38,7 +37,7 @@ const nodeEdges = {
   'packages/front-ends/edge-schemas': [...edgeBase, 'packages/libraries/schemas'],
   'packages/front-ends/edge-sql': [...edgeBase, 'packages/front-ends/sql'],
 };
-const EDGE_LIST = '^packages\\/server\\/node\\/src\\/edges\\.ts$';
+const EDGE_LIST = '^packages\\/assembly\\/node\\/src\\/edges\\.ts$';
 
 /**
  * The parts that the log needs, each with the folders that it may import. A path that ends in `src/core` stands for all
@@ -70,8 +69,8 @@ const logParts = {
     'packages/core/protocol',
     'packages/core/rpc',
   ],
-  'packages/server/node/src/access': guardBase,
-  'packages/server/node/src/quotas': guardBase,
+  'packages/assembly/node/src/access': guardBase,
+  'packages/assembly/node/src/quotas': guardBase,
   'packages/libraries/client': ['packages/core/common', 'packages/core/protocol', 'packages/core/rpc'],
   'packages/server/api/src/subscribe/core': [
     'packages/core/common',
@@ -107,8 +106,6 @@ const logParts = {
     'packages/core/protocol',
     'packages/core/rpc',
     'packages/libraries/client',
-    'packages/server/metadata',
-    'packages/server/api',
   ],
   'services/controller/src/core': ['packages/core/common', 'packages/server/metadata', 'packages/core/protocol'],
   'services/broker/src/core': [
@@ -234,10 +231,10 @@ const table = {
   ...logParts,
   ...edges,
   // These three packages assemble the others.
-  'packages/server/node': [
+  'packages/assembly/node': [
     ...Object.keys(nodeEdges),
-    'packages/server/node/src/access',
-    'packages/server/node/src/quotas',
+    'packages/assembly/node/src/access',
+    'packages/assembly/node/src/quotas',
     'packages/server/auth',
     'packages/core/common',
     'packages/front-ends/edge',
@@ -261,7 +258,7 @@ const table = {
     'packages/libraries/connect',
     'packages/server/log',
     'packages/server/metadata',
-    'packages/server/node',
+    'packages/assembly/node',
     'packages/tools/operator',
     'packages/core/protocol',
     'packages/core/rpc',
@@ -305,11 +302,11 @@ const filesOf = (folder) =>
 const ownFilesOf = (folder) => filesExcept(folder, rowsInside(folder));
 const allFilesOf = (folder) => filesExcept(folder, []);
 
-const roleRules = Object.entries(roles).map(([role, allowed]) => ({
-  name: `role:${role}`,
+const layerRules = layers.map((layer, index) => ({
+  name: `imports-point-down:${layer}`,
   severity: 'error',
-  from: { path: allFilesOf(role), pathNot: [...NOT_CHECKED, ...crossRole.map(allFilesOf)] },
-  to: { path: '^(packages|services)\\/', pathNot: [role, ...allowed].map(allFilesOf) },
+  from: { path: allFilesOf(layer), pathNot: NOT_CHECKED },
+  to: { path: '^(packages|services)\\/', pathNot: layers.slice(0, index + 1).map(allFilesOf) },
 }));
 
 const tableRules = Object.entries(table).map(([folder, allowed]) => ({
@@ -321,7 +318,7 @@ const tableRules = Object.entries(table).map(([folder, allowed]) => ({
 
 module.exports = {
   forbidden: [
-    ...roleRules,
+    ...layerRules,
     ...tableRules,
     {
       name: 'the-log-imports-no-edge',
@@ -339,9 +336,15 @@ module.exports = {
     {
       name: 'no-cycles',
       severity: 'error',
-      // The stream and table classes of the fluent API create each other.
-      from: { pathNot: ['\\/gen\\/', '^packages\\/libraries\\/streams\\/src\\/dsl\\/'] },
+      from: { pathNot: '\\/gen\\/' },
       to: { circular: true, viaOnly: { pathNot: '\\/gen\\/' } },
+    },
+    {
+      name: 'workspace-imports-resolve',
+      comment: 'the other rules see an entry point only if its package exports it',
+      severity: 'error',
+      from: { path: WORKSPACE },
+      to: { path: '^@barnabas\\/', couldNotResolve: true },
     },
     {
       name: 'only-through-exports',
@@ -392,7 +395,7 @@ module.exports = {
     },
   ],
   options: {
-    tsConfig: { fileName: 'tsconfig.cruise.json' },
+    webpackConfig: { fileName: 'config/import-aliases.cjs' },
     tsPreCompilationDeps: true,
     skipAnalysisNotInRules: true,
     doNotFollow: { path: 'node_modules' },

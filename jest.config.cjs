@@ -17,6 +17,7 @@ const PATCHES = {
 };
 
 module.exports = {
+  rootDir: __dirname,
   testMatch: ['<rootDir>/{packages/*,services}/*/src/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],
   transform: { '^.+\\.ts$': compile('typescript'), [`${MODULES}.+\\.js$`]: compile('ecmascript') },
   transformIgnorePatterns: [`/(?!${MODULES})node_modules/`],

@@ -4,7 +4,8 @@
 ARG NODE_IMAGE=node:22.23.2-bookworm-slim@sha256:83f487e0a63425e5b4d146fb5e5be574bcbe1b7b843d3ebafdd95eaf7767a7e5
 FROM ${NODE_IMAGE} AS build
 WORKDIR /app
-COPY package.json package-lock.json tsconfig.base.json ./
+COPY package.json package-lock.json ./
+COPY config/tsconfig.base.json config/
 COPY bin/ bin/
 COPY scripts/ scripts/
 COPY packages/ packages/

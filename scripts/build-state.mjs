@@ -8,7 +8,7 @@ import path from 'node:path';
 const RECORD = 'packages/tools/cli/dist/build-state.json';
 const FOLDERS = ['packages', 'services', 'proto', 'test'];
 /** A change to one of these files outdates every output. */
-const COMPILER_INPUTS = ['scripts/transpile.mjs', 'tsconfig.base.json'];
+const COMPILER_INPUTS = ['scripts/transpile.mjs', 'config/tsconfig.base.json'];
 
 const hashOf = (content) => createHash('sha256').update(content).digest('base64url').slice(0, 22);
 

@@ -22,7 +22,7 @@ const APPLIES_RULE =
   /\bdecideDestruction\(|\.decide\(|\.permit(?:Below)?\(|\bDestruction(?:Permit|Decision)\b|\.verdict\b/;
 
 const LOG = 'packages/server/log/src';
-const NODE = 'packages/server/node/src';
+const NODE = 'packages/assembly/node/src';
 const RAFT = 'packages/server/raft/src';
 const EXEMPT = {
   [`${LOG}/compaction/segment-merger.ts`]: [2, 'segment summaries, not records'],
@@ -45,7 +45,7 @@ const EXEMPT = {
   [`${NODE}/process-lock.ts`]: [3, 'lock files'],
   [`${NODE}/reserved-space.ts`]: [2, 'a file without content'],
   [`${NODE}/test-server/module-cache.ts`]: [1, 'a temporary file'],
-  [`${NODE}/test-server/node-rotation.ts`]: [1, 'temporary directories that the same test server has created'],
+  [`${NODE}/test-assembly/node-rotation.ts`]: [1, 'temporary directories that the same test server has created'],
   [`${RAFT}/driver/snapshot-receiver.ts`]: [3, 'snapshots that were never installed'],
   [`${RAFT}/storage/accept-loss.ts`]: [1, 'the command copies the log first'],
   [`${RAFT}/storage/new-quorum.ts`]: [1, 'a marker, not log entries'],
@@ -62,7 +62,7 @@ const read = (file) => fs.readFileSync(path.join(root, file), 'utf8');
 const codeOf = (file) => read(file).replace(/^\s*(?:\/\/|\/?\*).*$/gm, '');
 const list = (folder, options) =>
   fs.readdirSync(path.join(root, folder), options).map((name) => `${folder}/${name.replaceAll(path.sep, '/')}`);
-const sources = [...list('services'), ...list('packages/server'), 'packages/tools/cli']
+const sources = [...list('services'), ...list('packages/server'), ...list('packages/assembly'), 'packages/tools/cli']
   .filter((folder) => fs.existsSync(path.join(root, folder, 'src')))
   .flatMap((folder) => list(`${folder}/src`, { recursive: true }))
   .filter((file) => file.endsWith('.ts') && !/\.test\.ts$|\/test-(?:kit|support)/.test(file));

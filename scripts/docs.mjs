@@ -26,7 +26,7 @@ async function metricList() {
 
 /** Starts all roles in one process, with TLS, so that every metric is registered. */
 async function metricsOfNode() {
-  const { startNode } = load('packages/server/node');
+  const { startNode } = load('packages/assembly/node');
   const { PrometheusMetrics } = load('packages/core/common', 'node/index');
   const { silentLogger } = load('packages/core/common');
   const { makeAuthority, makeCertificate } = load('packages/server/auth');
@@ -83,7 +83,7 @@ const CHART_MANAGED_KEYS = new Set([
 /** The schema of the chart's values, updated with the current configuration keys. */
 function chartSchema() {
   const schema = JSON.parse(fs.readFileSync(path.join(root, 'k8s/chart/values.schema.json'), 'utf8'));
-  const node = load('packages/server/node');
+  const node = load('packages/assembly/node');
   const keysSchema = (...definitions) => ({
     enum: [...new Set(definitions.flatMap(({ names }) => [...names]))]
       .filter((key) => !CHART_MANAGED_KEYS.has(key))

@@ -8,7 +8,7 @@ const jest = (...args) => [...YOUNG_HEAP, 'node_modules/jest/bin/jest.js', ...ar
 
 export const suites = {
   Integration: {
-    integration: ['Jest tests that start real nodes', jest('--config', 'jest.integration.config.cjs')],
+    integration: ['Jest tests that start real nodes', jest('--config', 'config/jest.integration.config.cjs')],
     snippets: ['the commands in the README and the examples', ['scripts/snippets.mjs']],
     packages: ['the packages, installed outside the clone', ['scripts/packages.mjs']],
     lts: ['the main paths on the current LTS release of Node.js', ['scripts/lts.mjs']],

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { buildState, outputOf, writeAtomically } from './build-state.mjs';
 import { writeOtlpProtos } from './otlp-protos.mjs';
 
-/** These match tsconfig.base.json. */
+/** These match config/tsconfig.base.json. */
 const OPTIONS = {
   swcrc: false,
   sourceMaps: true,

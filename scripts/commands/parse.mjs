@@ -4,7 +4,7 @@ import { FILLED_IN } from './find.mjs';
 
 const require = createRequire(import.meta.url);
 const { createProgram } = require('../../packages/tools/cli/dist/program.js');
-const { parseServiceArguments } = require('../../packages/server/node/dist/service/arguments.js');
+const { parseServiceArguments } = require('../../packages/assembly/node/dist/service/arguments.js');
 
 /** NAME, <name>, $NAME and an ellipsis stand for a value that the reader supplies. */
 const isPlaceholder = (word) => new RegExp(`[$<…${FILLED_IN}]|(^|[=:,])[A-Z][A-Z_]*\\d?($|[=:,])`).test(word);

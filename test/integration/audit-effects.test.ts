@@ -10,7 +10,7 @@ import { AUDIT_TOPIC } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import type { AuditRecord } from '@barnabas/protocol';
 import type { Channel, MessageStream } from '@barnabas/rpc';
-import { RPCS, SERVICES, TOPIC } from '../../packages/server/node/src/test-kit/rpc-table.js';
+import { RPCS, SERVICES, TOPIC } from '../../packages/assembly/node/src/test-kit/rpc-table.js';
 import { addressOf, Nodes, until } from '../support/nodes.js';
 import { basic, SecuredNode } from '../support/secured-node.js';
 

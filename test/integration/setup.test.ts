@@ -42,7 +42,7 @@ const installations = (): number => fs.readFileSync(path.join(work, 'npm.log'), 
 beforeEach(() => {
   work = fs.mkdtempSync(path.join(tmpdir(), 'barnabas-setup-'));
   clone = path.join(work, 'a clone');
-  for (const name of ['bin', 'scripts', 'tsconfig.base.json', 'proto/otlp-fields.txt']) {
+  for (const name of ['bin', 'scripts', 'config/tsconfig.base.json', 'proto/otlp-fields.txt']) {
     fs.cpSync(path.join(repository, name), path.join(clone, name), { recursive: true });
   }
   for (const name of ['services', 'test']) fs.mkdirSync(path.join(clone, name));

@@ -23,7 +23,7 @@ function write(name: string, text: string): void {
 }
 
 function run(): string {
-  const loader = path.join(repository, 'packages/server/node/dist/test-server/module-loader.js');
+  const loader = path.join(repository, 'packages/assembly/node/dist/test-server/module-loader.js');
   return execFileSync(process.execPath, ['-e', PROGRAM, loader, root], { encoding: 'utf8' });
 }
 

@@ -1,4 +1,7 @@
 /** Kafka's rules for topic names, in one place. */
+import { SCHEMAS_TOPIC } from '@barnabas/protocol/shared-topic';
+
+export { SCHEMAS_TOPIC, SHARED_TOPIC_REPLICATION } from '@barnabas/protocol/shared-topic';
 
 /** Longest topic name: file systems allow 255 bytes, and a partition number follows the name. */
 export const MAX_TOPIC_NAME_LENGTH = 249;
@@ -33,17 +36,8 @@ export function isInternalTopic(name: string): boolean {
   return INTERNAL.has(name);
 }
 
-/**
- * The schema registry's topic. Nodes create it like an internal topic, but it is otherwise a regular one, so that a
- * mirror of a Kafka cluster can copy its schemas.
- */
-export const SCHEMAS_TOPIC = '_schemas';
-
 /** The topic that stores the definitions of SQL streams and tables (docs/sql.md). */
 export const SQL_TOPIC = '_sql';
-
-/** The replication of the audit, schema and SQL topics. Both values are lower while the cluster has too few brokers. */
-export const SHARED_TOPIC_REPLICATION = { replicationFactor: 3, minInSyncReplicas: 2 } as const;
 
 export function isSystemTopic(name: string): boolean {
   return isInternalTopic(name) || name === SCHEMAS_TOPIC || name === SQL_TOPIC;

@@ -2,6 +2,6 @@
 export { headerOf } from '../codec/framing.js';
 export { SchemaRegistry } from './schema-registry.js';
 export type { SchemaRegistryParts } from './schema-registry.js';
-export { makeSchemasTopic, makeSharedTopic } from '@barnabas/api';
-export type { SharedTopicParts, SharedTopicParts as SchemasTopicParts } from '@barnabas/api';
+export { makeSchemasTopic, makeSharedTopic } from '@barnabas/protocol/shared-topic';
+export type { SharedTopicParts, SharedTopicParts as SchemasTopicParts } from '@barnabas/protocol/shared-topic';
 export { schemaService } from './service.js';

@@ -6,7 +6,7 @@
 import { SharedState } from '@barnabas/client';
 import type { ClusterRouter, StateDecision } from '@barnabas/client';
 import type { MemoryBudget } from '@barnabas/common';
-import { SCHEMAS_TOPIC } from '@barnabas/metadata';
+import { SCHEMAS_TOPIC } from '@barnabas/protocol/shared-topic';
 import { BarnabasError } from '@barnabas/protocol';
 import { registryError } from '../schema.js';
 import { SchemaWork } from './schema-work.js';

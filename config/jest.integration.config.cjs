@@ -1,6 +1,6 @@
 // `npm run test:integration`: the remaining tests that start real nodes or processes.
-const { testMatch: _, ...config } = require('./jest.config.cjs');
-const { INTEGRATION } = require('./test/support/jest/tiers.cjs');
+const { testMatch: _, ...config } = require('../jest.config.cjs');
+const { INTEGRATION } = require('../test/support/jest/tiers.cjs');
 
 module.exports = {
   ...config,

@@ -2,14 +2,27 @@
  * Creates a topic that nodes share, such as `_schemas`, on its first write. The controller creates it only once,
  * however many nodes ask.
  */
-import { errorFromProto } from '@barnabas/protocol';
-import type { ControllerClient } from '@barnabas/metadata/follower';
-import type { MetadataSource } from '@barnabas/metadata';
-import { SCHEMAS_TOPIC, SHARED_TOPIC_REPLICATION } from '@barnabas/metadata';
+import { errorFromProto } from './errors.js';
+import type { CreateInternalTopicRequest, CreateInternalTopicResponse } from './messages/internal.js';
+
+/**
+ * The schema registry's topic. Nodes create it like an internal topic, but it is otherwise a regular one, so that a
+ * mirror of a Kafka cluster can copy its schemas.
+ */
+export const SCHEMAS_TOPIC = '_schemas';
+
+/** The replication of the audit, schema and SQL topics. Both values are lower while the cluster has too few brokers. */
+export const SHARED_TOPIC_REPLICATION = { replicationFactor: 3, minInSyncReplicas: 2 } as const;
 
 export interface SharedTopicParts {
-  readonly source: Pick<MetadataSource, 'image' | 'waitFor'>;
-  readonly controller: Pick<ControllerClient, 'createInternalTopic'>;
+  /** The node's view of the metadata log. */
+  readonly source: {
+    readonly image: { readonly topics: { named(name: string): unknown } };
+    waitFor(condition: (image: { readonly offset: number }) => boolean, timeoutMs: number): Promise<boolean>;
+  };
+  readonly controller: {
+    createInternalTopic(request: CreateInternalTopicRequest, options?: { readonly timeoutMs?: number }): Promise<CreateInternalTopicResponse>;
+  };
 }
 
 const TIMEOUT_MS = 30_000;
