@@ -4,6 +4,11 @@ import type { BarnabasClient } from '@barnabas/client';
 export const TOPIC = 'upgrade';
 export const PARTITIONS = 3;
 const PAUSE_MS = 5;
+const FROM_START = Array.from({ length: PARTITIONS }, (_, partition) => ({
+  topic: TOPIC,
+  partition,
+  position: 'earliest' as const,
+}));
 
 export class Load {
   readonly #acknowledged: number[] = [];
@@ -41,6 +46,21 @@ export class Load {
     ];
   }
 
+  /** Reads from the start with a new consumer. Rejects unless it finds every record acknowledged so far. */
+  async readAgain(timeoutMs: number): Promise<void> {
+    const missing = new Set(this.#acknowledged);
+    const consumer = this.client.consumer();
+    await consumer.assign(FROM_START);
+    const timer = setTimeout(() => void consumer.close(), timeoutMs);
+    for await (const { value } of consumer) {
+      missing.delete(Number(String(value)));
+      if (missing.size === 0) break;
+    }
+    clearTimeout(timer);
+    await consumer.close();
+    if (missing.size > 0) throw new Error(`${missing.size} acknowledged records can no longer be read`);
+  }
+
   async #write(): Promise<void> {
     const producer = this.client.producer({ lingerMs: 0 });
     for (let number = 0; this.#isWriting; number++) {
@@ -56,8 +76,7 @@ export class Load {
 
   async #readAll(): Promise<void> {
     const consumer = this.client.consumer();
-    const all = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: TOPIC, partition }));
-    await consumer.assign(all.map((item) => ({ ...item, position: 'earliest' as const })));
+    await consumer.assign(FROM_START);
     for await (const { value } of consumer) this.#read.push(Number(String(value)));
   }
 }

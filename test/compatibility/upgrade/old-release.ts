@@ -1,12 +1,16 @@
-/** The last release before transactions, built from this repository's history, with its own dependencies. */
+/** Earlier releases, built from this repository's history, with their own dependencies. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import type * as Client from '@barnabas/client';
 import { repository } from '../../support/node-process.js';
 
-const COMMIT = '7e85dcc';
+export interface ReleaseSource {
+  readonly commit: string;
+  /** The folder of the CLI's package at that commit. */
+  readonly cli: string;
+}
 
 export interface OldRelease {
   /** The program that starts a node. */
@@ -15,22 +19,27 @@ export interface OldRelease {
   readonly BarnabasClient: typeof Client.BarnabasClient;
 }
 
-/** `folder` is an existing build. Otherwise the release is built once, which takes minutes. */
-export function oldRelease(folder = path.join(repository, '.cache', 'upgrade', COMMIT)): OldRelease {
-  // That release has no role folders in packages/.
-  const program = path.join(folder, 'packages', 'cli', 'dist', 'bin.js');
+/** `existing` is the folder of a build. Without it, the release is built once. */
+export function oldRelease(source: ReleaseSource, existing?: string): OldRelease {
+  const folder = existing ?? path.join(repository, '.cache', 'upgrade', source.commit);
+  const program = path.resolve(folder, source.cli, 'dist', 'bin.js');
   if (!existsSync(program)) {
-    console.log(`building ${COMMIT} in ${folder}`);
-    rmSync(folder, { recursive: true, force: true });
-    const run = (command: string, args: readonly string[], cwd: string) => execFileSync(command, args, { cwd });
-    run('git', ['worktree', 'prune'], repository);
-    run('git', ['worktree', 'add', '--detach', folder, COMMIT], repository);
-    // The compiler and Node's types come from this clone, and the native modules are prebuilt.
-    run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'], folder);
-    const compiler = path.join(repository, 'node_modules/@typescript/native/bin/tsc');
-    run(process.execPath, [compiler, '-b', '--noCheck', 'packages/cli'], folder);
+    if (existing !== undefined) throw new Error(`${program} does not exist. Build ${source.commit} in ${existing}.`);
+    build(source, folder);
   }
-
   const { BarnabasClient } = createRequire(program)('@barnabas/client') as typeof Client;
   return { program, BarnabasClient };
+}
+
+function build({ commit, cli }: ReleaseSource, folder: string): void {
+  console.log(`building ${commit} in ${folder}`);
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  const run = (command: string, ...args: readonly string[]): void =>
+    void execFileSync(command, args, { cwd: folder, stdio: 'inherit' });
+  run('git', '-C', repository, 'archive', '--output', path.join(folder, 'source.tar'), commit);
+  run('tar', '-xf', 'source.tar');
+  // The compiler and Node's types come from this clone, and the native modules are prebuilt.
+  run('npm', 'ci', '--omit=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund');
+  run(process.execPath, path.join(repository, 'node_modules/@typescript/native/bin/tsc'), '-b', '--noCheck', cli);
 }
