@@ -1,6 +1,5 @@
 /** One scenario for each capability that all libraries share, and for the closing rule of docs/processing.md. */
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { committedOffset, range, topicWith, untilSeen } from './consumer-scenarios.js';
 import { waitFor } from './driver.js';
 import type { Lane } from './library-run.js';
@@ -12,11 +11,7 @@ const RECORDS = { op: 'produce', first: 0, count: 1, keys: 1, padding: 0, interv
 export async function requestReply(lane: Lane, requesters: readonly Lane[] = [lane]): Promise<void> {
   const topic = `${lane.name}.requests`;
   await lane.createTopics([topic, `${topic}.replies`, `${topic}.dead`], 1);
-  const expired = lane.driver.start({ op: 'request', topic, n: 1_000, timeoutMs: 1_000 });
-  await waitFor('the request to time out', () => expired.end !== undefined);
-  assert.equal(expired.end?.code, 'REQUEST_TIMED_OUT', expired.end?.message);
-  // A client only estimates the cluster's clock, by which the request expires.
-  await sleep(1_000);
+  await storeExpiredRequest(lane, topic);
   const server = lane.driver.start({ op: 'serve', topic });
   // A handler that passes on the headers of its own request must still get its reply.
   const headers = { 'barnabas.reply.to': 'other', 'barnabas.correlation.id': 'other', 'barnabas.expires.at.ms': '1' };
@@ -31,6 +26,30 @@ export async function requestReply(lane: Lane, requesters: readonly Lane[] = [la
   await lane.driver.stop(server);
   assert.deepEqual(new Set(server.numbers), new Set(range(1, 2 * requesters.length + 1)));
   await replyInAddedPartition(lane, topic);
+}
+
+/** Lets a request time out, and waits until it has expired by the cluster's clock, which a client only estimates. */
+async function storeExpiredRequest({ driver, options: { observer } }: Lane, topic: string): Promise<void> {
+  const consumer = observer.consumer();
+  await consumer.assign([{ topic, partition: 0, position: 'earliest' }]);
+  let [n, expiresAtMs] = [1_000, 0];
+  // On a busy machine, a request can time out before it is written.
+  await waitFor('a request to be stored', async () => {
+    const request = driver.start({ op: 'request', topic, n: ++n, timeoutMs: 1_000 });
+    await waitFor('the request to time out', () => request.end !== undefined);
+    const timedOutAtMs = Date.now();
+    assert.equal(request.end?.code, 'REQUEST_TIMED_OUT', request.end?.message);
+    const stored = (await consumer.poll(1_000)).find(({ value }) => String(value) === `${n}`);
+    if (stored === undefined) return false;
+    expiresAtMs = Number(String(stored.headers.find(({ key }) => key === 'barnabas.expires.at.ms')?.value));
+    assert(
+      expiresAtMs <= timedOutAtMs + 1_000,
+      `the request expires ${expiresAtMs - timedOutAtMs} ms after its timeout`,
+    );
+    return true;
+  });
+  await consumer.close();
+  await waitFor('the request to expire', () => Date.now() > expiresAtMs);
 }
 
 async function replyInAddedPartition({ driver, options: { observer } }: Lane, topic: string): Promise<void> {
@@ -168,10 +187,15 @@ export async function closing(lane: Lane, styles = stylesOf(lane).filter((style)
     await lane.createTopics([`${topic}.out`], 1);
     const service = await Service.start(lane, { topic, style });
     const delivery = await service.deliveryOf(0);
+    const controlTopic = await topicWith(lane, `closing-${style}-control`, 1);
+    await lane.createTopics([`${controlTopic}.out`], 1);
+    const control = await Service.start(lane, { topic: controlTopic, style });
+    const controlDelivery = await control.deliveryOf(0);
     service.beginClosing();
     await waitFor('closing to begin', () => service.run.count('closing') > 0);
-    // Time for a library that does not wait to finish closing.
-    await sleep(500);
+    // The control closes later and has more to do, so a client that did not wait would have closed before it.
+    control.finish(controlDelivery, 'send');
+    await control.close();
     assert.equal(service.run.count('closed'), 0, 'the client closed while its handler was running');
     service.finish(delivery, 'send');
     await service.close();
