@@ -29,16 +29,6 @@ step() {
 # covers NAME PATH...
 covers() { COVERS[$1]=${*:2}; }
 
-# Installs those of the Debian packages that are missing.
-debian() {
-  local name missing=()
-  for name in "$@"; do
-    [[ $(dpkg-query -W -f '${db:Status-Status}' "$name" 2>/dev/null) = installed ]] || missing+=("$name")
-  done
-  ((${#missing[@]} == 0)) && return
-  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
-}
-
 # Succeeds only if git can show that nothing the step covers differs from the commit.
 is_unchanged() {
   local name=$1 since=$2 paths
@@ -82,7 +72,7 @@ run_step() {
   read -r wall user system < <(tail -n 1 "$RESULTS/$name.time")
   ((status == 0)) || outcome=FAILED
   ((status == 124)) && echo "Stopped after ${LIMIT_MINUTES[$lane]} minutes." >>"$RESULTS/$name.log"
-  printf '%-7s%-18s%-12s%5d s%5d s CPU\n' $outcome "$name" "$lane" "$wall" $((user + system)) >"$RESULTS/$name.result"
+  printf '%-7s%-20s%-12s%5d s%5d s CPU\n' $outcome "$name" "$lane" "$wall" $((user + system)) >"$RESULTS/$name.result"
   (
     flock 9
     echo "=== $name: ${COMMAND[$name]}"
@@ -146,7 +136,7 @@ main() {
   ((${#names[@]} > 0)) || names=("${lanes[@]}")
   select_steps "$since" "${names[@]}"
   if [[ -n $list ]]; then
-    for name in "${SELECTED[@]}"; do printf '%-12s%-18s%s\n' "${LANE[$name]}" "$name" "${COMMAND[$name]}"; done
+    for name in "${SELECTED[@]}"; do printf '%-12s%-20s%s\n' "${LANE[$name]}" "$name" "${COMMAND[$name]}"; done
     return
   fi
 

@@ -8,6 +8,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { writeOtlpProtos } from './otlp-protos.mjs';
+import { requireTools } from './tools.cjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const target = path.join(root, 'packages/core/protocol/src/gen');
@@ -124,12 +125,9 @@ const GO_PLUGINS = [
   'google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.0',
 ];
 
-/** Generates the Go code, which `go get` and `replace` need as committed files. Returns false if Go is not installed. */
+/** Generates the Go code, which `go get` and `replace` need as committed files. */
 function generateGo(into) {
-  if (spawnSync('go', ['version']).status !== 0) {
-    console.error('skipped: Go is not installed, so clients/go was not regenerated');
-    return false;
-  }
+  requireTools('go');
   const plugins = path.join(root, '.cache', 'go-plugins');
   for (const plugin of GO_PLUGINS) {
     if (fs.existsSync(path.join(plugins, path.basename(plugin).split('@')[0]))) continue;
@@ -141,7 +139,6 @@ function generateGo(into) {
     .replaceAll('out: clients/go', `out: ${JSON.stringify(into)}`);
   process.env.PATH = `${plugins}${path.delimiter}${process.env.PATH}`;
   buf('generate', '--template', template, '--path', 'proto/barnabas/v1');
-  return true;
 }
 
 function buf(...args) {
@@ -180,7 +177,8 @@ else if (!check) {
     generate(fresh);
     generateDescriptors(freshDescriptors);
     const stale = [...differences(fresh, target), ...differences(freshDescriptors, descriptorTarget)];
-    if (generateGo(freshGo)) stale.push(...differences(path.join(freshGo, 'barnabas/v1'), goTarget));
+    generateGo(freshGo);
+    stale.push(...differences(path.join(freshGo, 'barnabas/v1'), goTarget));
     if (stale.length > 0) {
       console.error(
         `Generated code is out of date with proto/: ${stale.join(', ')}. Run npm run gen and commit the result.`,

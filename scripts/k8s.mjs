@@ -3,8 +3,7 @@
 //
 // Alert rules are tested with promtool (test/integration/monitoring).
 //
-// Helm is taken from the path or from conda-forge, or built from its Go module; the schemas come in a Python package.
-// A step whose tools (Helm or Go, and Python) are missing is skipped with a message.
+// The schemas come in a Python package.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -12,9 +11,8 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseAllDocuments } from 'yaml';
 import { readObjects, refused, variants } from '../test/integration/k8s/variants.mjs';
+import { requireTools } from './tools.cjs';
 
-const HELM = 'helm.sh/helm/v3/cmd/helm@v3.22.0';
-const HELM_PACKAGE = 'kubernetes-helm=3.19.0';
 const VALIDATOR = 'kubernetes-validate==1.37.0';
 const KUBERNETES = '1.31';
 /** The Kubernetes releases whose schemas the manifests are validated against. */
@@ -26,51 +24,29 @@ const check = process.argv.includes('--check');
 
 const manifestModes = { 'cluster.yaml': 'cluster', 'development.yaml': 'development' };
 
-function run(command, args, env = {}) {
-  return spawnSync(command, args, { cwd: root, encoding: 'utf8', maxBuffer: 1 << 26, env: { ...process.env, ...env } });
+function run(command, args) {
+  return spawnSync(command, args, { cwd: root, encoding: 'utf8', maxBuffer: 1 << 26 });
 }
-
-const succeeds = (command, ...args) => run(command, args).status === 0;
 
 function fail(message) {
   console.error(message);
   process.exit(1);
 }
 
-function helm() {
-  if (succeeds('helm', 'version')) return 'helm';
-  const built = path.join(cache, 'helm');
-  if (fs.existsSync(built)) return built;
-  // Building Helm takes minutes.
-  const prefix = path.join(cache, 'conda');
-  if (succeeds('micromamba', 'create', '-qy', '-p', prefix, '-c', 'conda-forge', HELM_PACKAGE)) {
-    fs.copyFileSync(path.join(prefix, 'bin', 'helm'), built);
-    return built;
-  }
-  if (!succeeds('go', 'version')) return undefined;
-  const result = run('go', ['install', HELM], { GOBIN: cache });
-  if (result.status !== 0) fail(`Cannot build Helm: ${result.stderr}`);
-  return built;
-}
-
 function validator() {
-  if (!succeeds('python3', '-m', 'venv', '--help')) return undefined;
   const environment = path.join(cache, 'venv');
   const program = path.join(environment, 'bin', 'kubernetes-validate');
   if (!fs.existsSync(program)) {
     const created = run('python3', ['-m', 'venv', environment]);
     const installed =
-      created.status === 0 && run(path.join(environment, 'bin', 'pip'), ['install', '--quiet', VALIDATOR]);
-    if (!installed || installed.status !== 0) return undefined;
+      created.status === 0 ? run(path.join(environment, 'bin', 'pip'), ['install', '--quiet', VALIDATOR]) : created;
+    if (installed.status !== 0) fail(`Cannot install ${VALIDATOR}: ${installed.stderr}`);
   }
   return program;
 }
 
-const program = helm();
-if (program === undefined) {
-  console.log('skipped: neither Helm nor Go is installed, so the chart cannot be rendered');
-  process.exit(check ? 0 : 1);
-}
+requireTools('helm', ...(check ? ['promtool', 'python'] : []));
+const program = process.env.HELM ?? 'helm';
 
 const lint = run(program, ['lint', '--strict', 'k8s/chart']);
 if (lint.status !== 0) fail(lint.stdout + lint.stderr);
@@ -155,27 +131,21 @@ if (stale.length > 0)
     `Out of date with the chart: k8s/manifests/${stale.join(', ')}. Run node scripts/k8s.mjs and commit the result.`,
   );
 
-if (check && succeeds('promtool', '--version')) {
+if (check) {
   const result = run('promtool', ['test', 'rules', 'test/integration/monitoring/alerts.test.yaml']);
   if (result.status !== 0) fail(result.stdout + result.stderr);
-} else if (check) {
-  console.log('skipped: promtool is not installed, so the alert rules were not tested');
 }
 
 if (check) {
   const validate = validator();
-  if (validate === undefined) {
-    console.log('skipped: Python is not installed, so the manifests were not validated against the Kubernetes schemas');
-  } else {
-    const files = [...Object.keys(manifestModes).map((file) => path.join('k8s', 'manifests', file)), ...rendered];
-    for (const example of fs.readdirSync(path.join(root, 'k8s', 'examples'))) {
-      const result = template('example', '--values', `k8s/examples/${example}`);
-      if (result.status !== 0) fail(`k8s/examples/${example}: ${result.stderr}`);
-      files.push(...writeBuiltInObjects(example, result.stdout));
-    }
-    for (const version of VERSIONS) {
-      const result = run(validate, ['--strict', '-k', version, ...files]);
-      if (result.status !== 0) fail(result.stdout + result.stderr);
-    }
+  const files = [...Object.keys(manifestModes).map((file) => path.join('k8s', 'manifests', file)), ...rendered];
+  for (const example of fs.readdirSync(path.join(root, 'k8s', 'examples'))) {
+    const result = template('example', '--values', `k8s/examples/${example}`);
+    if (result.status !== 0) fail(`k8s/examples/${example}: ${result.stderr}`);
+    files.push(...writeBuiltInObjects(example, result.stdout));
+  }
+  for (const version of VERSIONS) {
+    const result = run(validate, ['--strict', '-k', version, ...files]);
+    if (result.status !== 0) fail(result.stdout + result.stderr);
   }
 }

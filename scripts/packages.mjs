@@ -1,6 +1,7 @@
 // `npm run suite -- packages`: installs and runs Barnabas outside the clone, as users do. It covers the `npm pack` tarball
 // with each supported Node.js release, the git URL with the newest npm, the Python and Go libraries, and the client alone
 // with npm, with pnpm and in a bundle. An installation from the git URL uses the last commit, not the working tree.
+// Both full installations run the README's commands and its TypeScript program.
 // `-- --short` tests only the tarball, with the running Node.js release.
 import { execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
@@ -9,6 +10,8 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { pack } from './library.mjs';
 import { LTS, nodeOf, toolOf } from './node-releases.mjs';
+import { blocksOf } from './code-blocks.mjs';
+import { requireTools } from './tools.cjs';
 
 /** Node 20 has no built-in zstd, and must read records written with 24. Node 22 reads the records of both. */
 const VERSIONS = [24, 20, 22];
@@ -131,6 +134,31 @@ await client.close();
 if (read.join() !== versions.map(value).join() || typeof FakeCluster !== 'function' || wrong === options) process.exit(1);
 `;
 
+/** Runs the README's example with the installation in `folder`. Only the node's address differs. */
+async function runReadmeExample(folder, node, bootstrap) {
+  const blocks = blocksOf('README.md');
+  const commands = blocks.find(({ text }) => text.includes('barnabas produce'))?.text.replace(/^export PATH.*/m, '');
+  const program = blocks.find(({ language }) => language === 'ts')?.text.replaceAll('127.0.0.1:7600', bootstrap);
+  expect(commands !== undefined && program?.includes(bootstrap), 'README.md lacks the expected example');
+  const PATH = [path.join(folder, 'node_modules', '.bin'), path.dirname(node), process.env.PATH].join(path.delimiter);
+  const shell = [`PATH=${PATH}`, `BARNABAS_BOOTSTRAP=${bootstrap}`, 'bash', '-eo', 'pipefail', '-c'];
+  const printed = run(folder, 'env', ...shell, commands);
+  expect(printed.includes('"user":"bob"'), `the README's commands print ${printed}`);
+
+  fs.writeFileSync(path.join(folder, 'readme.mjs'), program);
+  const child = spawn(node, ['readme.mjs'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'], timeout: 600_000 });
+  children.add(child);
+  // The program consumes until it is stopped: the two records of the commands, and its own.
+  let output = '';
+  const hasAllRecords = () => output.match(/"user"/g)?.length === 3;
+  for await (const chunk of child.stdout) {
+    output += chunk;
+    if (hasAllRecords()) child.kill('SIGKILL');
+  }
+  children.delete(child);
+  expect(hasAllRecords(), `the README's program prints ${output}`);
+}
+
 async function fromFile() {
   const file = await step('npm pack', () => {
     const [name] = run(root, 'npm', 'pack', '--pack-destination', work, '--loglevel=error')
@@ -166,6 +194,9 @@ async function fromFile() {
       expect(output.includes(name), `the output does not mention ${name}: ${output}`);
     }
   });
+  await step("the README's example runs with the tarball", () =>
+    withNode(folder, process.execPath, (bootstrap) => runReadmeExample(folder, process.execPath, bootstrap)),
+  );
   const used = [];
   for (const version of isShortRun ? [Number(process.versions.node.split('.')[0])] : VERSIONS) {
     const node = nodeOf(version);
@@ -258,7 +289,11 @@ async function fromGit(served) {
       (bootstrap) => void run(folder, nodeOf(LTS), 'use.mjs', bootstrap, 'from git'),
     );
   });
+  await step("the README's example runs with that installation", () =>
+    withNode(folder, nodeOf(LTS), (bootstrap) => runReadmeExample(folder, nodeOf(LTS), bootstrap)),
+  );
 
+  requireTools('python', 'go');
   await withNode(served, process.execPath, async (bootstrap) => {
     await step('pip install GIT-URL, and a program that uses it', () => {
       run(work, 'python3', '-m', 'venv', 'python');

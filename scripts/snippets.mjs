@@ -11,18 +11,21 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compiler } from './compiler.mjs';
+import { blocksOf } from './code-blocks.mjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const scratch = path.join(root, '.cache', 'snippets');
 const python = path.join(scratch, 'python');
 const selectedPages = process.argv.slice(2).filter((item) => item !== '--inside');
-const PAGES = ['README.md', 'docs/tutorial.md', 'examples/typescript/README.md', 'examples/clients/README.md'].filter(
+const RUNNABLE_PAGES = ['README.md', 'docs/tutorial.md', 'examples/typescript/README.md', 'examples/clients/README.md'];
+const FRAGMENTS_PAGE = 'docs/client-typescript.md';
+const PAGES = RUNNABLE_PAGES.filter(
   (page) => page === 'README.md' || selectedPages.length === 0 || selectedPages.includes(page),
 );
 
 /** Commands that need a registry, which the namespace cannot reach. They run beforehand, in the same environment. */
 const INSTALLS = /^pip install /;
-/** Commands that another suite runs, or whose tools may not be installed. */
+/** Commands that another suite runs. */
 const SKIPPED = [
   [/^npm test/, 'npm test runs the tests'],
   [/^(clone=|mkdir \.\.\/shop|npm install "git|npx --no|ls node_modules)/, 'npm run suite -- packages runs it'],
@@ -35,13 +38,6 @@ const SKIPPED = [
 const LONG_RUNNING = /^npm start|(consume|group)\.(js|py)|go run \.\/group/;
 
 const environment = { ...process.env, PATH: `${path.join(python, 'bin')}:${process.env.PATH}` };
-const blocksOf = (page) =>
-  [...fs.readFileSync(path.join(root, page), 'utf8').matchAll(/```(\w+)\n([\s\S]*?)```/g)].map(
-    ([, language, text]) => ({
-      language,
-      text,
-    }),
-  );
 const linesOf = (text) =>
   text
     .trim()
@@ -188,13 +184,20 @@ async function runInNamespace() {
   }
 }
 
+const knownPages = [...RUNNABLE_PAGES, FRAGMENTS_PAGE];
+for (const page of selectedPages.length === 0 ? knownPages : selectedPages) {
+  if (!knownPages.includes(page)) throw new Error(`Unknown page "${page}". Choose from ${knownPages.join(', ')}.`);
+  if (blocksOf(page).length === 0) throw new Error(`${page} has no code blocks.`);
+}
+
 if (process.argv.includes('--inside')) await runInNamespace();
-else if (selectedPages.includes('docs/client-typescript.md')) await compileFragments('docs/client-typescript.md');
+else if (selectedPages.join() === FRAGMENTS_PAGE) await compileFragments(FRAGMENTS_PAGE);
 else {
-  if (selectedPages.length === 0) await compileFragments('docs/client-typescript.md');
+  if (selectedPages.length === 0 || selectedPages.includes(FRAGMENTS_PAGE)) await compileFragments(FRAGMENTS_PAGE);
   const namespaces = ['--net', '--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])];
   if (spawnSync('unshare', [...namespaces, 'ip', 'link', 'set', 'lo', 'up']).status !== 0) {
-    console.log('skipped: this requires Linux network namespaces, unshare and ip');
+    console.error('Cannot create a network namespace. Run as root, or enable unprivileged user namespaces.');
+    process.exitCode = 1;
   } else {
     if (!fs.existsSync(python)) spawnSync('python3', ['-m', 'venv', python], { stdio: 'inherit' });
     const installs = PAGES.flatMap(blocksOf).filter(({ language }) => language === 'sh');

@@ -4,7 +4,8 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import withStartupCache from '../test/support/with-startup-cache.cjs';
-import { suites } from './suites.mjs';
+import { suites, toolsOf } from './suites.mjs';
+import { requireTools } from './tools.cjs';
 
 // The AWS SDK must never look for credentials at an instance metadata address during a test.
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
@@ -18,7 +19,7 @@ if (name === undefined || name === '--help') {
   console.log('Usage: npm run suite -- NAME [OPTIONS]');
   for (const [group, entries] of Object.entries(suites)) {
     console.log(`\n${group}`);
-    for (const [key, [description]] of Object.entries(entries)) console.log(`  ${key.padEnd(16)}${description}`);
+    for (const [key, [description]] of Object.entries(entries)) console.log(`  ${key.padEnd(20)}${description}`);
   }
   process.exit(0);
 }
@@ -31,6 +32,8 @@ if (suite === undefined) {
 
 const setup = spawnSync(process.execPath, ['scripts/setup.mjs'], { cwd: root, stdio: 'inherit' });
 if (setup.status !== 0) process.exit(setup.status ?? 1);
+
+if (!options.includes('--help')) requireTools(...(toolsOf[name] ?? []));
 
 // These measure or verify the program exactly as users run it. A smoke run measures nothing.
 const isUnmodified = name === 'packages' || (name in suites.Benchmarks && !options.includes('--smoke'));

@@ -16,6 +16,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
+import { chosen } from '../support/suite-helpers.js';
 import { benchConditions } from './conditional-append-benchmarks.js';
 import { benchController } from './controller-benchmarks.js';
 import { benchCores } from './cores-benchmarks.js';
@@ -84,12 +85,13 @@ async function main(): Promise<number> {
       gib: { type: 'string', default: '0.5' },
     },
   });
+  const only = values.only === undefined ? undefined : chosen(values.only, Object.keys(PARTS), 'part');
   const scale = values.smoke === true ? 0.01 : values.short === true ? 0.1 : 1;
   const rows = new Rows();
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-bench-'));
   try {
     for (const [name, part] of Object.entries(PARTS)) {
-      if (values.only === undefined ? OPTIONAL_PARTS.has(name) : values.only !== name) continue;
+      if (only === undefined ? OPTIONAL_PARTS.has(name) : !only.includes(name)) continue;
       await part({ rows, directory, bytes: Number(values.gib) * 1024 * MiB * scale, scale });
     }
   } finally {

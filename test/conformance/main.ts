@@ -1,7 +1,6 @@
 /**
  * The conformance suite: the same scenarios against the Python, Go and TypeScript libraries, directly and through
- * nginx with default settings, on a cluster of three brokers and two gateways. Needs Python, Go and nginx; it
- * installs nginx with apt-get if it is missing.
+ * nginx with default settings, on a cluster of three brokers and two gateways. Needs Python, Go and nginx.
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -10,7 +9,7 @@ import { silentLogger } from '@barnabas/common';
 import { ProcessCluster } from '../support/process-cluster.js';
 import { chosen, endWith, withDataDirectory } from '../support/suite-helpers.js';
 import { Lane } from './library-run.js';
-import { installProxies, startProxy } from './proxies.js';
+import { startProxy } from './proxies.js';
 import { inEach, SCENARIOS, SHORT_SCENARIOS, sigterm } from './scenarios.js';
 import type { Stage } from './scenarios.js';
 import { driverOf, LIBRARIES } from './toolchains.js';
@@ -59,7 +58,6 @@ async function main(directory: string): Promise<number> {
     throw new Error('--seed must be an integer, and --seeds a positive integer');
   }
   const seeds = Array.from({ length: count }, (_, index) => seed + index);
-  installProxies('nginx');
   const programs = await Promise.all(libraries.map(async (library) => ({ library, program: await driverOf(library) })));
   const exits: string[] = [];
   const cluster = await ProcessCluster.start({

@@ -15,7 +15,7 @@ import { repository } from '../support/node-process.js';
 import { verify } from './checker.js';
 import { waitFor } from './driver.js';
 import { follow } from './library-run.js';
-import { installProxies, startProxy } from './proxies.js';
+import { startProxy } from './proxies.js';
 import { python } from './toolchains.js';
 
 const SCRIPT = path.join(repository, 'examples', 'clients', 'python', 'pipeline.py');
@@ -26,7 +26,6 @@ const [ORDERS, CUSTOMERS, PARTITIONS] = [600, 7, 3];
 async function main(directory: string): Promise<number> {
   const lines = fs.readFileSync(SCRIPT, 'utf8').trimEnd().split('\n').length;
   assert(lines <= MAX_LINES, `${SCRIPT} has ${lines} lines`);
-  installProxies('haproxy');
   const interpreter = await python();
   const exits: string[] = [];
   const cluster = await ProcessCluster.start({

@@ -1,9 +1,8 @@
 /** nginx and HAProxy in front of gateways, with only the settings that gRPC cannot work without. */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
-import { installPackages } from '../faults/connectors/postgres-server.js';
 import { reservePort } from '../support/ports.js';
 import { waitFor } from './driver.js';
 
@@ -15,11 +14,6 @@ export interface RunningProxy {
 }
 
 const environment = { ...process.env, PATH: `${process.env['PATH'] ?? ''}:/usr/sbin` };
-
-export function installProxies(...kinds: readonly ProxyKind[]): void {
-  const missing = kinds.filter((kind) => spawnSync(kind, ['-v'], { env: environment }).status !== 0);
-  if (missing.length > 0) installPackages(...missing);
-}
 
 const nginx = (folder: string, address: string, gateways: readonly string[]) => `
 daemon off; master_process off; pid ${folder}/pid; events {}

@@ -10,13 +10,14 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { repository } from './node-process.js';
+import { requireTools } from './tools.js';
 
 const run = promisify(execFile);
 
 export const LANGUAGES = ['python', 'go', 'typescript', 'java', 'rust', 'cpp', 'ruby', 'shell'] as const;
 export type Language = (typeof LANGUAGES)[number];
-/** The languages that take minutes to build the first time. */
-const SLOW_TO_BUILD: readonly Language[] = ['java', 'rust', 'cpp'];
+/** The languages that take minutes to install or build the first time. */
+const SLOW_TO_BUILD: readonly Language[] = ['java', 'rust', 'cpp', 'ruby'];
 
 /** How a built example is started; the example's own arguments follow. */
 export interface Program {
@@ -26,8 +27,8 @@ export interface Program {
 }
 
 interface Toolchain {
-  /** Why the toolchain is unusable on this machine, or undefined if it works. */
-  readonly problem: () => string | undefined;
+  /** Names from scripts/tools.cjs. */
+  readonly tools: readonly string[];
   /** Builds in the folder, which has a copy of the example. */
   readonly build: (folder: string) => Promise<void>;
   /** Returns the built program called `name`. */
@@ -39,17 +40,13 @@ const cache = path.join(repository, '.cache', 'interop');
 const proto = path.join(repository, 'proto');
 const bin = (name: string) => path.join(repository, 'node_modules', '.bin', name);
 const has = (command: string, ...args: string[]) => spawnSync(command, args).status === 0;
-/** Returns an explanation if the command does not work, or undefined if it does. */
-export const needs = (what: string, command: string, ...args: string[]) =>
-  has(command, ...args) ? undefined : `${what} is not installed`;
 
-const GRPCURL = 'github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4';
 const environment = path.join(cache, 'python-environment');
 const python = path.join(environment, 'bin', 'python');
 
 const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
   python: {
-    problem: () => needs('Python 3 with venv', 'python3', '-m', 'venv', '--help'),
+    tools: ['python'],
     build: async () => {
       if (!has(python, '-c', 'import grpc_tools, setuptools')) {
         await run('python3', ['-m', 'venv', environment]);
@@ -62,7 +59,7 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
     program: (folder, name) => ({ command: python, args: [path.join(folder, `${name}.py`)], environment: {} }),
   },
   go: {
-    problem: () => needs('Go', 'go', 'version'),
+    tools: ['go'],
     build: async (folder) => {
       const replacement = `barnabas.example/client=${path.join(repository, 'clients', 'go')}`;
       await run('go', ['mod', 'edit', '-replace', replacement], { cwd: folder });
@@ -72,7 +69,7 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
     program: (folder, name) => ({ command: path.join(folder, 'bin', name), args: [], environment: {} }),
   },
   typescript: {
-    problem: () => undefined,
+    tools: [],
     build: async (folder) => {
       const options = ['--grpcLib=@grpc/grpc-js', '--longs=Number', '--enums=String', '--oneofs', '--defaults'];
       const file = 'barnabas/v1/group_service.proto';
@@ -88,7 +85,7 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
     }),
   },
   java: {
-    problem: () => needs('Java', 'javac', '-version') ?? needs('Maven', 'mvn', '-v'),
+    tools: ['java', 'maven'],
     build: async (folder) => {
       await run('mvn', ['-q', '-B', 'package', `-Dproto=${proto}`], { cwd: folder });
     },
@@ -102,7 +99,7 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
     }),
   },
   rust: {
-    problem: () => needs('Rust', 'cargo', '--version'),
+    tools: ['rust', 'cc'],
     build: async (folder) => {
       const target = path.join(cache, 'rust-dependencies');
       await run('cargo', ['build', '--quiet'], {
@@ -118,7 +115,7 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
     program: (folder, name) => ({ command: path.join(folder, 'bin', name), args: [], environment: {} }),
   },
   cpp: {
-    problem: () => needs('CMake', 'cmake', '--version') ?? needs('gRPC for C++', 'pkg-config', '--exists', 'grpc++'),
+    tools: ['cc', 'grpc-cpp'],
     build: async (folder) => {
       await run('cmake', ['-S', '.', '-B', 'build', `-DPROTO=${proto}`], { cwd: folder });
       await run('cmake', ['--build', 'build'], { cwd: folder });
@@ -126,9 +123,7 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
     program: (folder, name) => ({ command: path.join(folder, 'build', name), args: [], environment: {} }),
   },
   ruby: {
-    problem: () =>
-      needs('gRPC for Ruby', 'ruby', '-e', 'require "grpc"') ??
-      needs('the gem grpc-tools', 'grpc_tools_ruby_protoc', '--version'),
+    tools: ['grpc-ruby'],
     build: async (folder) => {
       const files = ['error', 'record', 'log_service', 'group_service'].map((name) => `barnabas/v1/${name}.proto`);
       const args = [`-I${proto}`, '--ruby_out=.', '--grpc_out=.', ...files];
@@ -141,38 +136,20 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
     }),
   },
   shell: {
-    problem: () =>
-      needs('bash', 'bash', '--version') ??
-      needs('jq', 'jq', '--version') ??
-      (has('grpcurl', '-version') || has('go', 'version')
-        ? undefined
-        : 'grpcurl is not installed, and no Go to build it'),
-    build: async (folder) => {
-      if (has('grpcurl', '-version')) return;
-      await run('go', ['install', GRPCURL], { env: { ...process.env, GOBIN: path.join(folder, 'bin') } });
-    },
+    tools: ['jq', 'grpcurl'],
+    build: () => Promise.resolve(),
     program: (folder, name) => ({
       command: 'bash',
       args: [path.join(folder, `${name}.sh`)],
-      environment: { PATH: `${path.join(folder, 'bin')}:${process.env['PATH'] ?? ''}` },
+      environment: { PATH: process.env['PATH'] ?? '' },
     }),
   },
 };
 
-/** Why the language's examples cannot run on this machine, or undefined if they can. */
-export function unavailableReason(language: Language): string | undefined {
-  return TOOLCHAINS[language].problem();
-}
-
-/**
- * Why the language is skipped, or undefined if it is not. Languages that are slow to build are skipped unless they are
- * already built or `npm run suite -- interop` requests them.
- */
+/** Why the interop tests skip the language, or undefined if they do not. This never depends on what is installed. */
 export function leftOut(language: Language): string | undefined {
-  const problem = unavailableReason(language);
-  if (problem !== undefined || process.env['INTEROP_LANGUAGES'] === 'all') return problem;
-  if (!SLOW_TO_BUILD.includes(language) || isBuilt(language)) return undefined;
-  return 'it takes long to build the first time: npm run suite -- interop';
+  if (process.env['INTEROP_LANGUAGES'] === 'all' || !SLOW_TO_BUILD.includes(language)) return undefined;
+  return 'only in the full suite: npm run suite -- interop';
 }
 
 /** Whether a build of the same sources exists. */
@@ -184,6 +161,7 @@ function isBuilt(language: Language): boolean {
 export async function example(language: Language, name: string): Promise<Program> {
   const folder = folderOf(language);
   await withBuildLock(language, async () => {
+    requireTools(...TOOLCHAINS[language].tools);
     if (isBuilt(language)) return;
     for (const old of fs.readdirSync(cache)) {
       if (new RegExp(`^${language}-[0-9a-f]{12}$`).test(old)) fs.rmSync(path.join(cache, old), { recursive: true });

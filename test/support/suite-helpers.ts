@@ -38,10 +38,15 @@ ${Object.entries(faults)
   .join('\n')}
 `;
 
-/** Exits with the status that the run returns, or prints its error and exits with status 1. */
-export function endWith(run: () => Promise<number>): void {
+/** Exits with the status that the run returns or sets, or prints its error and exits with status 1. */
+export function endWith(run: () => Promise<number | void>): void {
+  // Node.js would exit with status 0 if the run waits for a promise that nothing can settle.
+  process.once('beforeExit', () => {
+    console.error('The suite did not finish: it is waiting for an event that can no longer occur.');
+    process.exit(1);
+  });
   void run().then(
-    (code) => process.exit(code),
+    (code) => process.exit(typeof code === 'number' ? code : process.exitCode),
     (error: unknown) => {
       console.error(error);
       process.exit(1);
@@ -49,14 +54,24 @@ export function endWith(run: () => Promise<number>): void {
   );
 }
 
-/** Parses a list such as `a,b,c` of known names. `none` gives an empty list. */
+/** Parses a list such as `a,b,c` of known names. */
 export function chosen<T extends string>(list: string, known: readonly T[], what: string): readonly T[] {
-  if (list === 'none') return [];
   return list.split(',').map((name) => {
     const match = known.find((candidate) => candidate === name.trim());
     if (match === undefined) throw new Error(`there is no ${what} ${name}: choose from ${known.join(', ')}`);
     return match;
   });
+}
+
+/** Parses `--faults`. `none` gives an empty list. */
+export function chosenFaults<T extends string>(list: string, known: readonly T[]): readonly T[] {
+  return list === 'none' ? [] : chosen(list, known, 'fault');
+}
+
+/** Parses an option that sets the amount of work. With zero or a typing error, a run would check nothing. */
+export function positive(value: string | number, option: string): number {
+  if (!(Number(value) > 0)) throw new Error(`--${option} must be a positive number, not "${value}".`);
+  return Number(value);
 }
 
 /** Parses repeated `--set KEY=VALUE` options. */

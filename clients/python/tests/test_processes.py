@@ -80,13 +80,11 @@ os.wait()
 
 
 def test_the_client_works_with_gevent(barnabas_node: Node, topic: str) -> None:
-    pytest.importorskip("gevent")
     program = "send()\nprint(next(iter(barnabas.Client().consume(TOPIC, group=TOPIC, start='earliest'))).text)"
     assert run(barnabas_node, topic, program, "from gevent import monkey; monkey.patch_all()") == "1\n"
 
 
 def test_the_producer_pipelines_with_gevent(barnabas_node: Node, barnabas_client: Client, topic: str) -> None:
-    pytest.importorskip("gevent")
     run(
         barnabas_node,
         topic,

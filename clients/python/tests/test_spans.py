@@ -2,15 +2,12 @@
 
 import pytest
 from conftest import until
-
-from barnabas import Client, _tracing
-
-pytest.importorskip("opentelemetry.sdk")
-
 from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+
+from barnabas import Client, _tracing
 
 
 def test_tracing_creates_spans(barnabas_client: Client, topic: str, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -45,6 +45,7 @@ const median = (numbers: readonly number[]): number => numbers.toSorted((a, b) =
 
 async function compare(root: string): Promise<void> {
   const sides = Object.entries(SIDES).filter(([name]) => values.only === undefined || values.only === name);
+  if (sides.length === 0) throw new Error(`--only takes ${Object.keys(SIDES).join(' or ')}, not "${values.only}".`);
   const results = new Map<string, Rates[]>(sides.map(([name]) => [name, []]));
   for (let round = 0; round < Number(values.rounds); round++) {
     for (const [name, run] of sides) {

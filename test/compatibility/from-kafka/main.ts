@@ -9,6 +9,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { installPeers } from '../../bench/kafka/external-dependencies.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { Move } from './migration.js';
 
 async function main(): Promise<number> {
@@ -22,4 +23,4 @@ async function main(): Promise<number> {
   return problems.length === 0 ? 0 : 1;
 }
 
-void main().then((code) => process.exit(code));
+endWith(main);

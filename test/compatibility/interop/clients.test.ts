@@ -1,7 +1,6 @@
 /**
  * The clients of examples/clients against real nodes. Each is generated from proto/ by the test, and uses only gRPC.
- * Languages that are not installed are reported as skipped. So are those that take minutes to build, unless they are
- * already built or `npm run suite -- interop` requests them.
+ * Languages that take minutes to build are skipped, unless `npm run suite -- interop` requests them.
  */
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
@@ -175,7 +174,7 @@ describe('group members in every language, on a cluster that loses nodes', () =>
     fs.rmSync(dataDir, { recursive: true, force: true });
   });
 
-  // Reports unavailable languages as skipped.
+  // Reports the other languages as skipped.
   for (const language of absent) it.skip(`${language}: ${leftOut(language)}`, () => {});
 
   it.each(present)(

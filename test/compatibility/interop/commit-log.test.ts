@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { createTopic, makeNode } from '../../../examples/commit-log/node';
-import { example, unavailableReason } from '../../support/examples';
+import { example } from '../../support/examples';
 import { Nodes } from '../../support/nodes';
 
 const BUILD_MS = 600_000;
@@ -40,7 +40,6 @@ async function call(address: string, place: string, init?: RequestInit): Promise
 test(
   'the commit log example reads a value from one node that was written to the other',
   async () => {
-    if (unavailableReason('python') !== undefined) return;
     const node = await nodes.start({ name: 'one' });
     const client = nodes.client(node);
     await createTopic(client);

@@ -8,7 +8,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
-import { example, unavailableReason } from '../../support/examples';
+import { example } from '../../support/examples';
 import type { Program } from '../../support/examples';
 import { Server } from '../../support/server';
 
@@ -57,7 +57,6 @@ async function outputs(to: string, count: number): Promise<string[]> {
 test.each(['python', 'go'] as const)(
   'the %s exactly-once example writes one result per input record',
   async (language) => {
-    if (unavailableReason(language) !== undefined) return;
     const [from, to] = [`${language}-in`, `${language}-out`];
     await client.admin().createTopics([from, to].map((name) => ({ name, partitions: 2 })));
     const program = await example(language, language === 'python' ? 'exactly_once' : 'exactly-once');

@@ -1,7 +1,6 @@
 /**
  * The clients of examples/clients against a node that is secured as in docs/security.md: TLS with a password, SCRAM, a
- * token or a certificate. All authenticate as ann, who may read under the guide's ACLs. Languages that are not
- * installed are reported as skipped.
+ * token or a certificate. All authenticate as ann, who may read under the guide's ACLs.
  */
 import { execFile } from 'node:child_process';
 import { generateKeyPairSync, sign } from 'node:crypto';
@@ -9,7 +8,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { example, LANGUAGES, leftOut, needs } from '../../support/examples';
+import { example, LANGUAGES, leftOut } from '../../support/examples';
 import type { Language, Program } from '../../support/examples';
 import { GroupMember } from '../../support/group-member';
 import { NodeProcess, program, repository } from '../../support/node-process';
@@ -155,7 +154,7 @@ describe.each(present)('%s', (language) => {
     60_000,
   );
 
-  (withScram.length > 0 ? it : it.skip)(
+  it(
     'the example client consumes with SCRAM authentication',
     async () => {
       const BARNABAS_TOKEN = await loggedIn(language);
@@ -225,8 +224,6 @@ for (const language of ['python', 'go', 'ruby', 'cpp'] as const) {
 }
 
 describe('openssl', () => {
-  const problem = needs('openssl', 'openssl', 'version');
-  const itWith = problem === undefined ? it : it.skip;
   const connect = (version: string) =>
     run('bash', [
       '-c',
@@ -234,13 +231,13 @@ describe('openssl', () => {
         `-CAfile '${fileOf('certs', 'ca.pem')}' -alpn h2 -${version} </dev/null 2>&1`,
     ]);
 
-  itWith.each(['tls1_2', 'tls1_3'])(`trusts the node over %s`, async (version) => {
+  it.each(['tls1_2', 'tls1_3'])(`trusts the node over %s`, async (version) => {
     const { stdout } = await connect(version);
     expect(stdout).toContain('Verify return code: 0 (ok)');
     expect(stdout).toContain('ALPN protocol: h2');
   });
 
-  itWith('gets no connection over TLS 1.1', async () => {
+  it('gets no connection over TLS 1.1', async () => {
     await expect(connect('tls1_1')).rejects.toMatchObject({ code: 1 });
   });
 });

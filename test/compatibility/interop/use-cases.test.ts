@@ -10,11 +10,10 @@ import { EVENTS, Warehouse } from '../../../examples/event-sourcing/warehouse';
 import { describeQueue } from '../../../examples/messaging/page';
 import { remoteBank, serveAddresses } from '../../../examples/messaging/remote-services';
 import { Shop } from '../../../examples/messaging/shop';
-import { example, unavailableReason } from '../../support/examples';
+import { example } from '../../support/examples';
 import { Nodes, until } from '../../support/nodes';
 
 const BUILD_MS = 600_000;
-const testIfInstalled = (unavailableReason('python') ?? unavailableReason('go')) === undefined ? test : test.skip;
 const nodes = new Nodes();
 const children: ChildProcess[] = [];
 const output: string[] = [];
@@ -48,7 +47,7 @@ async function startServices(python: string, go: string): Promise<() => Promise<
   };
 }
 
-testIfInstalled(
+test(
   'a TypeScript shop charges through a Python bank and ships through a Go service',
   async () => {
     const stop = await startServices('bank', 'shipping');
@@ -69,7 +68,7 @@ testIfInstalled(
   BUILD_MS,
 );
 
-testIfInstalled(
+test(
   'TypeScript and Python pick one item while Go restocks it, and none acts on a stale stock',
   async () => {
     const warehouse = await Warehouse.open(client);

@@ -43,7 +43,7 @@ async function start(language: Language): Promise<string[]> {
   return lines;
 }
 
-// Reports unavailable languages as skipped.
+// Reports the other languages as skipped.
 for (const language of WITH_WORKER.filter((item) => !LANGUAGES.includes(item))) {
   test.skip(`${language}: ${leftOut(language)}`, () => {});
 }

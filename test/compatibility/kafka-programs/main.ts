@@ -5,6 +5,8 @@
  * Needs Java 17 and Maven; `answers` and `exporter` need Go, `console` Python and tmux. Exits with status 1 on failure.
  */
 import { parseArgs } from 'node:util';
+import { requireTools } from '../../support/tools.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { compareResponses } from './responses/compare.js';
 import { Cluster } from './cluster.js';
 import { moveLines } from './connect.js';
@@ -55,6 +57,13 @@ const PARTS: Readonly<Record<string, Part>> = {
   kills: (_, step, options) => killBrokers(step, options),
 };
 
+/** The tools that a part needs besides Java and Maven. */
+const TOOLS: Readonly<Record<string, readonly string[]>> = {
+  answers: ['go'],
+  exporter: ['go'],
+  console: ['python', 'tmux'],
+};
+
 async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
@@ -72,6 +81,7 @@ async function main(): Promise<number> {
     if (part === undefined) throw new Error(`there is no part ${name}: choose from ${Object.keys(PARTS).join(', ')}`);
     return part;
   });
+  requireTools(...values.only.split(',').flatMap((name) => TOOLS[name] ?? []));
   installPrograms();
   if (parts.includes(runFlinkJob)) installFlink();
   const startedAt = performance.now();
@@ -94,4 +104,4 @@ async function main(): Promise<number> {
   return 1;
 }
 
-void main().then((code) => process.exit(code));
+endWith(main);

@@ -8,6 +8,7 @@
  */
 import { parseArgs } from 'node:util';
 import { Cluster } from '../kafka-programs/cluster.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { aiokafka } from './aiokafka.js';
 import { confluentKafka } from './confluent-kafka.js';
 import { franzGo } from './franz-go.js';
@@ -83,4 +84,4 @@ async function main(): Promise<number> {
 
 // Child processes exit with this one.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
-void main().then((code) => process.exit(code));
+endWith(main);

@@ -7,6 +7,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { SeededRandom } from '@barnabas/common';
 import { JavaPattern } from '@barnabas/common/java-regex';
+import { positive } from '../../support/suite-helpers.js';
 
 const { values } = parseArgs({ options: { patterns: { type: 'string' }, seed: { type: 'string' } } });
 const seed = Number(values.seed ?? 1);
@@ -47,7 +48,7 @@ function patternOf(depth: number): string {
   return random.below(4) === 0 ? `${sequence()}|${sequence()}` : sequence();
 }
 
-const cases = Array.from({ length: Number(values.patterns ?? 20_000) }, () => {
+const cases = Array.from({ length: positive(values.patterns ?? 20_000, 'patterns') }, () => {
   const pattern = patternOf(2);
   // Before Java 19, \b counts letters outside ASCII as word characters.
   const characters = CHARACTERS.filter((character) => character !== 'é' || !/\\b/i.test(pattern));
@@ -90,4 +91,4 @@ console.log(
   `${cases.length} patterns (seed ${seed}): ${valid} valid in the JVM, ${accepted} accepted, ${differences.length} differ`,
 );
 for (const difference of differences.toSorted((a, b) => a.length - b.length).slice(0, 20)) console.log(difference);
-process.exitCode = differences.length === 0 && accepted >= valid * MIN_ACCEPTED ? 0 : 1;
+process.exitCode = differences.length === 0 && valid > 0 && accepted >= valid * MIN_ACCEPTED ? 0 : 1;

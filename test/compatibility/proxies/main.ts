@@ -1,7 +1,7 @@
 /**
  * `npm run suite -- proxies [--only nginx,haproxy] [--idle-seconds 70]`: runs the configurations of docs/proxies.md in
- * front of two gateways, and the TypeScript client through the same proxies with default settings. Uses the proxies
- * that are on the PATH, and names those that it skips. Exits with status 1 if a check fails or no proxy is installed.
+ * front of two gateways, and the TypeScript client through the same proxies with default settings. Envoy must be
+ * on the PATH; the others are installed. Exits with status 1 if a check fails or a selected proxy is missing.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -12,9 +12,10 @@ import { BarnabasClient } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
 import { chosen, endWith, withDataDirectory } from '../../support/suite-helpers.js';
 import { addressOf, Nodes, reservePort } from '../../support/nodes.js';
+import { requireTools } from '../../support/tools.js';
 import * as checks from './checks.js';
 import type { Route } from './checks.js';
-import { isInstalled, PROXIES, startProxy } from './proxy-process.js';
+import { PROXIES, startProxy } from './proxy-process.js';
 import type { Gateway, ProxyPlan } from './proxy-process.js';
 
 const { values } = parseArgs({
@@ -143,10 +144,8 @@ async function checkRestart(routes: readonly Route[], restartGateways: () => Pro
 }
 
 async function run(directory: string): Promise<number> {
-  const wanted = chosen(values.only, PROXIES, 'proxy');
-  const kinds = wanted.filter(isInstalled);
-  for (const kind of wanted) if (!kinds.includes(kind)) console.log(`skipped ${kind}: it is not on the PATH`);
-  if (kinds.length === 0) return 1;
+  const kinds = chosen(values.only, PROXIES, 'proxy');
+  requireTools(...kinds);
   const ca = writeCertificates(directory);
   const nodes = new Nodes();
   try {

@@ -1,5 +1,5 @@
 /** Starts a proxy on loopback, with the configuration of docs/proxies.md or with default settings. */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import http2 from 'node:http2';
 import path from 'node:path';
@@ -23,11 +23,6 @@ export interface ProxyPlan {
   /** Has tls.crt, tls.key and tls.pem. */
   readonly directory: string;
 }
-
-const environment = { ...process.env, PATH: `${process.env['PATH'] ?? ''}:/usr/sbin` };
-
-export const isInstalled = (kind: ProxyKind): boolean =>
-  spawnSync(kind, ['--help'], { env: environment }).error === undefined;
 
 /** Each pattern removes documented settings, so that the proxy's own defaults apply. HAProxy gets Debian's. */
 const REMOVED_SETTINGS: Readonly<Record<ProxyKind, readonly (readonly [RegExp, string])[]>> = {
@@ -106,7 +101,7 @@ export async function startProxy(plan: ProxyPlan): Promise<string> {
   const folder = path.join(plan.directory, `${plan.kind}-${plan.settings}`);
   fs.mkdirSync(folder);
   const log = fs.openSync(path.join(folder, 'log'), 'w');
-  const child = spawn(plan.kind, prepare(plan, folder, port), { env: environment, stdio: ['ignore', log, log] });
+  const child = spawn(plan.kind, prepare(plan, folder, port), { stdio: ['ignore', log, log] });
   process.once('exit', () => child.kill('SIGKILL'));
   await until(
     () => {

@@ -1,10 +1,9 @@
 /** SeaweedFS with its S3 gateway on loopback. Unlike moto, it verifies signatures. */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { repository } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';
 
 export interface Store {
@@ -12,29 +11,14 @@ export interface Store {
   stop(): Promise<void>;
 }
 
-/** `weed` from the PATH, or from conda-forge. */
-function program(): string {
-  if (spawnSync('weed', ['version']).status === 0) return 'weed';
-  const prefix = path.join(repository, '.cache', 'seaweedfs');
-  const installed = path.join(prefix, 'bin', 'weed');
-  if (!fs.existsSync(installed)) {
-    spawnSync('micromamba', ['create', '-qy', '-p', prefix, '-c', 'conda-forge', 'seaweedfs=4.18'], {
-      stdio: 'inherit',
-    });
-  }
-  if (!fs.existsSync(installed)) throw new Error('SeaweedFS is not available. Put weed or micromamba in the PATH');
-  return installed;
-}
-
 export async function startSeaweed(accessKey: string, secretKey: string): Promise<Store> {
-  const weed = program();
   const directory = fs.mkdtempSync(path.join(tmpdir(), 'barnabas-seaweed-'));
   const identities = [{ name: 'test', credentials: [{ accessKey, secretKey }], actions: ['Admin'] }];
   fs.writeFileSync(path.join(directory, 's3.json'), JSON.stringify({ identities }));
   const flags = ['s3', 'master', 'volume', 'filer'].flatMap((part) => [`-${part}.port`, `-${part}.port.grpc`]);
   const ports = await reservePorts(flags.length);
   const child = spawn(
-    weed,
+    'weed',
     [
       ...['server', '-dir=.', '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.telemetry=false'],
       ...['-master.volumeSizeLimitMB=64', '-volume.max=32', '-s3', '-s3.config=s3.json', '-s3.port.iceberg=0'],

@@ -11,6 +11,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { SchemaSerde } from '@barnabas/schemas';
 import { reservePort } from '../../support/ports.js';
 import { repository, Server } from '../../support/server.js';
+import { endWith } from '../../support/suite-helpers.js';
 
 const PACKAGES = 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2';
 const KINDS = ['avro', 'json', 'protobuf'] as const;
@@ -81,4 +82,4 @@ async function main(): Promise<number> {
   return problems.length === 0 ? 0 : 1;
 }
 
-void main().then((code) => process.exit(code));
+endWith(main);

@@ -13,6 +13,7 @@ import { Client } from 'pg';
 import { reservePort } from '../../support/ports.js';
 import { PostgresServer } from '../../faults/connectors/postgres-server.js';
 import { Server } from '../../support/server.js';
+import { endWith, positive } from '../../support/suite-helpers.js';
 import { checkDataTools } from './data-tools.js';
 import { compareWithPostgres } from './postgres-comparison.js';
 import type { Comparison } from './postgres-comparison.js';
@@ -31,7 +32,7 @@ const { values } = parseArgs({
     'no-tools': { type: 'boolean' },
   },
 });
-const queries = Number(values.queries ?? 3_000);
+const queries = positive(values.queries ?? 3_000, 'queries');
 const seed = Number(values.seed ?? 1);
 const kills = Number(values.kills ?? 5);
 const shown = Number(values.show ?? 20);
@@ -113,10 +114,4 @@ async function main(): Promise<number> {
   return differences.length + kept.length === 0 && doToolsWork ? 0 : 1;
 }
 
-main().then(
-  (code) => process.exit(code),
-  (error: unknown) => {
-    console.error(error);
-    process.exit(1);
-  },
-);
+endWith(main);

@@ -11,6 +11,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
+import { endWith, positive } from '../../support/suite-helpers.js';
 import { randomCase, runWithBarnabas } from './cases.js';
 import type { CaseResult, Case } from './cases.js';
 
@@ -42,7 +43,7 @@ async function main(): Promise<number> {
       record: { type: 'string' },
     },
   });
-  const [count, seed] = [Number(values.cases), Number(values.seed)];
+  const [count, seed] = [positive(values.cases, 'cases'), Number(values.seed)];
   const java = spawn('java', ['-cp', compileOracle(), 'Oracle'], { stdio: ['pipe', 'pipe', 'ignore'] });
   const responses = createInterface({ input: java.stdout })[Symbol.asyncIterator]();
   const recorded: { readonly test: Case; readonly answer: CaseResult }[] = [];
@@ -82,10 +83,4 @@ async function attempt(test: Case): Promise<CaseResult> {
   }
 }
 
-main().then(
-  (code) => process.exit(code),
-  (error: unknown) => {
-    console.error(error);
-    process.exit(2);
-  },
-);
+endWith(main);

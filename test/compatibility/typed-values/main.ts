@@ -10,7 +10,7 @@ import path from 'node:path';
 import { isDeepStrictEqual, parseArgs, promisify } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { Server } from '../../support/server.js';
-import { endWith, withDataDirectory } from '../../support/suite-helpers.js';
+import { endWith, positive, withDataDirectory } from '../../support/suite-helpers.js';
 import { Generator, PARTIES, topicOf, VARIANTS } from './cases.js';
 import type { Case, Party, Written } from './cases.js';
 import { typescriptParty } from './party.js';
@@ -130,7 +130,7 @@ endWith(async () => {
       help: { type: 'boolean' },
     },
   });
-  const [seed, rounds] = [Number(values.seed), Number(values.rounds)];
+  const [seed, rounds] = [Number(values.seed), positive(values.rounds, 'rounds')];
   if (values.help === true || !Number.isInteger(seed) || !(rounds >= 1)) {
     console.log(HELP);
     return values.help === true ? 0 : 2;

@@ -1,5 +1,5 @@
 /** Alert drills for full, slow or hung disks. */
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -20,8 +20,6 @@ import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';
 import type { DrillCluster } from './drill-cluster.js';
 
-const noMount = ({ disks }: DrillCluster) =>
-  disks === undefined ? 'mounting a small file system needs root and mkfs.ext4' : undefined;
 const VALUE_BYTES = 900_000;
 const MERGE_MS = 1_000;
 /** Below the 7 % of BarnabasDiskFull, and above the broker's reserve. */
@@ -49,8 +47,8 @@ export const diskDrills: readonly Drill[] = [
   {
     alerts: ['BarnabasDiskFilling', 'BarnabasDiskFull'],
     fault: 'a topic grows until the disk is almost full',
-    problem: noMount,
     inject: async (drillCluster) => {
+      if (drillCluster.disks === undefined) throw new Error('Cannot mount a small file system. Run the suite as root.');
       await drillCluster.client.admin().createTopics([
         {
           name: 'large',
@@ -93,10 +91,6 @@ export const diskDrills: readonly Drill[] = [
   {
     alerts: ['BarnabasDiskHung'],
     fault: "calls to a broker's disk do not return",
-    problem: () =>
-      process.platform === 'linux' && spawnSync('gcc', ['--version']).status === 0
-        ? undefined
-        : 'hanging a disk needs Linux and gcc',
     inject: async (drillCluster) => {
       const [library, link] = [path.join(drillCluster.directory, 'hang.so'), hungLink(drillCluster)];
       execFileSync('gcc', ['-shared', '-fPIC', '-o', library, 'test/faults/hung-disk/hang.c', '-ldl'], {
@@ -114,7 +108,6 @@ export const diskDrills: readonly Drill[] = [
   {
     alerts: ['BarnabasDiskSlow'],
     fault: `each sync of a broker takes ${SYNC_DELAY_MS} ms`,
-    problem: () => (spawnSync('strace', ['-V']).status === 0 ? undefined : 'delaying calls of a process needs strace'),
     inject: (drillCluster) => {
       const calls = 'fsync,fdatasync';
       tracer = spawn(

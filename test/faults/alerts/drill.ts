@@ -15,8 +15,6 @@ export interface Drill {
   readonly alerts: readonly string[];
   /** A short description of the fault. */
   readonly fault: string;
-  /** Why the drill cannot run on this machine, or undefined if it can. */
-  readonly problem?: (drillCluster: DrillCluster) => string | undefined;
   readonly inject: (drillCluster: DrillCluster) => Promise<void>;
   /** Follows the runbook. */
   readonly remedy: (drillCluster: DrillCluster, runbook: Runbook) => Promise<void>;

@@ -3,7 +3,7 @@
  * real Prometheus to fire the alert, follows docs/runbooks.md, and waits for the alert to resolve. Exits with status 1
  * if an alert does not fire or resolve, or if a runbook command fails.
  *
- * Requires `prometheus` (or $PROMETHEUS). Drills with other unmet requirements report them and are skipped.
+ * Requires `prometheus` (or $PROMETHEUS), root on Linux, gcc and strace.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
@@ -20,7 +20,7 @@ import { edgeDrills } from './edge-drills.js';
 import { healingDrills } from './healing-drills.js';
 import { play } from './drill.js';
 import { processDrills } from './process-drills.js';
-import { alertNames, Prometheus, prometheusProgram } from './prometheus.js';
+import { alertNames, Prometheus } from './prometheus.js';
 import { DrillCluster } from './drill-cluster.js';
 
 const HELP = `npm run suite -- alerts [options]
@@ -42,10 +42,6 @@ async function main(): Promise<number> {
   if (values.help) {
     console.log(HELP);
     return 0;
-  }
-  if (prometheusProgram === undefined) {
-    console.error('Prometheus is not installed. Run "apt install prometheus", or set $PROMETHEUS to its path.');
-    return 1;
   }
   const all = [
     ...destructionDrills,
@@ -88,11 +84,6 @@ async function main(): Promise<number> {
     });
     for (const drill of drills) {
       const name = `${drill.alerts.join(', ')}: ${drill.fault}`;
-      const problem = drill.problem?.(drillCluster);
-      if (problem !== undefined) {
-        console.log(`left out  ${name} (${problem})`);
-        continue;
-      }
       try {
         const { fireMs, clearMs } = await play(drill, drillCluster, prometheus, Number(values.patience) * 1_000);
         for (const alert of drill.alerts) seen.add(alert);

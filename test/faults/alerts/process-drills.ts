@@ -13,7 +13,6 @@ const CALLERS = 12;
 const FILES = 150;
 const CONNECTIONS = 800;
 const MiB = 1024 * 1024;
-const onLinux = () => (process.platform === 'linux' ? undefined : 'needs Linux');
 
 let endCallers: () => Promise<void> = () => Promise.resolve();
 let endRestarts: () => Promise<void> = () => Promise.resolve();
@@ -107,7 +106,6 @@ export const processDrills: readonly Drill[] = [
   {
     alerts: ['BarnabasOpenFiles'],
     fault: 'connections take the files that a gateway may open',
-    problem: onLinux,
     inject: async (drillCluster) => {
       await drillCluster.start('g2', { launcher: ['prlimit', `--nofile=${FILES}:${FILES}`] });
       await fillFiles(drillCluster);

@@ -2,7 +2,7 @@
  * A real Prometheus with the chart's alert rules. Durations are scaled down so that a minute in the rules lasts
  * `minuteMs`.
  */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -26,9 +26,7 @@ interface Rules {
   }[];
 }
 
-export const prometheusProgram = [process.env['PROMETHEUS'], 'prometheus'].find(
-  (candidate) => candidate !== undefined && spawnSync(candidate, ['--version']).status === 0,
-);
+const prometheusProgram = process.env['PROMETHEUS'] ?? 'prometheus';
 
 const rulesFile = path.join(repository, 'k8s/chart/monitoring/alerts.yaml');
 const readRules = () => parse(fs.readFileSync(rulesFile, 'utf8')) as Rules;
@@ -56,7 +54,6 @@ export class Prometheus {
   ) {}
 
   static async start({ directory, port, minuteMs, targets }: PrometheusOptions): Promise<Prometheus> {
-    if (prometheusProgram === undefined) throw new Error('there is no Prometheus');
     fs.mkdirSync(directory, { recursive: true });
     const file = (name: string, content: unknown) => {
       fs.writeFileSync(path.join(directory, name), stringify(content));

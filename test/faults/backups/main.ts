@@ -9,6 +9,7 @@
  * `--inject-bug` first shows that the checks catch the bug in injected-bug.ts.
  */
 import { parseArgs } from 'node:util';
+import { endWith, positive } from '../../support/suite-helpers.js';
 import { CarelessOperator, Violation } from './operator.js';
 
 async function run(seed: number, hasBug: boolean, act: (operator: CarelessOperator) => Promise<void>): Promise<void> {
@@ -40,12 +41,10 @@ async function main(): Promise<void> {
     console.log(`the injected bug was caught: ${outcome.message}`);
   }
   await run(seed, false, async (operator) => {
-    for (let round = 0; round < Number(values.rounds); round++) await operator.take(operator.shuffledActions());
+    for (let round = 0; round < positive(values.rounds, 'rounds'); round++)
+      await operator.take(operator.shuffledActions());
   });
   console.log(`seed ${seed}: no violation`);
 }
 
-main().catch((error: unknown) => {
-  console.error(error);
-  process.exitCode = 1;
-});
+endWith(main);

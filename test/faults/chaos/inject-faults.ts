@@ -50,6 +50,7 @@ export async function injectFaults<Kind extends string>(faultRun: FaultRun<Kind>
   }
   await sleepUntil(startedMs + totalMs);
   await Promise.all(running);
+  if (plan.length > 0 && counts.size === 0) faultRun.onProblem('none of the planned faults was injected');
   return counts;
 }
 

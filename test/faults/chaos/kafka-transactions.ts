@@ -13,7 +13,16 @@ import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
-import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/suite-helpers.js';
+import {
+  chosen,
+  chosenFaults,
+  endWith,
+  helpOf,
+  positive,
+  runOptions,
+  settingsOf,
+  withDataDirectory,
+} from '../../support/suite-helpers.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { injectFaults, clock } from './inject-faults.js';
@@ -69,8 +78,8 @@ const { values } = parseArgs({
 
 async function main(): Promise<number> {
   const random = new SeededRandom(Number(values.seed));
-  const totalMs = Number(values.minutes) * 60_000;
-  const kinds = chosen(values.faults, KINDS, 'fault');
+  const totalMs = positive(values.minutes, 'minutes') * 60_000;
+  const kinds = chosenFaults(values.faults, KINDS);
   const plan = kinds.length === 0 ? [] : planFaults({ random, totalMs, kinds, durationOf });
   if (values.help || values.explain) {
     console.log(values.help ? HELP : plan.map(describe).join('\n'));

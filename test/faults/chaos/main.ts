@@ -5,7 +5,7 @@
  * logs.
  */
 import { parseArgs } from 'node:util';
-import { chosen, endWith, helpOf, runOptions, settingsOf } from '../../support/suite-helpers.js';
+import { chosenFaults, endWith, helpOf, positive, runOptions, settingsOf } from '../../support/suite-helpers.js';
 import { run } from './run.js';
 import { FAULT_KINDS, FAULTS } from './plan.js';
 
@@ -42,8 +42,8 @@ async function main(): Promise<number> {
   const replication = Math.min(Number(values.replication), brokers);
   return run({
     seed: Number(values.seed),
-    faultMs: Number(values.minutes) * 60_000,
-    kinds: chosen(values.faults, FAULT_KINDS, 'fault'),
+    faultMs: positive(values.minutes, 'minutes') * 60_000,
+    kinds: chosenFaults(values.faults, FAULT_KINDS),
     shape: { brokers, controllers: Number(values.controllers), gateways: Number(values.gateways) },
     replication,
     minInsync: Math.min(Number(values['min-insync']), replication),

@@ -5,6 +5,7 @@
  * voters have new disks.
  *
  *   --rate N         records per second (default 500)
+ *   --set KEY=VALUE  overrides the manifests' configuration; may be repeated
  *   --data-dir DIR   keep data and logs here
  */
 import { readFileSync } from 'node:fs';
@@ -14,7 +15,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { parse, parseAllDocuments } from 'yaml';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { ClusterNode } from '../../support/process-cluster.js';
-import { endWith, withDataDirectory } from '../../support/suite-helpers.js';
+import { endWith, settingsOf, withDataDirectory } from '../../support/suite-helpers.js';
 import { until } from '../../support/until.js';
 import { check } from './checker.js';
 import { DirectWriter } from './producers.js';
@@ -27,8 +28,16 @@ const TOPIC = 'orders';
 const PARTITIONS = 6;
 const WAIT_MS = 180_000;
 
+const { values } = parseArgs({
+  options: {
+    rate: { type: 'string', default: '500' },
+    set: { type: 'string', multiple: true, default: [] },
+    'data-dir': { type: 'string' },
+  },
+});
+
 /** The manifests' settings for a node, with this cluster's addresses and id. */
-function settingsOf(cluster: ProcessCluster, { role }: ClusterNode): Settings {
+function manifestSettings(cluster: ProcessCluster, { role }: ClusterNode): Settings {
   const text = parseAllDocuments(readFileSync('k8s/manifests/cluster.yaml', 'utf8'))
     .find((one) => one.get('kind') === 'ConfigMap' && one.getIn(['metadata', 'name']) === `barnabas-${role}`)
     ?.getIn(['data', 'barnabas.yaml']);
@@ -42,7 +51,7 @@ function settingsOf(cluster: ProcessCluster, { role }: ClusterNode): Settings {
 }
 
 async function start(cluster: ProcessCluster, node: ClusterNode): Promise<void> {
-  void cluster.startNode(node, { set: settingsOf(cluster, node) });
+  void cluster.startNode(node, { set: { ...manifestSettings(cluster, node), ...settingsOf(values.set) } });
   const isReady = async (): Promise<boolean> => (await fetch(`http://127.0.0.1:${node.httpPort}/readyz`)).ok;
   await until(isReady, { what: `${node.name} to be ready`, timeoutMs: WAIT_MS, retryErrors: true });
 }
@@ -98,9 +107,4 @@ async function run(dataDir: string, rate: number): Promise<number> {
   return failures.length === 0 ? 0 : 1;
 }
 
-endWith(() => {
-  const { values } = parseArgs({
-    options: { rate: { type: 'string', default: '500' }, 'data-dir': { type: 'string' } },
-  });
-  return withDataDirectory(values['data-dir'], 'replace-disks', (dataDir) => run(dataDir, Number(values.rate)));
-});
+endWith(() => withDataDirectory(values['data-dir'], 'replace-disks', (dataDir) => run(dataDir, Number(values.rate))));

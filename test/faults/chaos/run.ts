@@ -94,7 +94,8 @@ export async function run(options: RunOptions): Promise<number> {
   );
   const disks = kinds.includes('disk-full') ? fullDisks(dataDir) : undefined;
   if (kinds.includes('disk-full')) {
-    console.log(`disk-full: ${disks?.how ?? 'left out, it needs root and mkfs.ext4, or prlimit (util-linux)'}`);
+    if (disks === undefined) throw new Error('disk-full needs root and mkfs.ext4, or prlimit. Omit it from --faults.');
+    console.log(`disk-full: ${disks.how}`);
   }
   const result = await new Run(options, dataDir, plan, random, disks).run();
   if (result === 0 && options.dataDir === undefined) rmSync(dataDir, { recursive: true, force: true });

@@ -16,6 +16,7 @@ import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { NodeProcess } from '../../support/node-process.js';
 import { Server } from '../../support/server.js';
+import { endWith, positive } from '../../support/suite-helpers.js';
 
 const SESSION_MS = 2_000;
 const { values } = parseArgs({
@@ -127,7 +128,7 @@ async function main(): Promise<number> {
     });
 
     const random = randomOf(Number(values.seed));
-    const endMs = Date.now() + Number(values.seconds) * 1_000;
+    const endMs = Date.now() + positive(values.seconds, 'seconds') * 1_000;
     await sleep(3_000);
     while (Date.now() < endMs) {
       await injectFault(workers, random, bootstrap);
@@ -188,8 +189,9 @@ async function compare(records: ReadonlyMap<string, number>, folder: string): Pr
   return wrong + left.length === 0 ? 0 : 1;
 }
 
-void main().then((code) => {
+endWith(async () => {
+  const code = await main();
   if (code === 0) rmSync(root, { recursive: true, force: true });
   else log(`see ${root}`);
-  process.exit(code);
+  return code;
 });

@@ -6,7 +6,7 @@ import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { reservePort } from '../../support/ports.js';
-import { installPackages } from './postgres-server.js';
+import { requireTools } from '../../support/tools.js';
 
 const folderFor = (name: string): string => fs.mkdtempSync(path.join(os.tmpdir(), `barnabas-${name}-`));
 
@@ -37,9 +37,7 @@ export class MosquittoServer {
   ) {}
 
   static async start(): Promise<MosquittoServer> {
-    if (!fs.existsSync('/usr/sbin/mosquitto') || !fs.existsSync('/usr/bin/mosquitto_pub')) {
-      installPackages('mosquitto', 'mosquitto-clients');
-    }
+    requireTools('mosquitto');
     const [folder, port] = [folderFor('mosquitto'), await reservePort()];
     const file = path.join(folder, 'mosquitto.conf');
     const lines = [`listener ${port} 127.0.0.1`, 'allow_anonymous true', 'max_queued_messages 0', 'persistence false'];
@@ -65,7 +63,7 @@ export class RabbitServer {
   ) {}
 
   static async start(): Promise<RabbitServer> {
-    if (!fs.existsSync(RABBIT)) installPackages('rabbitmq-server');
+    requireTools('rabbitmq');
     const folder = folderFor('rabbitmq');
     const [port, names, nodes] = [await reservePort(), await reservePort(), await reservePort()];
     const env = {

@@ -20,6 +20,8 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { SeededRandom } from '@barnabas/common';
 import { Server } from '../../support/server.js';
+import { chosen, endWith, positive } from '../../support/suite-helpers.js';
+import { requireTools } from '../../support/tools.js';
 import { MosquittoServer, RabbitServer } from './brokers.js';
 import { Faults, FAULTS } from './faults.js';
 import { IcebergCatalog, IcebergScenario } from './iceberg.js';
@@ -67,22 +69,27 @@ async function stalledScenarios(scenarios: readonly Scenario[], timeoutMs: numbe
   return (await Promise.all(scenarios.map(movesOn))).flat();
 }
 
+const SCENARIOS = ['files', 'tables', 'mysql', 'bucket', 'lake', 'devices', 'jobs', 'entries', 'web'];
+
 async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       minutes: { type: 'string', default: '1' },
       seed: { type: 'string', default: '1' },
-      only: { type: 'string', default: 'files,tables,mysql,bucket,lake,devices,jobs,entries,web' },
+      only: { type: 'string', default: SCENARIOS.join(',') },
       faults: { type: 'string', default: FAULTS.join(',') },
       settle: { type: 'string', default: '90' },
       keep: { type: 'boolean', default: false },
     },
   });
+  const faultMs = positive(values.minutes, 'minutes') * 60_000;
   const random = new SeededRandom(Number(values.seed));
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-connectors-'));
   const log = path.join(folder, 'workers.log');
-  const selectedNames = values.only.split(',');
+  const selectedNames = chosen(values.only, SCENARIOS, 'scenario');
+  const faultNames = chosen(values.faults, FAULTS, 'fault');
   const isAnySelected = (...names: readonly string[]): boolean => names.some((name) => selectedNames.includes(name));
+  if (isAnySelected('lake')) requireTools('java', 'maven', 'python');
   const postgres = isAnySelected('tables', 'bucket') ? await PostgresServer.start() : undefined;
   const mysql = isAnySelected('mysql') ? await MysqlServer.start() : undefined;
   const mosquitto = isAnySelected('devices') ? await MosquittoServer.start() : undefined;
@@ -101,8 +108,6 @@ async function main(): Promise<number> {
     ...(isAnySelected('lake') ? [new IcebergScenario(folder, await IcebergCatalog.start(folder))] : []),
     ...(isAnySelected('web') ? [new HttpScenario()] : []),
   ];
-  if (scenarios.length === 0)
-    throw new Error('--only takes files, tables, mysql, bucket, lake, devices, jobs, entries and web');
   const startWorker = (): Promise<WorkerProcess> => WorkerProcess.start(server.bootstrap, log);
   const workers = [await startWorker(), await startWorker()];
 
@@ -124,7 +129,7 @@ async function main(): Promise<number> {
     }
   }
 
-  const faults = new Faults(values.faults.split(','), {
+  const faults = new Faults(faultNames, {
     random,
     server,
     workers,
@@ -139,7 +144,7 @@ async function main(): Promise<number> {
   });
   const poisonRecords = new PoisonRecords(server.bootstrap, scenarios);
   const startMs = Date.now();
-  const endMs = startMs + Number(values.minutes) * 60_000;
+  const endMs = startMs + faultMs;
   const settleMs = Number(values.settle) * 1_000;
   const seconds = (): string => ((Date.now() - startMs) / 1_000).toFixed(1);
   let isWriting = true;
@@ -209,6 +214,4 @@ async function main(): Promise<number> {
   return 0;
 }
 
-void main().then((code) => {
-  process.exitCode = code;
-});
+endWith(main);

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import type { Connection } from 'mysql2/promise';
 import { reservePort } from '../../support/ports.js';
-import { installPackages } from './postgres-server.js';
+import { requireTools } from '../../support/tools.js';
 
 const PROGRAM = '/usr/sbin/mariadbd';
 /** The binlog settings that the source needs. Small files force frequent rotation. */
@@ -25,7 +25,7 @@ export class MysqlServer {
   ) {}
 
   static async start(): Promise<MysqlServer> {
-    if (!fs.existsSync(PROGRAM)) installPackages('mariadb-server');
+    requireTools('mariadb');
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-mariadb-'));
     if (process.getuid?.() === 0) execFileSync('chown', ['mysql', folder]);
     const server = new MysqlServer(folder, await reservePort());

@@ -7,37 +7,21 @@ import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { present } from '@barnabas/common';
 import { Client } from 'pg';
 import { reservePort } from '../../support/ports.js';
+import { requireTools } from '../../support/tools.js';
 
 const PACKAGES = '/usr/lib/postgresql';
 
 function programs(): string {
-  const find = (): string | undefined => {
-    const versions = fs.existsSync(PACKAGES) ? fs.readdirSync(PACKAGES).sort((a, b) => Number(b) - Number(a)) : [];
-    return versions
-      .map((version) => path.join(PACKAGES, version, 'bin'))
-      .find((bin) => fs.existsSync(path.join(bin, 'initdb')));
-  };
-  const found = find();
-  if (found !== undefined) return found;
-  installPackages('postgresql');
-  const installed = find();
-  if (installed === undefined) throw new Error('no PostgreSQL after its package was installed');
-  return installed;
-}
-
-/** Debian's packages, where this process may install them. */
-export function installPackages(...names: readonly string[]): void {
-  const environment = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  try {
-    execFileSync('apt-get', ['update', '-qq'], { stdio: 'inherit' });
-    execFileSync('apt-get', ['install', '-y', '-qq', ...names], { stdio: 'inherit', env: environment });
-  } catch (error) {
-    throw new Error(`this needs ${names.join(' ')}, which could not be installed: as root, apt-get install does it`, {
-      cause: error,
-    });
-  }
+  requireTools('postgresql');
+  const newest = fs
+    .readdirSync(PACKAGES)
+    .sort((a, b) => Number(b) - Number(a))
+    .map((version) => path.join(PACKAGES, version, 'bin'))
+    .find((bin) => fs.existsSync(path.join(bin, 'initdb')));
+  return present(newest, 'a PostgreSQL server');
 }
 
 export class PostgresServer {

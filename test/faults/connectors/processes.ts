@@ -1,5 +1,5 @@
 /** The processes that the connectors work with: a Connect worker that can be killed, and an S3-compatible store. */
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { S3Bucket } from '@barnabas/s3';
 import { reservePort } from '../../support/ports.js';
 import { repository } from '../../support/node-process.js';
-import { installPackages } from './postgres-server.js';
+import { requireTools } from '../../support/tools.js';
 
 /** Pauses a process for a while, like a suspended or overloaded machine. */
 export async function freeze(pid: number | undefined, durationMs: number): Promise<void> {
@@ -60,8 +60,7 @@ export class S3Server {
     const folder = path.join(repository, '.cache', 'moto');
     const program = path.join(folder, 'bin', 'moto_server');
     if (!fs.existsSync(program)) {
-      const hasVenv = spawnSync('python3', ['-c', 'import venv, ensurepip']).status === 0;
-      if (!hasVenv) installPackages('python3', 'python3-venv');
+      requireTools('python');
       execFileSync('python3', ['-m', 'venv', folder], { stdio: 'inherit' });
       execFileSync(path.join(folder, 'bin', 'pip'), ['install', '-q', ...MOTO], { stdio: 'inherit' });
     }

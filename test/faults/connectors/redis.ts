@@ -11,8 +11,8 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import type { Random } from '@barnabas/common';
 import { reservePort } from '../../support/ports.js';
+import { requireTools } from '../../support/tools.js';
 import { compare } from './file-sink-output.js';
-import { installPackages } from './postgres-server.js';
 import type { Scenario } from './scenarios.js';
 
 const PROGRAM = '/usr/bin/redis-server';
@@ -27,7 +27,7 @@ export class RedisServer {
   ) {}
 
   static async start(): Promise<RedisServer> {
-    if (!fs.existsSync(PROGRAM)) installPackages('redis-server');
+    requireTools('redis');
     const server = new RedisServer(fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-redis-')), await reservePort());
     await server.up();
     return server;

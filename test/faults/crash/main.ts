@@ -9,6 +9,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { Server } from '../../support/server.js';
+import { endWith, positive } from '../../support/suite-helpers.js';
 import { check } from './checker.js';
 import { readAll, Workload } from './workload.js';
 
@@ -22,7 +23,7 @@ async function main(): Promise<number> {
       partitions: { type: 'string', default: '3' },
     },
   });
-  const [kills, seed, partitions] = [Number(values.kills), Number(values.seed), Number(values.partitions)];
+  const [kills, seed, partitions] = [positive(values.kills, 'kills'), Number(values.seed), Number(values.partitions)];
   const random = new SeededRandom(seed);
   const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-crash-'));
   console.log(`killing a node ${kills} times, seed ${seed}, data in ${dataDir}`);
@@ -70,6 +71,4 @@ async function main(): Promise<number> {
   }
 }
 
-void main().then((code) => {
-  process.exitCode = code;
-});
+endWith(main);

@@ -6,7 +6,16 @@
  */
 import { parseArgs } from 'node:util';
 import { describe } from '../chaos/plan.js';
-import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/suite-helpers.js';
+import {
+  chosen,
+  chosenFaults,
+  endWith,
+  helpOf,
+  positive,
+  runOptions,
+  settingsOf,
+  withDataDirectory,
+} from '../../support/suite-helpers.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { PIPELINE_FAULT_KINDS, PIPELINE_FAULTS } from './faults.js';
 import { plan, run } from './run.js';
@@ -41,8 +50,8 @@ async function main(): Promise<number> {
   }
   const planned = {
     seed: Number(values.seed),
-    faultMs: Number(values.minutes) * 60_000,
-    kinds: chosen(values.faults, PIPELINE_FAULT_KINDS, 'fault'),
+    faultMs: positive(values.minutes, 'minutes') * 60_000,
+    kinds: chosenFaults(values.faults, PIPELINE_FAULT_KINDS),
   };
   if (values.explain) {
     for (const fault of plan(planned)) console.log(describe(fault));

@@ -7,7 +7,7 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
 import path from 'node:path';
-import { example, unavailableReason } from '../../support/examples.js';
+import { example } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
 
 export const KNOWN_WORKERS = ['direct', 'python', 'go'] as const;
@@ -35,7 +35,7 @@ export interface Slot {
 
 const RESTART_AFTER_MS = 500;
 
-/** Builds the requested workers whose languages are installed. */
+/** Builds the requested workers. */
 export async function buildWorkers(kinds: readonly WorkerKind[]): Promise<ReadonlyMap<WorkerKind, Program>> {
   const programs = new Map<WorkerKind, Program>();
   for (const kind of kinds) {
@@ -43,10 +43,7 @@ export async function buildWorkers(kinds: readonly WorkerKind[]): Promise<Readon
       const worker = path.join(__dirname, 'worker.js');
       programs.set(kind, { command: process.execPath, args: [worker], environment: {} });
     } else {
-      const problem = unavailableReason(kind);
-      if (problem === undefined)
-        programs.set(kind, await example(kind, kind === 'python' ? 'exactly_once' : 'exactly-once'));
-      else console.log(`${kind} is left out: ${problem}`);
+      programs.set(kind, await example(kind, kind === 'python' ? 'exactly_once' : 'exactly-once'));
     }
   }
   return programs;

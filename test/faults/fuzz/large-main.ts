@@ -6,6 +6,7 @@
  *   --items 10000     the length of the list in the `list` cases
  */
 import { parseArgs } from 'node:util';
+import { endWith } from '../../support/suite-helpers.js';
 import { LARGE_CASES, listCases } from './large-requests.js';
 import { ProbedNode } from './probed-node.js';
 import type { Request, Response } from './probed-node.js';
@@ -17,10 +18,13 @@ const { values } = parseArgs({
 const WAITING = /(?:\/Fetch|Subscribe|Consume|WatchMetadata|JoinGroup|SyncGroup)$/;
 
 async function main(): Promise<void> {
+  const cases = Object.entries({ ...LARGE_CASES, ...listCases(Number(values.items)) }).filter(([name]) =>
+    new RegExp(values.only).test(name),
+  );
+  if (cases.length === 0) throw new Error(`No case matches "${values.only}".`);
   let node = await ProbedNode.start();
   console.log('longest turn (ms), total CPU time (ms), memory growth (MiB), case, outcome');
-  for (const [name, make] of Object.entries({ ...LARGE_CASES, ...listCases(Number(values.items)) })) {
-    if (!new RegExp(values.only).test(name)) continue;
+  for (const [name, make] of cases) {
     let response: Response | undefined;
     for (const request of ([] as Request[]).concat(make(node.topicId))) {
       await node.read();
@@ -43,4 +47,4 @@ async function main(): Promise<void> {
   await node.close();
 }
 
-void main();
+endWith(main);

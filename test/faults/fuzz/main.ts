@@ -13,6 +13,7 @@
  *   --list              print the targets
  */
 import { parseArgs } from 'node:util';
+import { endWith, positive } from '../../support/suite-helpers.js';
 import { INJECTED_BUGS, INJECTED_CPU_MS } from './checkers.js';
 import type { Checker } from './checkers.js';
 import { ParserRunner } from './parser-runner.js';
@@ -50,7 +51,10 @@ function fail(message: string): void {
 
 async function fuzz(target: string, seed: number): Promise<void> {
   const from = Number(values.from);
-  const count = Math.min(Number(values.cases), target === 'regressions' ? REGRESSIONS.length - from : Infinity);
+  const count = Math.min(
+    positive(values.cases, 'cases'),
+    target === 'regressions' ? REGRESSIONS.length - from : Infinity,
+  );
   const { accepted, findings } = await runnerOf(target).run({
     target,
     seed,
@@ -106,4 +110,4 @@ async function main(): Promise<void> {
   }
 }
 
-void main();
+endWith(main);

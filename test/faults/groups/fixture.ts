@@ -13,7 +13,7 @@ import { DirectWriter } from '../chaos/producers.js';
 import { endOffsets } from '../chaos/readers.js';
 import { Recorder } from '../chaos/recorder.js';
 import { SHORT_TIMES } from '../../support/short-timeouts.js';
-import { example, LANGUAGES, unavailableReason } from '../../support/examples.js';
+import { example, LANGUAGES } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
 import { GroupChecker } from './checker.js';
 import { MemberPool, languageOf } from './member-pool.js';
@@ -55,18 +55,9 @@ const SETTLE_MS = 120_000;
 /** Longer than any writer waits for an outcome. */
 const OUTCOMES_MS = 150_000;
 
-/** The member programs that are available on this machine. */
-export interface MemberPrograms {
-  /** By name. */
-  readonly programs: ReadonlyMap<string, Program>;
-  /** The skipped languages, with the reasons. */
-  readonly leftOut: ReadonlyMap<string, string>;
-}
-
-/** Builds the named programs whose languages are installed. */
-export async function buildMembers(names: readonly string[]): Promise<MemberPrograms> {
+/** Builds the named programs. */
+export async function buildMembers(names: readonly string[]): Promise<ReadonlyMap<string, Program>> {
   const programs = new Map<string, Program>();
-  const leftOut = new Map<string, string>();
   for (const name of names) {
     if (name === DIRECT) {
       const member = path.join(__dirname, 'direct-member.js');
@@ -75,17 +66,9 @@ export async function buildMembers(names: readonly string[]): Promise<MemberProg
     }
     const language = LANGUAGES.find((known) => known === name);
     if (language === undefined) throw new Error(`there is no member ${name}: choose from ${KNOWN_MEMBERS.join(', ')}`);
-    const problem = unavailableReason(language);
-    if (problem === undefined) programs.set(name, await example(language, 'group'));
-    else leftOut.set(name, problem);
+    programs.set(name, await example(language, 'group'));
   }
-  for (const name of KNOWN_MEMBERS) if (!names.includes(name)) leftOut.set(name, 'not requested by --languages');
-  return { programs, leftOut };
-}
-
-/** `java (Maven is not installed), rust (not requested by --languages)`, or `none`. */
-export function leftOutOf({ leftOut }: MemberPrograms): string {
-  return [...leftOut].map(([name, why]) => `${name} (${why})`).join(', ') || 'none';
+  return programs;
 }
 
 export class Fixture {

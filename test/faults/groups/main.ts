@@ -5,7 +5,15 @@
  */
 import { parseArgs } from 'node:util';
 import { describe } from '../chaos/plan.js';
-import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/suite-helpers.js';
+import {
+  chosenFaults,
+  endWith,
+  helpOf,
+  positive,
+  runOptions,
+  settingsOf,
+  withDataDirectory,
+} from '../../support/suite-helpers.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { GROUP_FAULT_KINDS, GROUP_FAULTS, isLinkFault } from './faults.js';
 import type { GroupFaultKind } from './faults.js';
@@ -45,8 +53,8 @@ async function main(): Promise<number> {
   }
   const planned = {
     seed: Number(values.seed),
-    faultMs: Number(values.minutes) * 60_000,
-    kinds: possible(chosen(values.faults, GROUP_FAULT_KINDS, 'fault')),
+    faultMs: positive(values.minutes, 'minutes') * 60_000,
+    kinds: possible(chosenFaults(values.faults, GROUP_FAULT_KINDS)),
   };
   if (values.explain) {
     for (const fault of plan(planned)) console.log(describe(fault));
@@ -74,8 +82,8 @@ async function main(): Promise<number> {
 /** Cutting a member's link requires knowing which process owns each connection. */
 function possible(kinds: readonly GroupFaultKind[]): readonly GroupFaultKind[] {
   if (canFindSocketOwners || !kinds.some(isLinkFault)) return kinds;
-  console.log('link faults are skipped: they need Linux, where /proc shows which process owns a connection');
-  return kinds.filter((kind) => !isLinkFault(kind));
+  const others = kinds.filter((kind) => !isLinkFault(kind));
+  throw new Error(`Link faults require Linux. Run the others with --faults ${others.join() || 'none'}.`);
 }
 
 endWith(main);

@@ -18,10 +18,10 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Latencies } from '../chaos/latencies.js';
-import { endWith } from '../../support/suite-helpers.js';
+import { chosen, endWith, positive } from '../../support/suite-helpers.js';
 import type { Slot } from './member-pool.js';
 import { Gaps } from './delivery-gaps.js';
-import { buildMembers, DEFAULT_MEMBERS, leftOutOf, Fixture } from './fixture.js';
+import { buildMembers, DEFAULT_MEMBERS, Fixture } from './fixture.js';
 import type { FixtureOptions } from './fixture.js';
 import { Waits } from './delivery-delays.js';
 
@@ -240,13 +240,12 @@ async function main(): Promise<number> {
       'log-level': { type: 'string', default: 'info' },
     },
   });
-  const available = await buildMembers(values.languages.split(','));
-  const { programs } = available;
+  const programs = await buildMembers(values.languages.split(','));
   let hasPassed = true;
-  for (const mode of MODES.filter((known) => values.mode.split(',').includes(known))) {
+  for (const mode of chosen(values.mode, MODES, 'mode')) {
     const dataDir = mkdtempSync(path.join(os.tmpdir(), 'barnabas-rolling-'));
     const options: FixtureOptions = {
-      members: Number(values.members),
+      members: positive(values.members, 'members'),
       areStatic: mode === 'static',
       partitions: Number(values.partitions),
       brokers: 3,
@@ -259,9 +258,7 @@ async function main(): Promise<number> {
       logLevel: values['log-level'],
       isNetworkFaulty: false,
     };
-    console.log(
-      `rolling restart of ${options.members} ${mode} members (${[...programs.keys()].join(', ')}; left out: ${leftOutOf(available)})`,
-    );
+    console.log(`rolling restart of ${options.members} ${mode} members (${[...programs.keys()].join(', ')})`);
     const fixture = await Fixture.open(options, programs);
     const rolling = new Rolling(mode, fixture);
     try {

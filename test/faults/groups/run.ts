@@ -13,7 +13,7 @@ import { tally, formatCounts } from '../chaos/tally.js';
 import { startGroupFault, durationOf, isMemberFault } from './faults.js';
 import type { GroupFaultContext, GroupFaultKind } from './faults.js';
 import type { Handover } from './handovers.js';
-import { buildMembers, leftOutOf, Fixture, TOPIC } from './fixture.js';
+import { buildMembers, Fixture, TOPIC } from './fixture.js';
 import type { FixtureOptions } from './fixture.js';
 
 export interface RunOptions extends FixtureOptions {
@@ -32,14 +32,12 @@ export function plan({ seed, kinds, faultMs }: Pick<RunOptions, 'seed' | 'kinds'
 }
 
 export async function run(options: RunOptions): Promise<number> {
-  const available = await buildMembers(options.languages);
-  const { programs } = available;
+  const programs = await buildMembers(options.languages);
   const faults = plan(options);
   const { seed, members, partitions, brokers, gateways, faultMs } = options;
   console.log(
     `groups, seed ${seed}: ${members} members (${[...programs.keys()].join(', ')}) over ${partitions} partitions, ${options.controllers} controllers, ${brokers} brokers, ${gateways} gateways, ${faults.length} faults in ${faultMs / 60_000} minutes, data in ${options.dataDir}`,
   );
-  console.log(`programs left out: ${leftOutOf(available)}`);
   const fixture = await Fixture.open(options, programs);
   const theRun = new Run(options, fixture, faults);
   try {

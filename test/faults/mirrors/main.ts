@@ -15,6 +15,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
+import { endWith, positive } from '../../support/suite-helpers.js';
 import { Drill } from './drill.js';
 import { Site } from './datacenter.js';
 
@@ -48,7 +49,7 @@ async function main(): Promise<number> {
     }
     const [west, east] = sites as [Site, Site];
     const random = new SeededRandom(Number(values.seed));
-    const load = { seconds: Number(values.seconds), recordsPerSecond: Number(values.rate) };
+    const load = { seconds: positive(values.seconds, 'seconds'), recordsPerSecond: Number(values.rate) };
     await new Drill({ west, east, random, step, onProblem, ...load }).run();
   } catch (error) {
     onProblem(error instanceof Error ? (error.stack ?? error.message) : String(error));
@@ -61,4 +62,4 @@ async function main(): Promise<number> {
   return 0;
 }
 
-void main().then((code) => process.exit(code));
+endWith(main);

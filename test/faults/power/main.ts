@@ -9,10 +9,10 @@
  *   --cuts N               the number of power cuts (default 40)
  *   --cuts-per-round N     (default 12)
  *   --seed S               the load and the times of the cuts (default 1)
- *   --file-systems a,b     ext4 and xfs by default. XFS is left out, with a message, where it cannot be mounted.
+ *   --file-systems a,b     (default ext4,xfs)
  *   --program FILE         scripts/barnabas.cjs of another release
  *
- * Needs Linux, root, and mkfs.ext4 and mkfs.xfs. Exits with status 2 if it can mount none of the file systems, and with
+ * Needs Linux, root, and mkfs.ext4 and mkfs.xfs. Exits with status 2 if it cannot mount one of the file systems, and with
  * status 1 after an anomaly. The images of failed cuts are kept.
  */
 import { execFileSync } from 'node:child_process';
@@ -23,10 +23,11 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
-import { SeededRandom } from '@barnabas/common';
+import { present, SeededRandom } from '@barnabas/common';
 import type { Random } from '@barnabas/common';
-import { chosen, endWith } from '../../support/suite-helpers.js';
+import { chosen, endWith, positive } from '../../support/suite-helpers.js';
 import { NodeProcess, program as ownProgram } from '../../support/node-process.js';
+import { requireTools } from '../../support/tools.js';
 import { check, NO_HISTORY } from './checker.js';
 import type { History } from './checker.js';
 import { FILE_SYSTEMS, format, LoopDisk, mountProblem } from './loop-disk.js';
@@ -181,23 +182,21 @@ async function main(): Promise<number> {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-power-'));
   process.on('exit', () => LoopDisk.mounted.forEach((mounted) => execFileSync('umount', ['-l', mounted])));
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130));
-  const fileSystems: FileSystem[] = [];
-  for (const fileSystem of chosen(values['file-systems'], FILE_SYSTEMS, 'file system')) {
+  const fileSystems = chosen(values['file-systems'], FILE_SYSTEMS, 'file system');
+  requireTools(...fileSystems);
+  for (const fileSystem of fileSystems) {
     const problem = await mountProblem(directory, fileSystem);
-    if (problem === undefined) fileSystems.push(fileSystem);
-    else console.log(`NOT TESTED: cannot mount ${fileSystem} on a loop device here (${problem})`);
+    if (problem === undefined) continue;
+    console.error(`Cannot mount ${fileSystem} on a loop device (${problem}). Run as root, or set --file-systems.`);
+    fs.rmSync(directory, { recursive: true });
+    return 2;
   }
   const keys = path.join(directory, 'keys');
   fs.writeFileSync(keys, `first=${randomBytes(32).toString('base64')}\n`, { mode: 0o600 });
   const random = new SeededRandom(Number(values.seed));
   let [passed, failed] = [0, 0];
-  for (let number = 0; passed + failed < Number(values.cuts); number++) {
-    const fileSystem = fileSystems[number % fileSystems.length];
-    if (fileSystem === undefined) {
-      console.log('No power cut was tested. Run the suite as root on Linux, with e2fsprogs and xfsprogs installed.');
-      fs.rmSync(directory, { recursive: true });
-      return 2;
-    }
+  for (let number = 0; passed + failed < positive(values.cuts, 'cuts'); number++) {
+    const fileSystem = present(fileSystems[number % fileSystems.length], 'a file system');
     // Two rounds use each value once, and eight use every combination.
     const [hasSmallLimits, isEncrypted] = [2, 4].map((period) => (number + Math.floor(number / period)) % 2 === 1);
     const settings = [

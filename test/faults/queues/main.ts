@@ -5,9 +5,9 @@
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { LANGUAGES, example, unavailableReason } from '../../support/examples.js';
+import { LANGUAGES, example } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
-import { chosen, endWith, withDataDirectory } from '../../support/suite-helpers.js';
+import { chosenFaults, endWith, positive, withDataDirectory } from '../../support/suite-helpers.js';
 import { QUEUE_FAULTS, run } from './run.js';
 
 const DIRECT = 'typescript';
@@ -41,8 +41,8 @@ async function main(): Promise<number> {
     console.log(HELP);
     return 0;
   }
-  const kinds = chosen(values.faults, QUEUE_FAULTS, 'fault');
-  const faultMs = Number(values.minutes) * 60_000;
+  const kinds = chosenFaults(values.faults, QUEUE_FAULTS);
+  const faultMs = positive(values.minutes, 'minutes') * 60_000;
   const programs = await programsOf(values.languages.split(','));
   return withDataDirectory(values['data-dir'], 'queues', (dataDir) => {
     const workersText = `${values.workers} workers (${[...programs.keys()].join(', ')})`;
@@ -65,9 +65,7 @@ async function programsOf(names: readonly string[]): Promise<ReadonlyMap<string,
   for (const name of names) {
     const language = LANGUAGES.find((known) => known === name);
     if (language === undefined) throw new Error(`there is no worker in ${name}`);
-    const problem = language === DIRECT ? undefined : unavailableReason(language);
-    if (problem !== undefined) console.log(`${name} is left out: ${problem}`);
-    else if (language === DIRECT)
+    if (language === DIRECT)
       programs.set(name, { command: process.execPath, args: [path.join(__dirname, 'worker.js')], environment: {} });
     else programs.set(name, await example(language, 'worker'));
   }

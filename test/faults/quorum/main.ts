@@ -14,6 +14,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
+import { endWith, positive } from '../../support/suite-helpers.js';
 import { Controllers } from './controllers.js';
 import { Workload } from './workload.js';
 
@@ -40,7 +41,7 @@ function options(): Options {
     },
   });
   return {
-    kills: Number(values.kills),
+    kills: positive(values.kills, 'kills'),
     seed: Number(values.seed),
     pauseSeconds: Number(values.pause),
     electionTimeoutMs: Number(values['election-timeout']),
@@ -174,6 +175,4 @@ async function main(): Promise<number> {
   return 0;
 }
 
-void main().then((code) => {
-  process.exitCode = code;
-});
+endWith(main);

@@ -23,6 +23,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { waitFor } from '../../support/until.js';
+import { endWith, positive } from '../../support/suite-helpers.js';
 import { CarelessOperator } from './careless-operator.js';
 import { addressOf, Hosts, runbook } from './hosts.js';
 
@@ -234,8 +235,8 @@ async function main(): Promise<void> {
       return drill.run().finally(() => drill.client.close(1_000));
     });
   }
-  for (let seed = Number(values.seed); seed < Number(values.seed) + Number(values.seeds); seed++)
-    await onNewHosts((hosts) => new CarelessOperator(hosts, seed).run(Number(values.rounds)));
+  for (let seed = Number(values.seed); seed < Number(values.seed) + positive(values.seeds, 'seeds'); seed++)
+    await onNewHosts((hosts) => new CarelessOperator(hosts, seed).run(positive(values.rounds, 'rounds')));
 }
 
-void main();
+endWith(main);

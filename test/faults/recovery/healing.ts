@@ -20,6 +20,7 @@ import { present } from '@barnabas/common';
 import { command } from '../../support/command.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { waitFor } from '../../support/until.js';
+import { endWith } from '../../support/suite-helpers.js';
 
 const { values } = parseArgs({
   options: {
@@ -176,4 +177,4 @@ async function main(): Promise<void> {
   if (process.exitCode !== 1) rmSync(dataDir, { recursive: true, force: true });
 }
 
-void main();
+endWith(main);

@@ -17,7 +17,7 @@ import { BarnabasClient } from '@barnabas/client';
 import type { NodeScrub } from '@barnabas/client';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { ClusterNode } from '../../support/process-cluster.js';
-import { endWith, withDataDirectory } from '../../support/suite-helpers.js';
+import { endWith, positive, withDataDirectory } from '../../support/suite-helpers.js';
 import { until } from '../../support/until.js';
 
 const TOPIC = 'orders';
@@ -165,5 +165,7 @@ endWith(() => {
   const { values } = parseArgs({
     options: { megabytes: { type: 'string', default: '32' }, 'data-dir': { type: 'string' } },
   });
-  return withDataDirectory(values['data-dir'], 'repair', (dataDir) => run(dataDir, Number(values.megabytes)));
+  return withDataDirectory(values['data-dir'], 'repair', (dataDir) =>
+    run(dataDir, positive(values.megabytes, 'megabytes')),
+  );
 });

@@ -13,6 +13,7 @@ import { parseArgs } from 'node:util';
 import { v1 } from '@barnabas/protocol';
 import { CertificateStore, createConnector } from '@barnabas/rpc';
 import { makeCertificate } from '@barnabas/auth';
+import { endWith } from '../../support/suite-helpers.js';
 import { addressOf, BROKERS, Cluster, GATEWAYS, until } from './cluster.js';
 import type { Values } from './cluster.js';
 import { Load, TOPIC } from './load.js';
@@ -204,4 +205,4 @@ async function main(): Promise<number> {
   return 0;
 }
 
-void main().then((code) => process.exit(code));
+endWith(main);

@@ -15,11 +15,10 @@ import { isMetInTime } from '../../support/until.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { Pace } from '../chaos/pace.js';
 import { describe, planFaults } from '../chaos/plan.js';
-import { endWith } from '../../support/suite-helpers.js';
+import { chosenFaults, endWith, positive } from '../../support/suite-helpers.js';
 import { compare } from './checker.js';
 import type { Anomaly } from './checker.js';
 import { injectFault, KILL_KINDS, KILLS } from './faults.js';
-import type { KillKind } from './faults.js';
 import { Instance } from './instance.js';
 import { readCommitted, write } from './load.js';
 import { APPLICATION, INPUTS, OUTPUTS, PARTITIONS, WINDOW_MS } from './topology.js';
@@ -126,8 +125,8 @@ async function injectFaults(
   cluster: ProcessCluster,
   random: SeededRandom,
 ): Promise<void> {
-  const kinds = values.faults === 'none' ? [] : (values.faults.split(',') as KillKind[]);
-  const totalMs = Number(values.minutes) * 60_000;
+  const kinds = chosenFaults(values.faults, KILL_KINDS);
+  const totalMs = positive(values.minutes, 'minutes') * 60_000;
   const plan = kinds.length === 0 ? [] : planFaults({ random, totalMs, kinds });
   const startMs = performance.now();
   for (const fault of plan) {

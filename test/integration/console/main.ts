@@ -1,15 +1,16 @@
 /**
  * Drives the console in a real browser, on a node with passwords and ACLs:
  *
- *   npm run suite -- console [-- --screenshots] [--topics 1000] [--records 100000]
+ *   npm run suite -- console [--short] [--screenshots] [--topics 1000] [--records 100000]
  *
- * It needs nginx and HAProxy.
+ * It needs nginx and HAProxy. --short omits the steps with many records, many topics or many window sizes.
  * --screenshots only regenerates those of docs/console.md. A failure exits with status 1, and saves a screenshot.
  */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
+import { endWith } from '../../support/suite-helpers.js';
 import { ACCESS_STEPS } from './access-steps.js';
 import { startBrowser } from './browser.js';
 import { startCluster } from './cluster.js';
@@ -21,20 +22,21 @@ const IMAGES = path.join(__dirname, '../../../../docs/images');
 async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
+      short: { type: 'boolean', default: false },
       screenshots: { type: 'boolean', default: false },
       topics: { type: 'string', default: '1000' },
       records: { type: 'string', default: '100000' },
     },
   });
   const browser = await startBrowser();
-  const records = Number(values.records);
+  const records = values.short ? 5_000 : Number(values.records);
   const cluster = await startCluster(values.screenshots ? 0 : records, !values.screenshots);
   const visitor = await Visitor.open(browser, cluster.url, values.screenshots ? IMAGES : undefined);
   const settings = { topics: Number(values.topics), records };
   let failures = 0;
   try {
     for (const [name, step] of Object.entries(
-      values.screenshots ? PICTURES : { ...STEPS, ...ACCESS_STEPS, ...SCALE_STEPS },
+      values.screenshots ? PICTURES : { ...STEPS, ...ACCESS_STEPS, ...(values.short ? {} : SCALE_STEPS) },
     )) {
       const startedAt = performance.now();
       try {
@@ -56,10 +58,4 @@ async function main(): Promise<number> {
   }
 }
 
-main().then(
-  (code) => process.exit(code),
-  (error: unknown) => {
-    console.error(error);
-    process.exit(1);
-  },
-);
+endWith(main);

@@ -206,25 +206,6 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await visitor.page.getByRole('row', { name: /^crawler 1,080 / }).waitFor();
   },
 
-  async 'shows the progress of a search, and stops it'({ visitor, settings }) {
-    const { page } = visitor;
-    await visitor.go(`messages/${BIG}`);
-    await page.getByText('100 records;').waitFor();
-    // Runs in the page, so that it happens before the search ends, however fast the search is.
-    await page.evaluate(`new MutationObserver((_, observer) => {
-      if (!/0 records; [\\d,]+ of [\\d,]+ offsets/.test(document.querySelector('.status').textContent)) return;
-      observer.disconnect();
-      [...document.querySelectorAll('button')].find((one) => one.textContent === 'Stop').click();
-    }).observe(document.querySelector('.status'), { childList: true, subtree: true, characterData: true })`);
-    await page.getByLabel('Contains', { exact: true }).fill('nowhere');
-    await visitor.button('Search').click();
-    await page.getByText('Stopped. 0 records.').waitFor();
-    await visitor.button('Search').click();
-    // Waits for the search to finish, which takes time proportional to the number of records.
-    await page.getByText('Search complete.').waitFor({ timeout: 30_000 + settings.records / 50 });
-    await visitor.sees('No records match the filters.');
-  },
-
   async 'shows records as they are written'({ visitor, cluster }) {
     const { page } = visitor;
     await visitor.go('messages/lines');
@@ -365,6 +346,28 @@ export const STEPS: Readonly<Record<string, Step>> = {
       server.close();
     }
   },
+};
+
+/** The expensive steps. They run last, because many topics slow down every page. */
+export const SCALE_STEPS: Readonly<Record<string, Step>> = {
+  async 'shows the progress of a search, and stops it'({ visitor, settings }) {
+    const { page } = visitor;
+    await visitor.go(`messages/${BIG}`);
+    await page.getByText('100 records;').waitFor();
+    // Runs in the page, so that it happens before the search ends, however fast the search is.
+    await page.evaluate(`new MutationObserver((_, observer) => {
+      if (!/0 records; [\\d,]+ of [\\d,]+ offsets/.test(document.querySelector('.status').textContent)) return;
+      observer.disconnect();
+      [...document.querySelectorAll('button')].find((one) => one.textContent === 'Stop').click();
+    }).observe(document.querySelector('.status'), { childList: true, subtree: true, characterData: true })`);
+    await page.getByLabel('Contains', { exact: true }).fill('nowhere');
+    await visitor.button('Search').click();
+    await page.getByText('Stopped. 0 records.').waitFor();
+    await visitor.button('Search').click();
+    // Waits for the search to finish, which takes time proportional to the number of records.
+    await page.getByText('Search complete.').waitFor({ timeout: 30_000 + settings.records / 50 });
+    await visitor.sees('No records match the filters.');
+  },
 
   async 'fits narrow windows, light and dark'({ visitor }) {
     const { page } = visitor;
@@ -382,10 +385,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await page.emulateMedia({ colorScheme: 'light' });
     await page.setViewportSize(WIDE);
   },
-};
 
-/** These run last, because their data slows down every page. */
-export const SCALE_STEPS: Readonly<Record<string, Step>> = {
   async 'lists many topics, and reports the load time'({ visitor, cluster, settings }) {
     const { page } = visitor;
     const names = Array.from({ length: settings.topics }, (_, index) => ({ name: `many-${index}`, partitions: 1 }));

@@ -11,6 +11,7 @@ import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { endWith } from '../../support/suite-helpers.js';
 import type { Visit } from './clients.js';
 import { composeServices, documentedRuns } from './definitions.js';
 import type { ContainerDefinition } from './definitions.js';
@@ -111,8 +112,8 @@ async function inside(directory: string): Promise<void> {
 function outside(): number {
   const namespaces = ['--net', '--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])];
   if (spawnSync('unshare', [...namespaces, 'ip', 'link', 'add', 'bridge0', 'type', 'bridge']).status !== 0) {
-    console.log('skipped: this requires Linux network namespaces, unshare and ip');
-    return 0;
+    console.error('Cannot create a network namespace. Run as root, or enable unprivileged user namespaces.');
+    return 1;
   }
   const directory = fs.mkdtempSync(path.join(tmpdir(), 'barnabas-containers-'));
   try {
@@ -126,12 +127,4 @@ function outside(): number {
 
 const [directory] = process.argv.slice(2);
 if (directory === undefined) process.exitCode = outside();
-else {
-  inside(directory).then(
-    () => process.exit(0),
-    (error: unknown) => {
-      console.error(`FAILED  ${error instanceof Error ? error.message : String(error)}`);
-      process.exit(1);
-    },
-  );
-}
+else endWith(() => inside(directory));

@@ -15,6 +15,7 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { parseArgs } from 'node:util';
 import { program, Server } from '../../support/server.js';
+import { endWith, positive } from '../../support/suite-helpers.js';
 import { Corpus, linesOf } from './corpus.js';
 import { differences, KEY_SEPARATOR, KeyedDigest, WholeDigest } from './digests.js';
 import type { Digest, Digests } from './digests.js';
@@ -63,7 +64,7 @@ function* withKeys(corpus: Corpus, bytes: number): Generator<Buffer, void, undef
 
 async function main(): Promise<number> {
   const { values } = parseArgs({ options: { megabytes: { type: 'string', default: '100' } } });
-  const bytes = Number(values.megabytes) * MB;
+  const bytes = positive(values.megabytes, 'megabytes') * MB;
   if (!(bytes > 0)) throw new Error(`--megabytes must be a number above 0, not ${values.megabytes}`);
   const corpus = Corpus.load();
   console.log(`${values.megabytes} MB of text from ${corpus.files} files of installed packages`);
@@ -155,12 +156,4 @@ async function barnabas(
   if (code !== 0) throw new Error(`barnabas ${args.join(' ')} ended with ${signal ?? code}`);
 }
 
-main().then(
-  (code) => {
-    process.exitCode = code;
-  },
-  (error: unknown) => {
-    console.error(error);
-    process.exitCode = 1;
-  },
-);
+endWith(main);

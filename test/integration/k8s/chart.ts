@@ -1,6 +1,5 @@
 /** Renders the chart with Helm, and applies the result to a Kubernetes API server. */
 import { spawnSync } from 'node:child_process';
-import path from 'node:path';
 import { parseAllDocuments } from 'yaml';
 import { repository } from '../../support/node-process.js';
 import type { ApiServer } from './api-server.js';
@@ -21,9 +20,7 @@ export interface Manifest {
   };
 }
 
-export const helm = [process.env['HELM'], 'helm', path.join(repository, '.cache/k8s/helm')].find(
-  (candidate) => candidate !== undefined && spawnSync(candidate, ['version']).status === 0,
-);
+const helm = process.env['HELM'] ?? 'helm';
 
 interface RenderOptions {
   /** The kubeconfig of a server that the chart may query, as during `helm upgrade`. */
@@ -41,7 +38,7 @@ export function render(
   const server = kubeconfig === undefined ? [] : ['--dry-run=server', '--is-upgrade', '--kubeconfig', kubeconfig];
   const locationArgs = ['--namespace', namespace, '--kube-version', '1.34.0', ...server];
   const args = ['template', 'barnabas', 'k8s/chart', ...locationArgs, ...given];
-  const { status, stdout, stderr } = spawnSync(helm ?? '', args, { cwd: repository, encoding: 'utf8' });
+  const { status, stdout, stderr } = spawnSync(helm, args, { cwd: repository, encoding: 'utf8' });
   if (status !== 0) throw new Error(stderr);
   const all = parseAllDocuments(stdout).map((document) => document.toJS() as Manifest | null);
   // Kubernetes itself does not know the resource kinds of cert-manager and Prometheus.

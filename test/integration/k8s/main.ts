@@ -10,8 +10,9 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
+import { endWith } from '../../support/suite-helpers.js';
 import { ApiServer, serverPrograms } from './api-server.js';
-import { Cluster, helm, render } from './chart.js';
+import { Cluster, render } from './chart.js';
 import type { Manifest } from './chart.js';
 
 const SECURE = ['tls.enabled=true', 'tls.secretName=tls', 'auth.enabled=true', 'auth.secretName=users'];
@@ -105,7 +106,6 @@ async function main(): Promise<number> {
     serverPrograms();
     return 0;
   }
-  if (helm === undefined) throw new Error('Helm is needed: run "node scripts/k8s.mjs", which builds it, or set HELM');
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-k8s-'));
   const server = await ApiServer.start(directory);
   const problems: string[] = [];
@@ -140,10 +140,4 @@ async function main(): Promise<number> {
   return problems.length === 0 ? 0 : 1;
 }
 
-void main().then(
-  (code) => process.exit(code),
-  (error: unknown) => {
-    console.error(error);
-    process.exit(2);
-  },
-);
+endWith(main);

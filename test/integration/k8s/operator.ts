@@ -12,8 +12,9 @@ import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { command } from '../../support/command.js';
 import { NodeProcess } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { ApiServer } from './api-server.js';
-import { Cluster, helm, render } from './chart.js';
+import { Cluster, render } from './chart.js';
 
 const NAMESPACE = 'operated';
 const API = `/apis/barnabas.internal/v1/namespaces/${NAMESPACE}`;
@@ -350,7 +351,6 @@ async function prove(suite: OperatorSuite, server: ApiServer): Promise<void> {
 }
 
 async function main(): Promise<number> {
-  if (helm === undefined) throw new Error('Helm is needed: run "node scripts/k8s.mjs", which builds it, or set HELM');
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-operator-'));
   const server = await ApiServer.start(directory);
   const authority = makeAuthority({ commonName: 'operator', days: 1 });
@@ -388,10 +388,4 @@ async function main(): Promise<number> {
   return suite.failures === 0 ? 0 : 1;
 }
 
-void main().then(
-  (code) => process.exit(code),
-  (error: unknown) => {
-    console.error(error);
-    process.exit(2);
-  },
-);
+endWith(main);

@@ -13,6 +13,8 @@ import type { Page } from 'playwright-core';
 import { addressOf, Nodes, reservePorts, until } from '../../support/nodes.js';
 import { startBrowser } from '../console/browser.js';
 import { HTTP_PROXIES, startHttpProxy } from '../console/http-proxy.js';
+import { requireTools } from '../../support/tools.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { CLIENT, startProvider } from './provider.js';
 
 async function step(name: string, work: () => Promise<void>): Promise<void> {
@@ -24,6 +26,7 @@ async function main(): Promise<void> {
   const { values } = parseArgs({ options: { proxy: { type: 'string', default: 'nginx' } } });
   const proxy = HTTP_PROXIES.find((kind) => kind === values.proxy);
   if (proxy === undefined) throw new Error(`--proxy must be ${HTTP_PROXIES.join(' or ')}`);
+  requireTools(proxy);
   const [httpPort = 0, providerPort = 0, proxyPort = 0] = await reservePorts(3);
   const consoleUrl = `http://127.0.0.1:${proxyPort}/console/`;
   const config = {
@@ -242,10 +245,4 @@ async function authenticate(page: Page, user: string): Promise<void> {
   if (page.url().includes('/interaction/')) await page.getByRole('button', { name: 'Continue' }).click();
 }
 
-main().then(
-  () => process.exit(0),
-  (error: unknown) => {
-    console.error(error);
-    process.exit(1);
-  },
-);
+endWith(main);

@@ -93,6 +93,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const options = command.opts<Options>();
   const isOneSeed = options.seeds === undefined && command.getOptionValueSource('seed') === 'cli';
   const seeds = options.seeds ?? (isOneSeed ? 1 : 1000);
+  if (seeds === 0) command.error('error: --seeds must be at least 1.');
   const { seed: firstSeed, plant: bug, twice } = options;
   let passed = true;
   for (const scenario of selectScenarios(options)) {

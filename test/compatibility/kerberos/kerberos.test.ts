@@ -5,7 +5,7 @@
 import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -15,15 +15,6 @@ import { program, repository, Server } from '../../support/server';
 const run = (file: string, args: readonly string[]) =>
   promisify(execFile)(file, args, { env: { ...process.env, ...variables } });
 const modules = path.join(repository, '.cache', 'kerberos', 'node_modules');
-const needed = [
-  '/usr/sbin/krb5kdc',
-  '/usr/sbin/kdb5_util',
-  '/usr/sbin/kadmin.local',
-  '/usr/bin/kinit',
-  '/usr/bin/kcat',
-];
-const missing = [...needed, path.join(modules, 'kerberos')].filter((file) => !existsSync(file));
-const ifInstalled = missing.length === 0 ? test : test.skip;
 
 const SERVICE = 'barnabas/castle.example';
 /** Clients derive this name from the advertised address. */
@@ -115,56 +106,50 @@ const barnabas = (...args: readonly string[]): Promise<string> =>
     ({ stderr }: { readonly stderr: string }) => stderr,
   );
 
-ifInstalled(
-  missing.length === 0
-    ? 'a client with a ticket is let in under its name, and no other client'
-    : `Kerberos is not installed here (npm run suite -- kerberos): ${missing.join(', ')}`,
-  async () => {
-    directory = mkdtempSync(path.join(tmpdir(), 'barnabas-kdc-'));
-    await startKdc();
-    const [kafkaPort = 0] = await reservePorts(1);
-    server = await Server.start({
-      dataDir: path.join(directory, 'node'),
-      environment: variables,
-      set: {
-        'gateway.listeners': 'GATE://127.0.0.1:0',
-        'kafka.listener': `GATE://127.0.0.1:${kafkaPort}`,
-        'connections.max.reauth.ms': 1_000,
-        'listener.security.protocol.map': 'GATE:SASL_PLAINTEXT',
-        'sasl.enabled.mechanisms': 'GSSAPI',
-        'sasl.kerberos.service.name': SERVICE,
-        'barnabas.sasl.kerberos.keytab.location': path.join(directory, 'keytab'),
-        'authorizer.class.name': 'StandardAuthorizer',
-        'super.users': 'User:ann',
-      },
-    });
-    const profile = {
-      'bootstrap.servers': server.bootstrap,
-      'security.protocol': 'SASL_PLAINTEXT',
-      'sasl.mechanism': 'GSSAPI',
+test('a client with a ticket is let in under its name, and no other client', async () => {
+  directory = mkdtempSync(path.join(tmpdir(), 'barnabas-kdc-'));
+  await startKdc();
+  const [kafkaPort = 0] = await reservePorts(1);
+  server = await Server.start({
+    dataDir: path.join(directory, 'node'),
+    environment: variables,
+    set: {
+      'gateway.listeners': 'GATE://127.0.0.1:0',
+      'kafka.listener': `GATE://127.0.0.1:${kafkaPort}`,
+      'connections.max.reauth.ms': 1_000,
+      'listener.security.protocol.map': 'GATE:SASL_PLAINTEXT',
+      'sasl.enabled.mechanisms': 'GSSAPI',
       'sasl.kerberos.service.name': SERVICE,
-    };
-    const lines = Object.entries(profile).map(([key, value]) => `${key}=${value}\n`);
-    writeFileSync(path.join(directory, 'client.properties'), lines.join(''));
+      'barnabas.sasl.kerberos.keytab.location': path.join(directory, 'keytab'),
+      'authorizer.class.name': 'StandardAuthorizer',
+      'super.users': 'User:ann',
+    },
+  });
+  const profile = {
+    'bootstrap.servers': server.bootstrap,
+    'security.protocol': 'SASL_PLAINTEXT',
+    'sasl.mechanism': 'GSSAPI',
+    'sasl.kerberos.service.name': SERVICE,
+  };
+  const lines = Object.entries(profile).map(([key, value]) => `${key}=${value}\n`);
+  writeFileSync(path.join(directory, 'client.properties'), lines.join(''));
 
-    const kcat = (...args: readonly string[]) => {
-      const settings = ['security.protocol=SASL_PLAINTEXT', 'sasl.mechanism=GSSAPI', 'sasl.kerberos.kinit.cmd=true'];
-      const options = [...settings, 'sasl.kerberos.service.name=barnabas'].flatMap((setting) => ['-X', setting]);
-      return run('/usr/bin/kcat', ['-b', `127.0.0.1:${kafkaPort}`, ...options, ...args]);
-    };
+  const kcat = (...args: readonly string[]) => {
+    const settings = ['security.protocol=SASL_PLAINTEXT', 'sasl.mechanism=GSSAPI', 'sasl.kerberos.kinit.cmd=true'];
+    const options = [...settings, 'sasl.kerberos.service.name=barnabas'].flatMap((setting) => ['-X', setting]);
+    return run('/usr/bin/kcat', ['-b', `127.0.0.1:${kafkaPort}`, ...options, ...args]);
+  };
 
-    expect(await barnabas('topics', 'create', 'letters')).not.toContain('letters created');
-    await logIn('ann');
-    await barnabas('topics', 'create', 'letters');
-    expect(await barnabas('topics', 'list')).toContain('letters');
-    writeFileSync(path.join(directory, 'letter'), 'to the castle');
-    await kcat('-P', '-t', 'letters', path.join(directory, 'letter'));
-    const read = await kcat('-C', '-t', 'letters', '-e', '-f', '%s\n');
-    expect(read.stdout).toBe('to the castle\n');
-    await logIn('bob');
-    expect((await kcat('-L')).stdout).toContain(' 0 topics');
-    expect(await barnabas('topics', 'list')).not.toContain('letters');
-    expect(await barnabas('topics', 'delete', 'letters')).toContain('User:bob is not authorized to DELETE');
-  },
-  180_000,
-);
+  expect(await barnabas('topics', 'create', 'letters')).not.toContain('letters created');
+  await logIn('ann');
+  await barnabas('topics', 'create', 'letters');
+  expect(await barnabas('topics', 'list')).toContain('letters');
+  writeFileSync(path.join(directory, 'letter'), 'to the castle');
+  await kcat('-P', '-t', 'letters', path.join(directory, 'letter'));
+  const read = await kcat('-C', '-t', 'letters', '-e', '-f', '%s\n');
+  expect(read.stdout).toBe('to the castle\n');
+  await logIn('bob');
+  expect((await kcat('-L')).stdout).toContain(' 0 topics');
+  expect(await barnabas('topics', 'list')).not.toContain('letters');
+  expect(await barnabas('topics', 'delete', 'letters')).toContain('User:bob is not authorized to DELETE');
+}, 180_000);
