@@ -171,6 +171,8 @@ export class Lane {
     const verifyAll = () => views().forEach(([what, seen, expectation]) => verify(what, seen, expectation));
     await waitFor('all records', () => {
       for (const run of [this.#reader, ...this.members, ...this.workers, ...this.transforms]) void run?.isDone;
+      // Copying all views on every poll would take processor time from the libraries.
+      if (this.#output.length < sent) return false;
       return views().every(([, seen]) => new Set(seen).size >= sent);
     }).catch((error: Error) => {
       if (error.message.startsWith('timed out')) verifyAll();

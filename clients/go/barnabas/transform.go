@@ -17,7 +17,10 @@ import (
 )
 
 const (
-	maxTransactionAge = 100 * time.Millisecond
+	// With a backlog, a transaction collects records for as long as the last commit took, within these bounds.
+	// Otherwise slow commits would leave the function almost no time to run.
+	minTransactionAge = 100 * time.Millisecond
+	maxTransactionAge = 2 * time.Second
 	commitTimeout     = time.Minute
 	// A transaction that a crash leaves open delays its partitions' next owner by this long.
 	transactionTimeout = 15 * time.Second
@@ -129,7 +132,8 @@ func (t *transform) process(ctx context.Context, record *Record) error {
 	t.open.bytes += total
 	t.open.count += len(records)
 	t.member.processed(record)
-	if t.open.count >= maxBatchRecords || time.Since(t.open.began) >= maxTransactionAge {
+	age := min(max(t.usual, minTransactionAge), maxTransactionAge)
+	if t.open.count >= maxBatchRecords || time.Since(t.open.began) >= age {
 		return t.commit(ctx)
 	}
 	return nil

@@ -26,7 +26,10 @@ Encoded: TypeAlias = list[tuple[str, int | None, record_pb2.Record]]
 _TRANSACT = Method("TransactionService/Transact", transactions.TransactResponse)
 _MAX_BYTES = 900_000
 _MAX_RECORDS = 10_000
-_MAX_BATCH_SECONDS = 0.1
+# With a backlog, a transaction collects records for as long as the last commit took, within these bounds. Otherwise
+# slow commits would leave the function almost no time to run.
+_MIN_BATCH_SECONDS = 0.1
+_MAX_BATCH_SECONDS = 2.0
 _COMMIT_TIMEOUT = 60.0
 # A transaction that a crash leaves open delays its partitions' next owner by this long.
 _TRANSACTION_TIMEOUT_MS = 15_000
@@ -121,7 +124,8 @@ class TransformSession(Session):
         self._sources.add(source)
         self._bytes += size
         self._count += len(outputs)
-        self._due = self._due or time.monotonic() + _MAX_BATCH_SECONDS
+        if self._due is None:
+            self._due = time.monotonic() + min(max(self._usual_seconds, _MIN_BATCH_SECONDS), _MAX_BATCH_SECONDS)
         if self._count >= _MAX_RECORDS or time.monotonic() >= self._due:
             self._commit(self._member.progress(self._committed))
 
