@@ -1,7 +1,7 @@
 # One image with four commands: barnabas, barnabas-broker, barnabas-controller and barnabas-gateway.
 #   docker build -f k8s/Dockerfile --build-arg SOURCE_COMMIT=$(git rev-parse HEAD) -t barnabas:0.2.0 .
 # docs/containers.md shows how to run it. The base image is pinned by digest; to update it, see k8s/README.md#the-image.
-ARG NODE_IMAGE=node:22.23.2-bookworm-slim@sha256:83f487e0a63425e5b4d146fb5e5be574bcbe1b7b843d3ebafdd95eaf7767a7e5
+ARG NODE_IMAGE=node:26.10.0-bookworm-slim@sha256:662933cf47f013bc8e4beb31a6116448427a82057ba7c42c97e4c5ba766504c2
 FROM ${NODE_IMAGE} AS build
 WORKDIR /app
 COPY package.json package-lock.json ./

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The release that docs/platforms.md recommends. */
+/** The release that the image ships, the README recommends and the published figures use. */
 export const LTS = 26;
 
 const cache = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..', '.cache');
