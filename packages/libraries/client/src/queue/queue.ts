@@ -125,7 +125,7 @@ export class Queue {
     this.#replies ??= new Replies(this.router, `${this.name}.replies`);
     const { topic, correlationId, reply } = await this.#replies.expect(timeoutMs);
     await this.#time.ready(true);
-    // A handler may pass on the headers of the request that it is serving.
+    // A handler may forward the headers of the request that it is serving.
     const own: readonly string[] = [QUEUE_HEADERS.replyTo, QUEUE_HEADERS.correlationId, QUEUE_HEADERS.expiresAt];
     const headers = [
       ...headerList(message.headers).filter(({ key }) => !own.includes(key)),
