@@ -6,7 +6,7 @@
  * joins, because the others may need its vote to elect a leader. So does a founder of a new cluster. An observer serves
  * once a leader has contacted it and, if it replaces a voter, once it votes.
  */
-import { deferred } from '@barnabas/common';
+import { deferred, sleep } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import {
@@ -244,7 +244,7 @@ class ControllerRole implements Role {
   async #until(isDone: () => boolean): Promise<void> {
     const { timers } = this.options.environment;
     while (this.#stopping === undefined && !isDone()) {
-      await new Promise<void>((resolve) => timers.after(JOIN_POLL_MS, resolve));
+      await sleep(timers, JOIN_POLL_MS);
     }
   }
 

@@ -6,6 +6,7 @@
  *   FST1  once another controller has reported a log, this one founds no quorum and uses no configured directory id
  * Protocol: docs/protocols/raft.md, section 4.
  */
+import { sleep } from '@barnabas/common';
 import { internal } from '@barnabas/protocol';
 import { formatAsObserver } from '@barnabas/raft';
 import type { UnusedStore } from '@barnabas/raft';
@@ -45,7 +46,7 @@ export async function prepareFirstStart(options: FirstStartOptions): Promise<'fo
     const empty = 1 + others.filter(({ endpoint }) => logs[endpoints.indexOf(endpoint)] === 'empty').length;
     if (!unused.isVoter || empty > unused.initialVoters.length / 2) return 'founder';
     options.onWaiting();
-    await new Promise<void>((resolve) => environment.timers.after(timeoutMs / 10, resolve));
+    await sleep(environment.timers, timeoutMs / 10);
   }
   return 'observer';
 }

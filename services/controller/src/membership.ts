@@ -3,6 +3,7 @@
  * one. If the disk is already formatted, the voters in its log apply instead.
  */
 import { formatAddress } from '@barnabas/common/config';
+import { isWildcardHost } from '@barnabas/common/hosts';
 import { randomUuid } from '@barnabas/metadata';
 import type { Random } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -54,7 +55,7 @@ function endpointOf(config: ControllerConfig, voters: readonly Voter[] | undefin
   if (advertised !== undefined) return formatAddress(advertised);
   const self = voters?.find(({ id }) => id === config['node.id']);
   if (self !== undefined) return self.endpoint;
-  if (bound.host === '' || bound.host === '0.0.0.0' || bound.host === '::') {
+  if (isWildcardHost(bound.host)) {
     throw new BarnabasError(
       'INVALID_CONFIG',
       'This controller listens on all interfaces, so it has no address to advertise. Set controller.advertised.listeners.',

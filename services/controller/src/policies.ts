@@ -5,6 +5,7 @@
  *
  * `validate` runs inside a decision, so it must be synchronous and deterministic.
  */
+import { messageOf } from '@barnabas/common';
 import { exportOfModule } from '@barnabas/common/node';
 import type { LoadModule } from '@barnabas/common/node';
 import { BarnabasError } from '@barnabas/protocol';
@@ -40,7 +41,7 @@ export class CustomPolicies implements Policies {
     try {
       response = validate(request);
     } catch (reason) {
-      throw new BarnabasError('POLICY_VIOLATION', reason instanceof Error ? reason.message : String(reason));
+      throw new BarnabasError('POLICY_VIOLATION', messageOf(reason));
     }
     if (!(response instanceof Promise)) return;
     response.catch(() => undefined);

@@ -11,7 +11,7 @@ import { hostname } from 'node:os';
 import { BUILD_VERSION } from '@barnabas/common/build-info';
 import { formatAddress } from '@barnabas/common/config';
 import { BatchForwarder } from '@barnabas/client/internals';
-import { ClusterClock, deferred, InvariantError } from '@barnabas/common';
+import { ClusterClock, deferred, InvariantError, messageOf } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { NamedAddress } from '@barnabas/common/config';
@@ -394,7 +394,7 @@ class GatewayRole implements Gateway {
         tls,
       });
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
+      const text = messageOf(error);
       throw new BarnabasError(
         'INVALID_CONFIG',
         `Cannot serve HTTP on ${host}:${port}: ${text}. Choose a different http.port.`,

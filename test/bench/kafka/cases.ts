@@ -4,13 +4,14 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSeconds, MiB, residentBytes } from '../measure.js';
 import type { ClientPlan, Consumed, Latency, Produced } from './client.js';
 import type { DriverName } from './drivers.js';
 import { firstAcknowledgement } from './first-record.js';
 import { keyedCase } from './keyed-records-benchmark.js';
 import { classPath, goReader } from './external-dependencies.js';
-import { runClient, sleep } from './processes.js';
+import { runClient } from './processes.js';
 import { format } from './results.js';
 import type { Figure, Results, Variant } from './results.js';
 import { BarnabasServer, KafkaServer } from './servers.js';

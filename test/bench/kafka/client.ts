@@ -1,9 +1,9 @@
 /** Runs a measured client in its own process: `client.js PLAN`, with the plan as JSON. Prints one line of JSON. */
 import fs from 'node:fs';
 import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { DRIVERS } from './drivers.js';
 import type { Driver, DriverName } from './drivers.js';
-import { sleep } from './processes.js';
 
 export type ClientPlan = { readonly driver: DriverName; readonly bootstrap: string; readonly topic: string } & (
   | {

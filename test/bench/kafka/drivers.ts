@@ -1,9 +1,9 @@
 /** A common interface for the Node clients, so that all of them are measured by the same code. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer, Producer } from '@barnabas/client';
 import { kafkajs, platformatic } from './external-dependencies.js';
 import type { KafkajsConsumer, PlatformaticConsumer } from './external-dependencies.js';
-import { sleep } from './processes.js';
 
 export interface ProducePlan {
   readonly topic: string;

@@ -1,9 +1,9 @@
 /** Measures when a starting server acknowledges its first record. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import { connect } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { platformatic } from './external-dependencies.js';
-import { sleep } from './processes.js';
 import type { Server } from './servers.js';
 
 /** Retries every few milliseconds, and resolves with the time at which the record was acknowledged. */

@@ -1,4 +1,5 @@
 /** A common interface for the Apache Kafka and Barnabas servers in the comparison. All listen on 127.0.0.1. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import fs from 'node:fs';
@@ -8,7 +9,7 @@ import { program } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';
 import { classPath, kafkajs, log4jFile } from './external-dependencies.js';
 import type { KafkaAdmin } from './external-dependencies.js';
-import { runClient, ServerProcess, sleep } from './processes.js';
+import { runClient, ServerProcess } from './processes.js';
 
 /** The heap of each broker, and the flags of Kafka's own start script. */
 export const KAFKA_HEAP = '-Xmx1g';

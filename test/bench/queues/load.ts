@@ -5,8 +5,8 @@
  *   latency   from the call to `send` until the consumer's handler runs, at a steady rate below saturation
  */
 import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { noise } from '../measure.js';
-import { sleep } from '../kafka/processes.js';
 import type { QueueUse } from './system-under-test.js';
 
 export interface LoadOptions {

@@ -5,10 +5,11 @@
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'amqplib';
 import type { ChannelModel } from 'amqplib';
 import { reservePorts } from '../../support/ports.js';
-import { ServerProcess, sleep } from '../kafka/processes.js';
+import { ServerProcess } from '../kafka/processes.js';
 import { PREFETCH } from './system-under-test.js';
 import type { QueueUse, Subject } from './system-under-test.js';
 

@@ -1,9 +1,10 @@
 /** The migration: writes data to Kafka, mirrors it, and compares both clusters. */
 import fs from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { KafkaServer } from '../../bench/kafka/servers.js';
 import { classPath, kafkajs } from '../../bench/kafka/external-dependencies.js';
-import { runClient, sleep } from '../../bench/kafka/processes.js';
+import { runClient } from '../../bench/kafka/processes.js';
 import { NodeProcess, program } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';
 

@@ -4,6 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '../../support/until.js';
 import { reservePorts } from '../../support/ports.js';
 import type { Cluster } from './cluster.js';
@@ -13,8 +14,6 @@ const GROUP = 'workers';
 const LINES = 2_000;
 const BATCH = 50;
 const PAUSE_MS = 500;
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 export async function moveLines(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
   const { directory, kafka, client } = cluster;
@@ -59,7 +58,7 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
       fs.appendFileSync(input, Array.from({ length: BATCH }, (_, index) => `line ${line + index}\n`).join(''));
       if (line === LINES * 0.3) await workers[1]?.end('SIGKILL');
       if (line === LINES * 0.7) await cluster.restartCoordinator(GROUP);
-      await pause(PAUSE_MS);
+      await sleep(PAUSE_MS);
     }
     step(`Connect: ${LINES} lines are written, and one worker is gone`);
     const moved = (): ReadonlySet<string> =>

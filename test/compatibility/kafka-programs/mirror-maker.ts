@@ -5,6 +5,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '../../support/until.js';
 import { reservePorts } from '../../support/ports.js';
 import { Cluster } from './cluster.js';
@@ -21,7 +22,6 @@ const QUIET_MS = 5_000;
 const [RETENTION, RETENTION_MS] = ['retention.ms', '7200000'];
 const CONFIG = { 'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3 };
 
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const topicPartitionsOf = (topic: string) =>
   Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }));
 
@@ -54,7 +54,7 @@ export async function copyTopics(cluster: Cluster, step: (text: string) => void)
       if (position === RECORDS * 0.7) await targetCluster.restartServers();
       const values = Array.from({ length: BATCH }, (_, index) => `${position + index}`);
       await Promise.all(values.map((value) => producer.send({ topic: TOPIC, key: value, value })));
-      await pause(PAUSE_MS);
+      await sleep(PAUSE_MS);
     }
     await producer.close();
     step(`${TOPIC}: ${RECORDS} records are written, and one of two MirrorMakers is gone`);

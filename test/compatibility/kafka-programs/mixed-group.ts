@@ -4,6 +4,7 @@
  * the group's commits must reach the end.
  */
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cluster } from './cluster.js';
 import { JavaProgram, runTool } from './java.js';
 
@@ -14,8 +15,6 @@ const BATCH = 40;
 const PAUSE_MS = 400;
 const LIMIT_MS = 90_000;
 const ASSIGNED = /^\+crowded-/;
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 export async function joinTogether(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
   const { client, directory, kafka } = cluster;
@@ -57,7 +56,7 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
       if (event !== undefined) await event();
       const values = Array.from({ length: BATCH }, (_, index) => `${position + index}`);
       await Promise.all(values.map((value) => producer.send({ topic: TOPIC, key: value, value })));
-      await pause(PAUSE_MS);
+      await sleep(PAUSE_MS);
     }
     await producer.close();
     step(`${GROUP}: ${RECORDS} records are written`);
@@ -67,7 +66,7 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
       return Array.from({ length: RECORDS }, (_, index) => `${index}`).filter((value) => !all.has(value));
     };
     const end = performance.now() + LIMIT_MS;
-    while (missingRecords().length > 0 && performance.now() < end) await pause(200);
+    while (missingRecords().length > 0 && performance.now() < end) await sleep(200);
     const failures = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#')));
     const lost = missingRecords();
     const problems = failures.map((line) => `${GROUP}: a member has ended: ${line}`);

@@ -4,6 +4,7 @@
  * released ones as often as they are released, and in the end nothing may be left.
  */
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SHARE_GROUP_STATE_TOPIC } from '@barnabas/protocol';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
@@ -14,8 +15,6 @@ const BATCH = 50;
 const PAUSE_MS = 400;
 const LIMIT_MS = 90_000;
 const SPECIAL = ['reject', 'release', 'renew'];
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 export async function workTogether(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
   const { client, directory, kafka } = cluster;
@@ -39,7 +38,7 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
       if (position === RECORDS * 0.7) await cluster.restartCoordinator(QUEUE, SHARE_GROUP_STATE_TOPIC);
       if (position === RECORDS * 0.85) await cluster.restartServers();
       await Promise.all(Array.from({ length: BATCH }, (_, index) => queue.send({ value: `${position + index}` })));
-      await pause(PAUSE_MS);
+      await sleep(PAUSE_MS);
     }
     step(`${QUEUE}: ${RECORDS} records are written`);
     const missingRecords = (): readonly string[] => {
@@ -52,7 +51,7 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
       return group?.partitions.reduce((sum, { depth }) => sum + Math.max(0, depth), 0) ?? -1;
     };
     const end = performance.now() + LIMIT_MS;
-    while ((missingRecords().length > 0 || (await left()) !== 0) && performance.now() < end) await pause(500);
+    while ((missingRecords().length > 0 || (await left()) !== 0) && performance.now() < end) await sleep(500);
     await worker.close();
     const problems = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#')));
     const [lost, depth] = [missingRecords(), await left()];

@@ -1,4 +1,5 @@
 /** A client of the old release that runs throughout the upgrade. Each number must be written once and read once. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { BarnabasClient } from '@barnabas/client';
 
 export const TOPIC = 'upgrade';
@@ -34,7 +35,7 @@ export class Load {
     this.#isWriting = false;
     await this.#writing;
     const deadlineMs = performance.now() + timeoutMs;
-    while (this.#read.length < this.#acknowledged.length && performance.now() < deadlineMs) await pause(50);
+    while (this.#read.length < this.#acknowledged.length && performance.now() < deadlineMs) await sleep(50);
     await this.client.close();
     await this.#pendingRead;
     const read = new Set(this.#read);
@@ -70,7 +71,7 @@ export class Load {
       } catch (error) {
         this.errors.push(`write: ${String(error)}`);
       }
-      await pause(PAUSE_MS);
+      await sleep(PAUSE_MS);
     }
   }
 
@@ -80,5 +81,3 @@ export class Load {
     for await (const { value } of consumer) this.#read.push(Number(String(value)));
   }
 }
-
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -2,6 +2,7 @@
  * Kafka clients in a chaos run, using kafkajs through gateways: an idempotent producer, and a consumer group that must
  * receive every record.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasError, ERRORS } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { Kafka, logLevel, Partitioners } from 'kafkajs';
@@ -16,8 +17,6 @@ const RETRY = { initialRetryTime: 50, maxRetryTime: 1_000, retries: Number.MAX_S
 /** kafkajs may keep retrying a dead gateway, so consumers are replaced instead. */
 const CONSUMER_RETRY = { initialRetryTime: 50, maxRetryTime: 500, retries: 4, restartOnFailure: async () => false };
 const PAUSE_AFTER_ERROR_MS = 200;
-
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 function kafkaOf({ name, bootstrap }: Pick<WriterOptions, 'name' | 'bootstrap'>, retry: RetryOptions = RETRY): Kafka {
   return new Kafka({
@@ -61,7 +60,7 @@ export class KafkaWriter implements Writer {
       if (await this.#write(producer, partition, due)) continue;
       // A failed send may still have been appended.
       await producer.disconnect().catch(() => undefined);
-      await pause(PAUSE_AFTER_ERROR_MS);
+      await sleep(PAUSE_AFTER_ERROR_MS);
       this.#incarnations += 1;
       producer = await this.#open();
     }
@@ -163,7 +162,7 @@ export class KafkaGroupReader implements Reader {
       // Replaces the consumer, like a restarted service.
       this.#consumers.delete(consumer);
       void consumer.disconnect().catch(() => undefined);
-      const next = pause(PAUSE_AFTER_ERROR_MS).then(() => this.#join(name));
+      const next = sleep(PAUSE_AFTER_ERROR_MS).then(() => this.#join(name));
       next.catch((error: unknown) => recorder.problem(`${name} cannot join again: ${String(error)}`));
     });
     for (let exists = false; !exists && !this.#isDone; ) {
@@ -174,7 +173,7 @@ export class KafkaGroupReader implements Reader {
       } catch {
         // kafkajs keeps a connection whose first request has timed out, and cannot use it.
         await consumer.disconnect().catch(() => undefined);
-        await pause(PAUSE_AFTER_ERROR_MS);
+        await sleep(PAUSE_AFTER_ERROR_MS);
       }
     }
     if (this.#isDone) return;

@@ -2,6 +2,7 @@
  * The readers of a chaos run: several that run concurrently with the writers, and one that reads everything at the end.
  * A draining reader finishes once it reaches the end offsets that it is given.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer, ConsumerBatch } from '@barnabas/client';
 import type { Random } from '@barnabas/common';
@@ -32,7 +33,6 @@ const MOVE_AFTER_MS = { min: 4_000, max: 20_000 };
 const MOVE_BACK_RECORDS = 2_000;
 const PAUSE_AFTER_ERROR_MS = 200;
 
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 const isolationOf = ({ isCommittedOnly }: Pick<ReaderOptions, 'isCommittedOnly'>) =>
   isCommittedOnly === true ? 'read_committed' : 'read_uncommitted';
 const allPartitions = (topic: string, partitions: number) =>
@@ -80,7 +80,7 @@ export class DirectReader implements Reader {
       } catch (thrown) {
         if (this.#isStopped) break;
         this.#onError(thrown);
-        await pause(PAUSE_AFTER_ERROR_MS);
+        await sleep(PAUSE_AFTER_ERROR_MS);
       }
     }
     await this.#client.close();
@@ -180,7 +180,7 @@ export class ThinReader implements Reader {
       recorder.error(name, error);
       if (!error.retriable || error.action === 'retry-briefly')
         recorder.problem(`${name} was refused: ${error.errorName}: ${error.message}`);
-      await pause(PAUSE_AFTER_ERROR_MS);
+      await sleep(PAUSE_AFTER_ERROR_MS);
     }
   }
 

@@ -2,6 +2,7 @@
  * The transactional writers of a chaos run. Some transactions are aborted because their work fails. Occasionally a
  * producer is replaced during an open transaction, like a service that is restarted while its old process still runs.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { Producer } from '@barnabas/client';
 import type { Random } from '@barnabas/common';
@@ -25,8 +26,6 @@ const REPLACED = 0.03;
 const PAUSE_AFTER_ERROR_MS = 100;
 
 class WorkFailed extends Error {}
-
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Starts a send of one transactional record to a random partition. */
 function record({ recorder, random }: TransactionalWriterOptions, process: string, transaction: number): Send {
@@ -94,7 +93,7 @@ export class TransactionalWriter implements Writer {
       if (!isCommitRequested) for (const { send } of sends) send.outcome = 'fail';
       if (thrown instanceof WorkFailed) return undefined;
       recorder.error(name, thrown);
-      await pause(PAUSE_AFTER_ERROR_MS);
+      await sleep(PAUSE_AFTER_ERROR_MS);
       return toBarnabasError(thrown);
     }
   }
@@ -132,7 +131,7 @@ export class ThinTransactionalWriter implements Writer {
       } catch (error) {
         turn++;
         recorder.error(name, error);
-        await pause(PAUSE_AFTER_ERROR_MS);
+        await sleep(PAUSE_AFTER_ERROR_MS);
       }
     }
     connector.close();

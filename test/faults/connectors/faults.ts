@@ -1,4 +1,5 @@
 /** Faults injected into workers, tasks, targets and the node itself while data flows. Faults do not overlap. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '@barnabas/common';
 import type { Server } from '../../support/server.js';
 import { freeze } from './processes.js';
@@ -24,8 +25,6 @@ export interface FaultTargets {
 
 export const FAULTS = ['kill', 'restart', 'crash', 'freeze', 'sleep', 'stall'] as const;
 type Fault = (typeof FAULTS)[number];
-
-const sleep = (durationMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, durationMs));
 
 export class Faults {
   readonly #all: readonly Fault[];

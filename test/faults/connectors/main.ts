@@ -17,6 +17,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { SeededRandom } from '@barnabas/common';
 import { Server } from '../../support/server.js';
@@ -45,8 +46,6 @@ const SETTINGS = {
 
 /** How often the remaining differences are printed. */
 const REPORT_INTERVAL_MS = 10_000;
-
-const sleep = (durationMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, durationMs));
 
 const MAX_SLOWDOWN = 10;
 

@@ -5,6 +5,7 @@
  * Timestamps come from a single counter in this process. A call's invocation is recorded before it is sent, and its
  * completion after the response arrives, so the order is consistent with real time.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { announcedFeatures } from '@barnabas/metadata';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import type { RegisterOperation } from '@barnabas/sim/linearizability';
@@ -22,7 +23,6 @@ interface Recorded {
   readonly operation: { -readonly [K in keyof RegisterOperation]: RegisterOperation[K] };
 }
 
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const topic = (name: string) => ({ type: v1.ConfigResourceType.TOPIC, name });
 
 export class Workload {

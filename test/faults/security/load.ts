@@ -2,6 +2,7 @@
  * Clients that keep running while the cluster changes: writers that connect directly to leaders and through gateways, a
  * group member that reads everything, and a metadata reader. Any client failure is reported as a problem.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer } from '@barnabas/client';
 import { until } from './cluster.js';
@@ -12,8 +13,6 @@ const GROUP = 'billing';
 const WORKERS = 2;
 const PAUSE_MS = 20;
 const METADATA_INTERVAL_MS = 500;
-
-const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
 /** The clients of one configuration. */
 interface ClientSet {

@@ -5,6 +5,7 @@
  * Invariant: a disk's checkpoints are re-encrypted last. A node that lacks an older key which some database still needs
  * therefore fails at startup, with an error that names the key.
  */
+import { toError } from '@barnabas/common';
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { ConfigError } from '@barnabas/common/config';
 import { TextFileError, readTextFile } from '@barnabas/common/text';
@@ -94,7 +95,7 @@ export class NodeEncryption {
     });
     this.#renewal = renewal.catch((error: unknown) => {
       if (this.#isStopped) return;
-      this.#failure = error instanceof Error ? error : new Error(String(error));
+      this.#failure = toError(error);
       parts.logger.error('Failed to encrypt all databases with the current key', {
         error,
         action:

@@ -11,6 +11,7 @@
  *   drain     clients move to other gateways
  */
 import { hostname } from 'node:os';
+import { isWildcardHost } from '@barnabas/common/hosts';
 import { gatewayConfig } from '@barnabas/gateway';
 import type { Gateway, GatewayConfig, GatewaySet } from '@barnabas/gateway';
 import type { KafkaListener, knownGateways } from '@barnabas/kafka';
@@ -169,7 +170,5 @@ export class KafkaPort {
     return gateway?.['gateway.listeners'] ?? broker?.listeners ?? [];
   }
 }
-
-const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::';
 
 const gatewayOf = ({ gateway, given }: NodeConfig): GatewayConfig => gateway ?? gatewayConfig.resolve(given);

@@ -11,6 +11,7 @@ import { brokerConfig } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';
 import { assignLayers, formatAddress } from '@barnabas/common/config';
 import type { Assignment, Assignments, ConfigLayer } from '@barnabas/common/config';
+import { isWildcardHost } from '@barnabas/common/hosts';
 import { controllerConfig } from '@barnabas/controller';
 import type { ControllerConfig } from '@barnabas/controller';
 import { gatewayConfig } from '@barnabas/gateway';
@@ -126,7 +127,7 @@ async function asQuorum(given: Assignments, newClusterId: () => string): Promise
   if (!given.has('controller.quorum.voters')) {
     const { 'node.id': id, 'controller.listeners': listeners } = controllerConfig.resolve(given);
     const { name = 'CONTROLLER', host = LOCALHOST, port = 0 } = listeners[0] ?? {};
-    const reachable = host === '' || host === '0.0.0.0' || host === '::' ? LOCALHOST : host;
+    const reachable = isWildcardHost(host) ? LOCALHOST : host;
     const fixed = port === 0 ? ((await freePorts(reachable, 1))[0] ?? 0) : port;
     assignments.set('controller.listeners', defaultAssignment(`${name}://${formatAddress({ host, port: fixed })}`));
     assignments.set(

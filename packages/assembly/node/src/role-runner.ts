@@ -13,7 +13,7 @@
  *
  * A draining node reports that it is not ready, but keeps serving until it is stopped.
  */
-import { deferred, present } from '@barnabas/common';
+import { deferred, messageOf, present, toError } from '@barnabas/common';
 import type { Clock, Deferred, Logger, Timer, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import type { Address, Listener } from '@barnabas/common/config';
@@ -222,7 +222,7 @@ export class RoleRunner {
   }
 
   #onFault(fault: unknown): void {
-    this.#failed.reject(fault instanceof Error ? fault : new Error(String(fault)));
+    this.#failed.reject(toError(fault));
   }
 
   async #stopAll(graceMs: number): Promise<void> {
@@ -279,7 +279,7 @@ function setServicesServing({ servers }: BoundRole, isServing: boolean): void {
 }
 
 function explainBind(error: unknown, { name, portSetting }: RoleSetup, listen: Address): unknown {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = messageOf(error);
   const address = formatAddress({ ...listen, host: listen.host === '' ? '0.0.0.0' : listen.host });
   if (text.includes('EADDRINUSE')) {
     return new CliError(

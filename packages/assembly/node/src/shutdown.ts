@@ -1,4 +1,5 @@
 /** Ends a node's process: gracefully on a stop request, or with a failure status after a fault. */
+import { sleep } from '@barnabas/common';
 import type { Logger, Timers } from '@barnabas/common';
 import { systemTimers } from '@barnabas/common/node';
 import { EXIT_FAILED, EXIT_OK } from '@barnabas/common/exit';
@@ -28,7 +29,7 @@ export async function serveUntil(
     const keepServingMs = Math.min(drainMs, allowedMs);
     if (keepServingMs > 0) {
       node.drain();
-      await Promise.race([new Promise<void>((resolve) => timers.after(keepServingMs, resolve)), node.failed]);
+      await Promise.race([sleep(timers, keepServingMs), node.failed]);
     }
     await node.stop(allowedMs - keepServingMs);
     return EXIT_OK;

@@ -8,10 +8,11 @@
 import { hostname } from 'node:os';
 import { createBroker, logDirectories } from '@barnabas/broker';
 import type { BrokerConfig } from '@barnabas/broker';
-import { DestructionRule, MemoryBudget, present } from '@barnabas/common';
+import { DestructionRule, MemoryBudget, messageOf, present } from '@barnabas/common';
 import type { Logger, Metrics } from '@barnabas/common';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address, ConfigLayer, Listener } from '@barnabas/common/config';
+import { isWildcardHost } from '@barnabas/common/hosts';
 import {
   OtlpTracer,
   PrometheusMetrics,
@@ -448,7 +449,7 @@ async function serveHttp(
   try {
     return await startHttpServer({ host, port, logger, ...served });
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = messageOf(error);
     if (given.has(key))
       throw new CliError(`Cannot serve HTTP on ${host}:${port}: ${text}. Choose another port with ${key}.`);
     logger.warn('Metrics are unavailable because the default HTTP port is in use', { action: `set ${key}`, port });
@@ -643,5 +644,5 @@ function gatewaySetup(parts: NodeParts): RoleSetup {
 
 /** A client cannot connect to a wildcard address, so use the local address instead. */
 function reachable({ host, port }: Address): Address {
-  return { host: host === '' || host === '0.0.0.0' || host === '::' ? '127.0.0.1' : host, port };
+  return { host: isWildcardHost(host) ? '127.0.0.1' : host, port };
 }

@@ -20,9 +20,11 @@ export * from './pending-list.js';
 export * from './purgatory.js';
 export * from './random.js';
 export * from './required-isr.js';
+export * from './strings.js';
 export * from './time.js';
 export * from './time-slicer.js';
 export * from './tracing.js';
+export * from './values.js';
 export * from './message-batcher.js';
 
 // Hot paths use these. A name from `export *` compiles to a generic getter that V8 cannot inline.
@@ -31,3 +33,4 @@ export { firstNotBefore } from './binary-search.js';
 export { deferred } from './deferred.js';
 export { atEndOfTurn } from './time.js';
 export { runSliced } from './time-slicer.js';
+export { asBuffer, isObject, narrowInteger, ownProperty } from './values.js';

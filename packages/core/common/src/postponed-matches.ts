@@ -15,6 +15,7 @@ import {
   withinCpuLimit,
 } from './match-limits.js';
 import { TaskThread } from './node/task-thread.js';
+import { isSameList } from './values.js';
 
 /** Work that has kept this much text finishes on the event loop, within one CPU limit. */
 const MAX_KEPT_CHARACTERS = 64 * 1024 * 1024;
@@ -73,9 +74,6 @@ let lastTurn: Promise<void> = Promise.resolve();
 const ownTurn = (): Promise<void> =>
   (lastTurn = lastTurn.then(() => new Promise<void>((resolve) => setImmediate(resolve))));
 
-const isSame = (one: MatchInput, other: MatchInput): boolean =>
-  one.length === other.length && one.every((part, at) => part === other[at]);
-
 interface KeptMatch {
   readonly name: string;
   readonly input: MatchInput;
@@ -112,7 +110,7 @@ class MatchLog {
     if (this.ready !== undefined) this.#postpone(this.ready);
     for (let index = this.#next; index < this.#kept.length; index++) {
       const kept = this.#kept[index] as KeptMatch;
-      if (kept.name !== task.name || !isSame(input, kept.input)) continue;
+      if (kept.name !== task.name || !isSameList(input, kept.input)) continue;
       this.#next = index + 1;
       return kept.outcome as Outcome;
     }

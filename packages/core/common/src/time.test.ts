@@ -1,5 +1,6 @@
+import { getEventListeners } from 'node:events';
 import fc from 'fast-check';
-import { VirtualTime } from './time.js';
+import { sleep, VirtualTime } from './time.js';
 
 describe('VirtualTime', () => {
   it('virtual time does not advance or fire timers until advance() is called', () => {
@@ -42,5 +43,27 @@ describe('VirtualTime', () => {
         expect(ran).toEqual(expected);
       }),
     );
+  });
+});
+
+describe('sleep', () => {
+  it('resolves after the delay, and leaves no listener on the signal', async () => {
+    const time = new VirtualTime();
+    const { signal } = new AbortController();
+    const sleeping = [sleep(time, 10), sleep(time, 10, signal)];
+    time.advance(9);
+    expect(await Promise.race([...sleeping, 'pending'])).toBe('pending');
+    time.advance(1);
+    await Promise.all(sleeping);
+    expect(getEventListeners(signal, 'abort')).toHaveLength(0);
+  });
+
+  it('resolves without a pending timer if the signal is aborted before or during the delay', async () => {
+    const time = new VirtualTime();
+    const stop = new AbortController();
+    const sleeping = sleep(time, 10, stop.signal);
+    stop.abort();
+    await Promise.all([sleeping, sleep(time, 10, stop.signal)]);
+    expect(time.nextDeadline()).toBeUndefined();
   });
 });

@@ -38,6 +38,21 @@ export function atEndOfTurn(timers: Timers, callback: () => void): void {
   else timers.afterIo(callback);
 }
 
+/** Resolves after `delayMs`, or as soon as the signal is aborted. It never rejects. */
+export function sleep(timers: Timers, delayMs: number, signal?: AbortSignal): Promise<void> {
+  if (signal === undefined) return new Promise((resolve) => timers.after(delayMs, resolve));
+  if (signal.aborted) return Promise.resolve();
+  return new Promise((resolve) => {
+    const done = () => {
+      timer.cancel();
+      signal.removeEventListener('abort', done);
+      resolve();
+    };
+    const timer = timers.after(delayMs, done);
+    signal.addEventListener('abort', done, { once: true });
+  });
+}
+
 /** A clock and timers that advance only on request. Due timers run in order of deadline, then of creation. */
 export class VirtualTime implements Clock, Timers {
   #elapsed = 0;

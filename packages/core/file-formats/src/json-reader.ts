@@ -2,6 +2,7 @@
  * Reads the elements of a top-level JSON array, or the values of JSON Lines, one at a time. It only finds where a value
  * ends; JSON.parse validates it. Records keep the digits of their numbers, and lose the white space between tokens.
  */
+import { ownProperty } from '@barnabas/common';
 import { EncodedInput } from './encoded-input.js';
 import { TextLines } from './text-lines.js';
 import type { Line } from './text-lines.js';
@@ -25,19 +26,14 @@ export function startsJsonArray(start: Buffer): boolean | undefined {
 function keyOfField(json: string, field: string): string | null | undefined {
   const find = (text: string): unknown => {
     const value: unknown = JSON.parse(text);
-    const own = memberOf(value, field);
-    return own === undefined ? field.split('.').reduce(memberOf, value) : own;
+    const own = ownProperty(value, field);
+    return own === undefined ? field.split('.').reduce(ownProperty, value) : own;
   };
   const found = find(json);
   if (typeof found === 'string' || found === null || found === undefined) return found;
   if (typeof found !== 'number' || Math.abs(found) <= Number.MAX_SAFE_INTEGER) return JSON.stringify(found);
   // A double would round the digits of a long id.
   return String(find(json.replace(STRING_OR_NUMBER, (token, text?: string) => text ?? `"${token}"`)));
-}
-
-function memberOf(object: unknown, name: string): unknown {
-  const hasField = typeof object === 'object' && object !== null && Object.hasOwn(object, name);
-  return hasField ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
 /** Reads JSON Lines, or the elements of a top-level JSON array, incrementally. */

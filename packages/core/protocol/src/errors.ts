@@ -5,7 +5,7 @@
  * Invariant violations use InvariantError from @barnabas/common instead. Those never reach a client, and no handler
  * converts them to a response.
  */
-import { withoutStackTraces } from '@barnabas/common';
+import { messageOf, withoutStackTraces } from '@barnabas/common';
 import type { Facts } from '@barnabas/common';
 import { ERRORS } from './error-table.js';
 import type { ClientAction, ErrorName, GrpcStatusName } from './error-table.js';
@@ -193,6 +193,6 @@ export function currentLeaderOf({ errorName, facts }: BarnabasError): CurrentLea
  */
 export function toBarnabasError(error: unknown): BarnabasError {
   if (error instanceof BarnabasError) return error;
-  const text = error instanceof Error ? error.message : String(error);
+  const text = messageOf(error);
   return new BarnabasError('UNKNOWN_SERVER_ERROR', text, undefined, { cause: error });
 }

@@ -3,6 +3,7 @@
  * gateway's HTTP API.
  */
 import { isUtf8 } from 'node:buffer';
+import { isObject, messageOf } from '@barnabas/common';
 import { TIME_FORMS, parseTime } from '@barnabas/common/text';
 
 /** A header of an `InputRecord`. */
@@ -87,9 +88,9 @@ function parseLine(line: Buffer): Record<string, unknown> {
       line[0] === 0x5b || line[0] === 0x7b
         ? '; each record must be on one line, as written by "jq -c \'.[]\'" or "jq -c ."'
         : '';
-    throw new RecordInputError(`is not valid JSON (${error instanceof Error ? error.message : String(error)})${hint}`);
+    throw new RecordInputError(`is not valid JSON (${messageOf(error)})${hint}`);
   }
-  if (typeof json === 'object' && json !== null && !Array.isArray(json)) return json as Record<string, unknown>;
+  if (isObject(json)) return json;
   const hint = Array.isArray(json) ? '; "jq -c \'.[]\'" writes each element of an array on its own line' : '';
   throw new RecordInputError(`is not a JSON object: expected ${FORM}${hint}`);
 }

@@ -7,6 +7,7 @@
  *
  * Invariant: all calls for one client on one connection share one object, so it can be used as a WeakMap key.
  */
+import { percentDecode } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 
 export interface Caller {
@@ -142,9 +143,14 @@ export class ConnectionCallers {
         const { groups: _ofNode, ...node } = ownCaller;
         const facts = {
           ...(isByToken && { isByToken }),
-          ...(groups !== '' && { groups: groups.split(',').map(percentDecode) }),
+          ...(groups !== '' && { groups: groups.split(',').map((group) => percentDecode(group, rejectEncoding)) }),
         };
-        return { ...node, principal: percentDecode(client), address: percentDecode(address), ...facts };
+        return {
+          ...node,
+          principal: percentDecode(client, rejectEncoding),
+          address: percentDecode(address, rejectEncoding),
+          ...facts,
+        };
       }
       case 'client-id':
       case 'own-calls':
@@ -158,10 +164,6 @@ export class ConnectionCallers {
   }
 }
 
-function percentDecode(value: string): string {
-  try {
-    return decodeURIComponent(value);
-  } catch {
-    throw new BarnabasError('INVALID_REQUEST', 'Cannot decode a header that identifies the client of a forwarded call');
-  }
+function rejectEncoding(): never {
+  throw new BarnabasError('INVALID_REQUEST', 'Cannot decode a header that identifies the client of a forwarded call');
 }

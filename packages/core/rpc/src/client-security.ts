@@ -5,6 +5,7 @@
  * Every call carries credentials in `authorization`: PLAIN as `Basic`, and OAUTHBEARER as `Bearer`. SCRAM and GSSAPI
  * authenticate first, and then send the issued token as `Bearer`.
  */
+import { messageOf } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { readTextFile } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
@@ -169,7 +170,7 @@ function readToken(file: URL): string {
   try {
     return readTextFile(file).trim();
   } catch (error) {
-    throw illegal(`Cannot read the token: ${error instanceof Error ? error.message : String(error)}`);
+    throw illegal(`Cannot read the token: ${messageOf(error)}`);
   }
 }
 

@@ -2,7 +2,7 @@
  * Encodes and decodes messages at the process boundary. grpc-js only sees Buffers, so that a malformed message causes a
  * typed error instead of an internal one.
  */
-import { KEEP_TURN, present, runSliced } from '@barnabas/common';
+import { KEEP_TURN, messageOf, present, runSliced } from '@barnabas/common';
 import type { Steps, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { tooLarge } from './call-errors.js';
@@ -142,7 +142,7 @@ function* decodeLargeRequest<T>(
 }
 
 function undecodableRequest(error: unknown, { byteLength: bytes }: Uint8Array, method: string): BarnabasError {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = messageOf(error);
   return new BarnabasError('INVALID_REQUEST', `Cannot decode the request of ${method}: ${text}`, { method, bytes });
 }
 
@@ -151,7 +151,7 @@ export function decodeResponse<T>(type: MessageType<T>, bytes: Uint8Array, metho
   try {
     return type.decode(bytes);
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = messageOf(error);
     throw new BarnabasError('UNKNOWN_SERVER_ERROR', `Cannot decode the response of ${method}: ${text}`, {
       method,
       bytes: bytes.byteLength,

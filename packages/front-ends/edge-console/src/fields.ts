@@ -1,4 +1,5 @@
 /** The fields of JSON values by their dotted paths, for filters and for table columns. Pure. */
+import { isObject } from '@barnabas/common';
 import { stringifyJson } from '@barnabas/protocol';
 
 /**
@@ -36,8 +37,4 @@ export function fieldsOf(value: unknown, maxText = MAX_FIELD_TEXT): readonly (re
   };
   if (isObject(value)) add(value, '', 1);
   return fields;
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -35,8 +35,9 @@ export function withFields(
 
 /** Returns undefined if the text is not valid JSON. */
 function jsonIn(text: Buffer | string): unknown {
-  const isObject = typeof text === 'string' ? /^\s*[{[]/.test(text) : BRACKETS.has(text.find((byte) => byte > 0x20));
-  if (!isObject) return undefined;
+  const startsWithBracket =
+    typeof text === 'string' ? /^\s*[{[]/.test(text) : BRACKETS.has(text.find((byte) => byte > 0x20));
+  if (!startsWithBracket) return undefined;
   try {
     const json = text.toString();
     return json.length > 2 * MAX_NESTING && isJsonTooDeep(json) ? undefined : parseJson(json);

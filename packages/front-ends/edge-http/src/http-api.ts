@@ -13,7 +13,7 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { bodyMemoryOf, writeChunk } from '@barnabas/common/node';
-import { mapInSteps, runSliced } from '@barnabas/common';
+import { mapInSteps, percentDecode, runSliced } from '@barnabas/common';
 import type { Steps, Timers } from '@barnabas/common';
 import type { HttpSite } from '@barnabas/common/node';
 import {
@@ -78,7 +78,7 @@ export class HttpApi implements HttpSite {
     response.setHeader('x-content-type-options', 'nosniff');
     try {
       this.#guard.checkSite(request);
-      const topic = name === undefined ? undefined : percentDecode(name);
+      const topic = name === undefined ? undefined : percentDecode(name, rejectEncoding);
       if (topic === undefined && route !== SQL) {
         sendJson(response, 404, {
           message: `Path ${route} was not found. The API serves /v1/topics/TOPIC/records and ${SQL}.`,
@@ -241,12 +241,8 @@ function toSqlLines({ rows, message }: v1.ExecuteResponse): string {
   return lines.join('') + (message === '' ? '' : `${JSON.stringify({ message })}\n`);
 }
 
-function percentDecode(name: string): string {
-  try {
-    return decodeURIComponent(name);
-  } catch {
-    throw new BarnabasError('INVALID_REQUEST', 'The topic name is not correctly percent-encoded');
-  }
+function rejectEncoding(): never {
+  throw new BarnabasError('INVALID_REQUEST', 'The topic name is not correctly percent-encoded');
 }
 
 function startOf(input: Parameters, isFollowing: boolean): NonNullable<v1.StartPosition['position']> {

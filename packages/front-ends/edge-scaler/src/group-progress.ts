@@ -1,6 +1,7 @@
 /** Fetches a group's progress in each partition that a trigger covers, using the caller's permissions. */
 import { BarnabasError, errorFromProto, errorNameOf, v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel } from '@barnabas/rpc';
+import { partitionKey } from './lag.js';
 import type { PartitionState } from './lag.js';
 import type { Trigger } from './trigger.js';
 
@@ -32,9 +33,12 @@ class ProgressReader {
     const topicPartitions =
       topics.length > 0 ? named : await this.#partitionsOf(new Set(committed.map(({ topic }) => topic)));
     if (topicPartitions.length === 0) throw unknownTopics(group);
-    const offsets = new Map(committed.map((item) => [keyOf(item), item.offset]));
+    const offsets = new Map(committed.map((item) => [partitionKey(item), item.offset]));
     return this.#withEnds(
-      topicPartitions.map((topicPartition) => ({ ...topicPartition, offset: offsets.get(keyOf(topicPartition)) })),
+      topicPartitions.map((topicPartition) => ({
+        ...topicPartition,
+        offset: offsets.get(partitionKey(topicPartition)),
+      })),
     );
   }
 
@@ -60,11 +64,14 @@ class ProgressReader {
       records: depth,
     }));
     if (topics.length === 0) return states;
-    const byPartition = new Map(states.map((state) => [keyOf(state), state]));
+    const byPartition = new Map(states.map((state) => [partitionKey(state), state]));
     const topicPartitions = await this.#partitionsOf(topics);
-    const unread = topicPartitions.filter((topicPartition) => !byPartition.has(keyOf(topicPartition)));
+    const unread = topicPartitions.filter((topicPartition) => !byPartition.has(partitionKey(topicPartition)));
     const ends = await this.#withEnds(unread.map((topicPartition) => ({ ...topicPartition, offset: undefined })));
-    return [...topicPartitions.flatMap((topicPartition) => byPartition.get(keyOf(topicPartition)) ?? []), ...ends];
+    return [
+      ...topicPartitions.flatMap((topicPartition) => byPartition.get(partitionKey(topicPartition)) ?? []),
+      ...ends,
+    ];
   }
 
   /**
@@ -113,8 +120,8 @@ class ProgressReader {
       this.#offsets(unread, { $case: 'earliest', earliest: true }),
     ]);
     return topicPartitions.map((topicPartition) => {
-      const { offset: end = 0, lag } = ends.get(keyOf(topicPartition)) ?? {};
-      const start = topicPartition.offset ?? starts.get(keyOf(topicPartition))?.offset ?? 0;
+      const { offset: end = 0, lag } = ends.get(partitionKey(topicPartition)) ?? {};
+      const start = topicPartition.offset ?? starts.get(partitionKey(topicPartition))?.offset ?? 0;
       // After an unclean election the log may end before the committed offset.
       return { ...topicPartition, records: lag ?? Math.max(0, end - start) };
     });
@@ -133,7 +140,7 @@ class ProgressReader {
       const { results } = await log.listOffsets(v1.ListOffsetsRequest.create({ entries }), this.options);
       for (const result of results) {
         if (result.error !== undefined) throw errorFromProto(result.error);
-        found.set(keyOf(result), result);
+        found.set(partitionKey(result), result);
       }
     }
     return found;
@@ -142,8 +149,6 @@ class ProgressReader {
 
 /** The maximum number of entries per request. */
 const MAX_ENTRIES = 10_000;
-
-const keyOf = ({ topic, partition }: TopicPartition) => `${topic}:${partition}`;
 
 const unknownTopics = (group: string) =>
   new BarnabasError(

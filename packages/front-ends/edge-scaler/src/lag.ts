@@ -67,11 +67,12 @@ export class LastOffsets {
   observe(trigger: string, partitions: readonly PartitionState[]): (item: PartitionState) => boolean {
     const before = this.#triggers.get(trigger);
     this.#triggers.delete(trigger);
-    this.#triggers.set(trigger, new Map(partitions.map((partition) => [keyOf(partition), partition.offset])));
+    this.#triggers.set(trigger, new Map(partitions.map((partition) => [partitionKey(partition), partition.offset])));
     const [oldest] = this.#triggers.keys();
     if (this.#triggers.size > this.maxTriggers && oldest !== undefined) this.#triggers.delete(oldest);
-    return (item) => item.offset !== undefined && before?.get(keyOf(item)) === item.offset;
+    return (item) => item.offset !== undefined && before?.get(partitionKey(item)) === item.offset;
   }
 }
 
-const keyOf = ({ topic, partition }: PartitionState) => `${topic}:${partition}`;
+export const partitionKey = ({ topic, partition }: Pick<PartitionState, 'topic' | 'partition'>): string =>
+  `${topic}:${partition}`;

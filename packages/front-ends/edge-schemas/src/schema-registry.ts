@@ -4,6 +4,7 @@
  * Cross-site requests of browsers are rejected.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { isObject, percentDecode } from '@barnabas/common';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, checkJsonLimits, parseJson, stringifyJson, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { LocalServer } from '@barnabas/edge/local-server';
@@ -65,7 +66,9 @@ async function handleRequest(
     throw new BarnabasError('RESOURCE_NOT_FOUND', reason, { registryCode: served === '' ? 404 : 405 });
   }
   const [, pattern, response] = route;
-  const names = pattern.split('/').flatMap((part, index) => (part === '*' ? [percentDecode(parts[index] ?? '')] : []));
+  const names = pattern
+    .split('/')
+    .flatMap((part, index) => (part === '*' ? [percentDecode(parts[index] ?? '', rejectEncoding)] : []));
   const { channel, connector } = await localServer.admit(request, CLIENT_ID);
   const parameters = new URLSearchParams(query);
   try {
@@ -86,7 +89,8 @@ async function handleRequest(
 function withoutContext(parts: readonly string[]): readonly string[] {
   const [, root, context = '', ...rest] = parts;
   if (root !== 'contexts' || rest.length === 0) return parts;
-  if (!['.', ':.:'].includes(percentDecode(context))) throw unsupportedContext(percentDecode(context));
+  const name = percentDecode(context, rejectEncoding);
+  if (!['.', ':.:'].includes(name)) throw unsupportedContext(name);
   return ['', ...rest];
 }
 
@@ -102,16 +106,12 @@ async function fieldsOf(request: IncomingMessage): Promise<Fields> {
   } catch {
     // Reported below.
   }
-  if (typeof fields === 'object' && fields !== null && !Array.isArray(fields)) return fields as Fields;
+  if (isObject(fields)) return fields as Fields;
   throw new BarnabasError('INVALID_REQUEST', 'The request body must be a JSON object');
 }
 
-function percentDecode(name: string): string {
-  try {
-    return decodeURIComponent(name);
-  } catch {
-    throw new BarnabasError('INVALID_REQUEST', 'The path is not correctly percent-encoded');
-  }
+function rejectEncoding(): never {
+  throw new BarnabasError('INVALID_REQUEST', 'The path is not correctly percent-encoded');
 }
 
 function fail(response: ServerResponse, error: BarnabasError): void {

@@ -2,6 +2,7 @@
  * Connects a link to an Apache Kafka cluster: builds the options that the link's client uses instead of addresses and
  * credentials.
  */
+import { messageOf } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import { formatAddress, parseAddress } from '@barnabas/common/config';
 import { readTextFile } from '@barnabas/common/text';
@@ -80,7 +81,7 @@ function read(file: string | URL): string {
   try {
     return readTextFile(file);
   } catch (error) {
-    throw invalidConfig(error instanceof Error ? error.message : String(error));
+    throw invalidConfig(messageOf(error));
   }
 }
 

@@ -22,12 +22,6 @@ export function isRetriable(error: unknown): boolean {
   return typeof error === 'object' && error !== null && 'retriable' in error && error.retriable === true;
 }
 
-export function toError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown));
-}
-
-export const messageOf = (thrown: unknown): string => toError(thrown).message;
-
 /** A status must fit in a record, and drivers may include a whole statement in their messages. */
 const MAX_TRACE_LENGTH = 20_000;
 

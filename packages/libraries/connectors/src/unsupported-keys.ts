@@ -5,9 +5,10 @@
  * tune performance are left out: like any unknown key, they cause a warning. A `harmless` value is the original
  * connector's default, or one that asks for what the bundled connector does anyway, given its other keys.
  */
+import { splitList } from '@barnabas/common';
 import type { ConnectorConfig, UnsupportedKeys } from '@barnabas/connect';
 import { ASSUME_ROLE_HINT, formatOf, isSamePartitioning, PARTITIONER_HINT } from './objects/s3-keys.js';
-import { choiceOf, splitList } from './shared/settings.js';
+import { choiceOf } from './shared/settings.js';
 
 type Table = readonly UnsupportedKeys[];
 type Condition = (value: string, config: ConnectorConfig) => boolean;

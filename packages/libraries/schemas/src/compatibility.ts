@@ -2,6 +2,7 @@
  * Applies a subject's compatibility level, which determines the versions that a new schema is checked against, and in
  * which direction.
  */
+import { messageOf } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { TooManySteps } from './schema.js';
 import type { ParsedSchema, SchemaLanguage, SchemaType } from './schema.js';
@@ -71,4 +72,4 @@ export function versionProblems(
 }
 
 const notComparable = (version: number, error: unknown): string =>
-  `cannot compare the schema with version ${version}: ${error instanceof Error ? error.message : String(error)}`;
+  `cannot compare the schema with version ${version}: ${messageOf(error)}`;

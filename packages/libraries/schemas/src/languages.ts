@@ -1,4 +1,5 @@
 /** The supported schema formats, with their common limits and the error for an invalid schema. */
+import { messageOf } from '@barnabas/common';
 import { avro } from './avro/index.js';
 import { json } from './json/index.js';
 import { protobuf } from './protobuf/index.js';
@@ -30,7 +31,7 @@ export function parseSchema(type: SchemaType, source: SchemaSource, isNew = true
     return language.parse(source, isNew);
   } catch (error) {
     // A text with thousands of nesting levels overflows the stack, and is also reported as invalid.
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw registryError('invalidSchema', `Invalid ${type} schema: ${reason}`);
   }
 }

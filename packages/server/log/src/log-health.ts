@@ -2,6 +2,7 @@
  * Tracks whether a log is usable. A log starts online and can become offline or closed, both permanently. This is the
  * only place that decides which errors take a log offline.
  */
+import { toError } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
@@ -56,7 +57,7 @@ export class LogHealth {
     if (error instanceof CorruptEntry)
       return this.#takeOffline(corruptLog(this.log, error.offset, error.message, error));
     if (error instanceof StoreError) return this.#takeOffline(failedStorage(this.log, error));
-    return error instanceof Error ? error : new Error(String(error));
+    return toError(error);
   }
 
   /** Takes the log offline after any failed write, because memory and disk now disagree. */

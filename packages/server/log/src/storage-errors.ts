@@ -1,4 +1,5 @@
 /** The errors of an offline log. Each is a KAFKA_STORAGE_ERROR that names the partition and the remedy. */
+import { messageOf } from '@barnabas/common';
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyRange, Neighbours } from '@barnabas/store';
@@ -104,7 +105,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
 export function failedStorage(log: TopicPartition, error: unknown): BarnabasError {
   if (error instanceof BarnabasError && error.errorName === 'KAFKA_STORAGE_ERROR') return error;
   if (error instanceof StoreError && error.kind === 'corrupt') return damagedDatabase(log, error);
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   const kind = error instanceof StoreError ? error.kind : 'unknown';
   const remedy = REMEDIES[kind] ?? 'repair the disk and restart the broker';
   return new BarnabasError(

@@ -1,4 +1,5 @@
 /** Client quotas in the metadata log: their entities, their keys, and DescribeClientQuotas. */
+import { percentDecode } from '@barnabas/common';
 import { defineConfig, double, key, long } from '@barnabas/common/config';
 import type { ConfigOf } from '@barnabas/common/config';
 import { BarnabasError, QUOTA_DEFAULT, quotaPath } from '@barnabas/protocol';
@@ -56,9 +57,9 @@ const PATH = /^(?:users\/([^/]+)(?:\/clients\/([^/]+))?|clients\/([^/]+)|ips\/([
 export function parseQuotaPath(path: string): QuotaEntity {
   const [, user, clientOfUser, client, ip] = PATH.exec(path) ?? [];
   const entity = {
-    ...(user !== undefined && { user: percentDecode(user) }),
-    ...((clientOfUser ?? client) !== undefined && { clientId: percentDecode(clientOfUser ?? client ?? '') }),
-    ...(ip !== undefined && { ip: percentDecode(ip) }),
+    ...(user !== undefined && { user: decodeName(user) }),
+    ...((clientOfUser ?? client) !== undefined && { clientId: decodeName(clientOfUser ?? client ?? '') }),
+    ...(ip !== undefined && { ip: decodeName(ip) }),
   };
   if (quotaPath(entity) !== path || path.length > MAX_PATH_LENGTH) {
     throw new BarnabasError(
@@ -72,13 +73,8 @@ export function parseQuotaPath(path: string): QuotaEntity {
   return entity;
 }
 
-function percentDecode(name: string): string | null {
-  if (name === QUOTA_DEFAULT) return null;
-  try {
-    return decodeURIComponent(name);
-  } catch {
-    return '';
-  }
+function decodeName(name: string): string | null {
+  return name === QUOTA_DEFAULT ? null : percentDecode(name, () => '');
 }
 
 /** Accepts IPv4, or IPv6 in canonical form so that it compares equal to a caller's address. */

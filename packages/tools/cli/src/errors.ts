@@ -2,6 +2,7 @@
  * Converts any command failure to an exit status and a one-line message with the problem, the remedy and the error
  * code. Stack traces are printed only if BARNABAS_DEBUG is set.
  */
+import { messageOf } from '@barnabas/common/values';
 import { CliError, EXIT_FAILED, EXIT_USAGE } from '@barnabas/common/exit';
 import type { BarnabasError, ErrorName } from '@barnabas/protocol';
 
@@ -80,7 +81,7 @@ export function explain(error: unknown, bootstrap: () => string): Explanation {
     return { text, exitCode: EXIT_FAILED, code: systemCode(error) };
   }
   return {
-    text: error instanceof Error ? error.message : String(error),
+    text: messageOf(error),
     exitCode: EXIT_FAILED,
     code: systemCode(error),
   };
@@ -107,4 +108,9 @@ export function errorLine({ text, code }: Explanation, json: boolean): string {
 /** Whether a failure carries this code from the error table. */
 export function hasCode(error: unknown, code: string): boolean {
   return isBarnabasError(error) && error.errorName === code;
+}
+
+export function noSuchPartition(topic: string, partition: number, count: number): CliError {
+  const text = `Topic ${topic} has no partition ${partition}. Choose from 0 to ${count - 1}.`;
+  return new CliError(text, undefined, 'UNKNOWN_TOPIC_OR_PARTITION');
 }

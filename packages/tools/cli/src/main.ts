@@ -5,6 +5,7 @@
  *   0  success       2  invalid arguments
  *   1  failure     130  interrupted before completion
  */
+import { messageOf } from '@barnabas/common/values';
 import { CommanderError } from 'commander';
 import type { Command } from 'commander';
 import { BUILD_VERSION } from '@barnabas/common/build-info';
@@ -115,9 +116,7 @@ async function flush(output: ByteOutput, exitCode: number, writeError: (text: st
     await output.flush();
     return exitCode;
   } catch (error) {
-    writeError(
-      `barnabas: Cannot write to standard output: ${error instanceof Error ? error.message : String(error)}\n`,
-    );
+    writeError(`barnabas: Cannot write to standard output: ${messageOf(error)}\n`);
     return exitCode === EXIT_OK ? EXIT_FAILED : exitCode;
   }
 }

@@ -3,6 +3,7 @@
  * not block the others. Nothing is deleted unless pruning is requested, and pruning deletes only objects that an
  * earlier run created.
  */
+import { messageOf } from '@barnabas/common';
 import { executeSteps, validate } from './cluster/execute-steps.js';
 import { ManagedObjects } from './cluster/managed-objects.js';
 import type { ManagedObject } from './cluster/managed-objects.js';
@@ -158,5 +159,3 @@ async function attempt(
     return { ...of, result: 'failed', changes: [], notes: [], errors: [messageOf(error)] };
   }
 }
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -2,12 +2,6 @@
 import { silentLogger } from '@barnabas/common';
 import type { KubernetesApi } from './kubernetes-api.js';
 import { whileLeading } from './leadership.js';
-import type * as Pause from './pause.js';
-
-jest.mock('./pause.js', () => ({
-  pause: (ms: number, signal: AbortSignal) =>
-    jest.requireActual<typeof Pause>('./pause.js').pauseUnless(new Promise(() => {}), ms, signal),
-}));
 
 beforeEach(() => void jest.useFakeTimers({ now: 0 }));
 afterEach(() => void jest.useRealTimers());

@@ -1,11 +1,11 @@
 /** Elects one active operator per cluster through a Lease, with the same timings as client-go's leader election. */
 import { setMaxListeners } from 'node:events';
 import type { Clock, Logger } from '@barnabas/common';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import { canAcquire, observeLease, acquiredLease } from './core/index.js';
 import type { LeaseSpec, ObservedLease } from './core/index.js';
 import { isStatus } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
-import { pause } from './pause.js';
 
 export interface LeadershipOptions {
   readonly api: KubernetesApi;
@@ -44,7 +44,7 @@ export async function whileLeading(
   while (!signal.aborted) {
     const acquiredAt = clock.monotonic();
     if (!(await holder.take(signal))) {
-      await pause(RENEW_MS * (1 + JITTER * Math.random()), signal);
+      await sleepUnlessAborted(RENEW_MS * (1 + JITTER * Math.random()), signal);
       continue;
     }
     logger.info('Acquired the lease. This operator works as the leader.', { identity });
@@ -60,7 +60,7 @@ export async function whileLeading(
       setTimeout(() => lost.abort(), Math.max(0, startMs + RENEW_DEADLINE_MS - clock.monotonic()));
     let deadline = deadlineFrom(acquiredAt);
     while (!session.aborted) {
-      await pause(RENEW_MS, session);
+      await sleepUnlessAborted(RENEW_MS, session);
       const startMs = clock.monotonic();
       if (!session.aborted && (await holder.take(session))) {
         clearTimeout(deadline);

@@ -1,11 +1,7 @@
-/** Abortable waits. */
-import { setTimeout as wait } from 'node:timers/promises';
-
-export async function pause(ms: number, signal: AbortSignal): Promise<void> {
-  await wait(ms, undefined, { signal }).catch(() => undefined);
-}
-
-/** Also ends when `changed` resolves. Leaves nothing on the signal, which may live for months. */
+/**
+ * Resolves after `ms`, when `changed` resolves, or when the signal is aborted.
+ * Leaves nothing on the signal, which may live for months.
+ */
 export function pauseUnless(changed: Promise<void>, ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

@@ -3,6 +3,7 @@
  * only while deleting it must also delete something in the cluster, because a finalizer blocks deletion when the
  * operator is not running.
  */
+import { messageOf } from '@barnabas/common';
 import { decodeText } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 import { executeSteps, planFor, planRemoval, fetchHealth, resolveSources } from '@barnabas/state';
@@ -185,6 +186,6 @@ function notReady(reason: string, message: string): Reconciled {
 }
 
 function failedResult(error: unknown): Reconciled {
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   return notReady(error instanceof BarnabasError ? error.errorName : 'Failed', message);
 }

@@ -1,5 +1,5 @@
 /** Decides when to retry a request to the API server, following the rules of client-go. */
-import { pause } from './pause.js';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 
 /** An error response of the API server. */
 export class KubernetesError extends Error {
@@ -23,7 +23,7 @@ export async function withRetries<T>(
   method: string,
   attempt: () => Promise<T>,
   signal: AbortSignal = new AbortController().signal,
-  wait = pause,
+  wait = sleepUnlessAborted,
 ): Promise<T> {
   for (let retries = 0; ; retries++) {
     signal.throwIfAborted();

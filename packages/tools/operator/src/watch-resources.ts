@@ -4,10 +4,10 @@
  */
 import { growingPauseMs } from '@barnabas/common';
 import type { Clock, Logger } from '@barnabas/common';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { Resource } from './core/index.js';
 import { KubernetesError } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
-import { pause } from './pause.js';
 
 export interface FollowOptions {
   readonly api: KubernetesApi;
@@ -35,7 +35,11 @@ const RESET_MS = 120_000;
 const MIN_WATCH_MS = 1_000;
 
 /** Resolves when the signal is aborted. */
-export async function followResources(options: FollowOptions, signal: AbortSignal, wait = pause): Promise<void> {
+export async function followResources(
+  options: FollowOptions,
+  signal: AbortSignal,
+  wait = sleepUnlessAborted,
+): Promise<void> {
   const { path, logger, clock } = options;
   const known = new Set<string>();
   let failures = 0;

@@ -5,7 +5,7 @@
  * Jobs run one at a time, because appends need the disk more. A job that takes longer than SLICE_MS continues in the
  * background while the next one starts, so a slow, failing or hung partition does not block the others.
  */
-import { InvariantError } from '@barnabas/common';
+import { InvariantError, messageOf } from '@barnabas/common';
 import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 
@@ -170,7 +170,7 @@ export class PartitionTask {
       if (error instanceof InvariantError) onFault(error);
       // A log that went offline or was deleted is reported where that happens.
       if (!this.#isStopped && partition.log.kind === 'online') {
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = messageOf(error);
         this.#failures.set(partition, { sinceMs, failures: (before?.failures ?? 0) + 1, reason });
         logger.warn(failure.message, { action: failure.action, ...logFields, error });
         return;

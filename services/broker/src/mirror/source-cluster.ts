@@ -7,6 +7,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { FetchSession } from '@barnabas/client/internals';
 import type { MirrorsDescription, TopicDescription, Admin } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
+import { messageOf } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import { readTextFile } from '@barnabas/common/text';
 import { mirrorConfig } from '@barnabas/metadata';
@@ -159,7 +160,7 @@ function secretIn(file: string): string {
   try {
     return readTextFile(file).trimEnd();
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new BarnabasError('INVALID_CONFIG', `Cannot read sasl.password.location: ${reason}`);
   }
 }

@@ -1,5 +1,6 @@
 /** The endpoints that a broker registers: its advertised listeners, or else the addresses to which it is bound. */
 import { hostname } from 'node:os';
+import { isWildcardHost } from '@barnabas/common/hosts';
 import { CLIENT_LISTENER, INTERNAL_LISTENER } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import type { BoundAddress } from '@barnabas/rpc';
@@ -37,5 +38,5 @@ function withInternal(endpoints: internal.Endpoint[], interBrokerListener: strin
 
 /** The address for other nodes. They cannot connect to a wildcard such as 0.0.0.0, so the hostname replaces it. */
 function reachableHost(host: string): string {
-  return host === '' || host === '0.0.0.0' || host === '::' ? hostname() : host;
+  return isWildcardHost(host) ? hostname() : host;
 }

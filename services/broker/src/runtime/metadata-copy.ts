@@ -9,7 +9,7 @@
  *        accepted that loss. The outdated ISRs could elect leaders that lack acknowledged records
  *   BMC4  the disputes that follow from forgotten changes are stored before the copy that revealed them is replaced
  */
-import { partitionDataId } from '@barnabas/common';
+import { partitionDataId, sleep } from '@barnabas/common';
 import type { DestructionReason, DestructionRule, Logger, Timer, Timers } from '@barnabas/common';
 import type { LogConfig, LogManager } from '@barnabas/log';
 import { compareImages, decodeImageFile, encodeImageFile, fateInRecovery, recoveryEpochOf } from '@barnabas/metadata';
@@ -266,7 +266,7 @@ export class MetadataCopy implements MetadataPublisher {
     const parts: Uint8Array[] = [];
     for (const part of encodeImageFile(image)) {
       // Let requests run between the chunks of a large image.
-      if (parts.push(part) > 2) await new Promise<void>((resolve) => this.options.timers.after(0, resolve));
+      if (parts.push(part) > 2) await sleep(this.options.timers, 0);
     }
     const bytes = Buffer.concat(parts);
     await this.options.files.put(name, bytes);

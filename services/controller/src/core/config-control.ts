@@ -6,6 +6,7 @@
  * BROKER_ID_NOT_REGISTERED, INVALID_CONFIG (unknown key, reported with the closest known one; invalid value; APPEND or
  * SUBTRACT on a key that is not a list), POLICY_VIOLATION.
  */
+import { splitList } from '@barnabas/common';
 import {
   ACCESS_METADATA_VERSION,
   AUDIT_TOPIC,
@@ -249,11 +250,11 @@ function valueAfter(
       return undefined;
     case v1.AlterConfigOpType.APPEND: {
       const elements = listOf(kind, op.key, current);
-      const added = split(op.value).filter((element) => !elements.includes(element));
+      const added = splitList(op.value).filter((element) => !elements.includes(element));
       return checkedValue(kind, op.key, [...elements, ...added].join(','));
     }
     case v1.AlterConfigOpType.SUBTRACT: {
-      const removed = new Set(split(op.value));
+      const removed = new Set(splitList(op.value));
       const remainingElements = listOf(kind, op.key, current).filter((element) => !removed.has(element));
       return checkedValue(kind, op.key, remainingElements.join(','));
     }
@@ -281,14 +282,7 @@ function listOf(kind: ConfigResource['type'], key: string, current: string | und
       `Configuration key ${key} is not a list. Use SET instead of APPEND or SUBTRACT.`,
     );
   }
-  return split(current ?? defaultValue ?? '');
-}
-
-function split(text: string): string[] {
-  return text
-    .split(',')
-    .map((element) => element.trim())
-    .filter((element) => element !== '');
+  return splitList(current ?? defaultValue ?? '');
 }
 
 export function configRecord(

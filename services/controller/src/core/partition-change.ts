@@ -34,7 +34,7 @@
  *   PC5  if the last replica known to hold some records loses them, it stays offline until an unclean election accepts
  *        the loss. Meanwhile it is the nominal leader, so that clients learn what was lost
  */
-import { assert } from '@barnabas/common';
+import { assert, isSameList } from '@barnabas/common';
 import { NO_LEADER, isDamagedReplica, lostReplicaMessages } from '@barnabas/metadata';
 import type { LostReplicaImage, PartitionImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
@@ -328,7 +328,7 @@ const LISTS = [
 /** Returns the lists that differ. Order is significant only for `replicas`. */
 function difference(before: PartitionState, next: PartitionState): Partial<internal.PartitionChangeRecord> {
   const changed = LISTS.filter((list) =>
-    list === 'replicas' ? !sameOrder(before[list], next[list]) : !sameMembers(before[list], next[list]),
+    list === 'replicas' ? !isSameList(before[list], next[list]) : !sameMembers(before[list], next[list]),
   );
   return Object.fromEntries(changed.map((list) => [list, { ids: [...next[list]] }]));
 }
@@ -337,10 +337,6 @@ function lostDifference(before: PartitionState, next: PartitionState): Partial<i
   const replicas = lostReplicaMessages(next.lostReplicas);
   const isSame = JSON.stringify(replicas) === JSON.stringify(lostReplicaMessages(before.lostReplicas));
   return isSame ? {} : { lostReplicas: { replicas } };
-}
-
-function sameOrder(one: readonly number[], other: readonly number[]): boolean {
-  return one.length === other.length && one.every((id, index) => id === other[index]);
 }
 
 export function sameMembers(one: readonly number[], other: readonly number[]): boolean {

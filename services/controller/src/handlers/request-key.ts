@@ -1,5 +1,6 @@
 /** Identifies the attempts of one admin request (see runtime/recent-changes.ts). */
 import { createHash } from 'node:crypto';
+import { isObject } from '@barnabas/common';
 import { REQUEST_ID_HEADER } from '@barnabas/rpc';
 import type { CallContext } from '@barnabas/rpc';
 
@@ -16,6 +17,6 @@ export function requestKey(request: object, { headers, caller, method }: CallCon
 
 /** Clients may encode the entries of a map in a different order each time. */
 function withSortedKeys(_key: string, value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  if (!isObject(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([left], [right]) => (left < right ? -1 : 1)));
 }

@@ -5,6 +5,7 @@
  * The disk does not record which of the last entries were committed. A controller that was partitioned from the others
  * may hold entries that the cluster never committed.
  */
+import { toError } from '@barnabas/common';
 import { MetadataDelta, SnapshotLoader, emptyImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal } from '@barnabas/protocol';
@@ -104,7 +105,7 @@ function attempt<T>(make: () => T): T | Error {
   try {
     return make();
   } catch (error) {
-    return error instanceof Error ? error : new Error(String(error));
+    return toError(error);
   }
 }
 

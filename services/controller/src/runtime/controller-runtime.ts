@@ -7,7 +7,7 @@
  *   CR2  decisions are made only between onLeadership(term) and onLeadership(undefined)
  *   CR3  a fault (`onFault`) ends the role; no decision is made and no request succeeds after it
  */
-import { deferred } from '@barnabas/common';
+import { deferred, toError } from '@barnabas/common';
 import type { DiskMonitor, Logger, Random } from '@barnabas/common';
 import { SnapshotLoader, randomUuid } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
@@ -418,7 +418,7 @@ export class ControllerRuntime implements StateMachine {
         error: error.message,
       });
     } else {
-      this.options.onFault(error instanceof Error ? error : new Error(String(error)));
+      this.options.onFault(toError(error));
     }
   }
 

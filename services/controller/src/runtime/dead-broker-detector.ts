@@ -8,6 +8,7 @@
  * The kernel of a slow or paused broker keeps the stream open and accepts connections, and an unreachable host refuses
  * nothing. Such brokers are left to broker.session.timeout.ms.
  */
+import { sleep } from '@barnabas/common';
 import type { PortProbe, Timers } from '@barnabas/common';
 import { nodeEndpointOf } from '@barnabas/metadata';
 import type { BrokerImage } from '@barnabas/metadata';
@@ -59,7 +60,7 @@ export class BrokerWatch {
       remaining > 0 && rejections < REFUSED_PROBES_TO_FENCE && isLatest();
       remaining--
     ) {
-      await new Promise<void>((resolve) => this.options.timers.after(PROBE_INTERVAL_MS, resolve));
+      await sleep(this.options.timers, PROBE_INTERVAL_MS);
       if (isLatest()) rejections = (await this.#probe(broker)) === 'refused' ? rejections + 1 : 0;
     }
     if (!isLatest()) return;

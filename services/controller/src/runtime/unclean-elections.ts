@@ -4,6 +4,7 @@
  *
  * Invariant: responses count only if the partition and the registrations of its serving brokers have not changed since.
  */
+import { sleep } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { nodeEndpointOf } from '@barnabas/metadata';
@@ -148,7 +149,7 @@ export class UncleanElections {
         if (awaited.every((id) => isFinal(at, id, responses.get(id)))) complete.set(stateOf(image, at), responses);
       }
       if (missing(this.options.image()).length === 0 || clock.monotonic() >= deadline) return complete;
-      await new Promise<void>((resolve) => timers.after(RETRY_MS, resolve));
+      await sleep(timers, RETRY_MS);
     }
   }
 

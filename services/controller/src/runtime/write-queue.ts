@@ -12,7 +12,7 @@
  *   WQ2  no response is sent before all the state that it was based on is committed
  *   WQ3  each request gets exactly one response
  */
-import { InvariantError, assert, present } from '@barnabas/common';
+import { InvariantError, assert, present, toError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -121,9 +121,7 @@ export class WriteQueue {
     this.#running = true;
     // Defer the work, so that requests that arrive together are decided together.
     queueMicrotask(() => {
-      this.#drain().catch((error: unknown) =>
-        this.options.onFault(error instanceof Error ? error : new Error(String(error))),
-      );
+      this.#drain().catch((error: unknown) => this.options.onFault(toError(error)));
     });
   }
 

@@ -6,7 +6,7 @@
  * After every step, it checks PC1 to PC4 of core/partition-change.ts, the epochs, and that each leader has all
  * committed records.
  */
-import { InvariantError, SeededRandom, assert } from '@barnabas/common';
+import { InvariantError, SeededRandom, assert, messageOf } from '@barnabas/common';
 import { NO_LEADER } from '@barnabas/metadata';
 import type { MetadataImage, PartitionImage } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
@@ -92,7 +92,7 @@ export class RandomizedClusterRun {
       }
       this.#heal();
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
+      const text = messageOf(error);
       throw new Error(`seed ${this.seed}: ${text}\n${this.#history.slice(-25).join('\n')}`, { cause: error });
     }
   }

@@ -8,7 +8,7 @@
  * A rejected batch is therefore sent again once its predecessor on the stream is written. The predecessor may also be in
  * flight through another node, so a gap is reported only after it has lasted for a grace period.
  */
-import { growingPauseMs } from '@barnabas/common';
+import { growingPauseMs, sleep } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 
@@ -46,7 +46,7 @@ export class SequenceGaps {
         graceEndMs ??= Math.min(deadlineMs, clock.monotonic() + GRACE_MS);
         const pauseMs = attempt === 0 ? 0 : growingPauseMs(BACKOFF, attempt);
         if (clock.monotonic() + pauseMs >= graceEndMs) throw error;
-        if (pauseMs > 0) await new Promise<void>((resolve) => timers.after(pauseMs, resolve));
+        if (pauseMs > 0) await sleep(timers, pauseMs);
       }
     }
   }

@@ -1,7 +1,7 @@
 /** The child-process side of a broker that shares its machine: executes the parent node's commands (messages.ts). */
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
-import { deferred } from '@barnabas/common';
+import { deferred, messageOf } from '@barnabas/common';
 import { PrometheusMetrics, createPinoLogger } from '@barnabas/common/node';
 import { EXIT_FAILED, EXIT_OK } from '@barnabas/common/exit';
 import { STOP_SIGNALS } from '@barnabas/common/stop-signals';
@@ -76,7 +76,7 @@ async function live(
     return await serveUntil(node, { stopRequested, graceMs: GRACE_MS, logger });
   } catch (error) {
     if (stopped.signal.aborted) return EXIT_OK;
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     await send({ news: 'failed', message, code: codeOf(error) });
     return EXIT_FAILED;
   } finally {

@@ -1,5 +1,6 @@
 /** Parses the command line of a service's entry point. The options are those of `barnabas start` that apply to one role. */
 import { parseArgs } from 'node:util';
+import { messageOf } from '@barnabas/common';
 import { UsageError } from '@barnabas/common/exit';
 import type { LogLevel } from '@barnabas/common/node';
 import type { NodeFlags } from '../node-flags.js';
@@ -93,6 +94,6 @@ function optionsOf(args: readonly string[]): ReturnType<typeof parseArgs<{ optio
   try {
     return parseArgs({ args: [...args], options: OPTIONS }).values;
   } catch (error) {
-    throw new UsageError(`${error instanceof Error ? error.message : String(error)} (see --help)`);
+    throw new UsageError(`${messageOf(error)} (see --help)`);
   }
 }

@@ -1,4 +1,5 @@
 /** Connects one role to its process: arguments, signals, the ready line and the exit status. */
+import { messageOf } from '@barnabas/common';
 import { CliError, EXIT_FAILED, EXIT_OK, EXIT_USAGE } from '@barnabas/common/exit';
 import { createPinoLogger } from '@barnabas/common/node';
 import { onStopSignal } from '@barnabas/common/stop-signals';
@@ -30,7 +31,7 @@ export async function runService(role: RoleName, args: readonly string[]): Promi
       onReady: (node) => void process.stdout.write(`${JSON.stringify(readyReport(node))}\n`),
     });
   } catch (error) {
-    process.stderr.write(`barnabas-${role}: ${error instanceof Error ? error.message : String(error)}\n`);
+    process.stderr.write(`barnabas-${role}: ${messageOf(error)}\n`);
     if (error instanceof CliError) return error.exitCode;
     return error instanceof Error && error.name === 'ConfigError' ? EXIT_USAGE : EXIT_FAILED;
   }

@@ -7,6 +7,7 @@
  */
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
+import { messageOf } from '@barnabas/common';
 import type { ConfigLayer } from '@barnabas/common/config';
 import { EXIT_FAILED, EXIT_OK } from '@barnabas/common/exit';
 import { createPinoLogger, PrometheusMetrics } from '@barnabas/common/node';
@@ -75,7 +76,7 @@ export async function serveTests(args: readonly string[], onStarted: () => void)
     }
     return EXIT_OK;
   } catch (error) {
-    process.stderr.write(`barnabas test-server: ${error instanceof Error ? error.message : String(error)}\n`);
+    process.stderr.write(`barnabas test-server: ${messageOf(error)}\n`);
     return EXIT_FAILED;
   }
 }

@@ -4,8 +4,8 @@
  *
  * Stops nodes in dependency order: gateways, then brokers (which hand over their leaderships), then controllers.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { CliError } from '@barnabas/common/exit';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { ClusterPlan, PlannedNode } from './plan.js';
 
 export interface NodeExit {
@@ -110,7 +110,7 @@ export class Supervisor {
   }
 
   async #restart(node: PlannedNode): Promise<void> {
-    await sleep(this.#options.restartAfterMs, undefined, { signal: this.#stopped.signal }).catch(() => {});
+    await sleepUnlessAborted(this.#options.restartAfterMs, this.#stopped.signal);
     if (this.#stopped.signal.aborted || this.#options.stopped.aborted) return;
     await this.#start(node).catch(this.#fail);
   }

@@ -1,4 +1,4 @@
-/** Classifies hosts as loopback, and maps them to the address that Node.js listens on. */
+/** Classifies hosts as loopback or wildcard, and maps them to the address that Node.js listens on. */
 
 /** Whether the host is a loopback address. Brackets around an IPv6 address are ignored. */
 export function isLoopback(host: string): boolean {
@@ -12,4 +12,9 @@ export function isLoopback(host: string): boolean {
  */
 export function hostToListenOn(host: string): string | undefined {
   return host === '' || host === '::' ? undefined : host;
+}
+
+/** Whether a listener on this host accepts connections on all interfaces. */
+export function isWildcardHost(host: string): boolean {
+  return host === '' || host === '0.0.0.0' || host === '::';
 }

@@ -5,6 +5,7 @@
  * An unknown key is rejected from any source, and the error suggests the closest known key.
  */
 import { closest, distance } from 'fastest-levenshtein';
+import { isObject } from '../values.js';
 import { shown, throwProblems } from './error.js';
 import type { ConfigProblem } from './error.js';
 import { otherNameOf, unsupportedReasonOf } from './kafka-keys.js';
@@ -155,7 +156,7 @@ export function flattenKeys(tree: Readonly<Record<string, unknown>>, where: stri
   const visit = (node: Readonly<Record<string, unknown>>, prefix: string) => {
     for (const [name, value] of Object.entries(node)) {
       const key = prefix + name;
-      if (isTree(value)) visit(value, `${key}.`);
+      if (isObject(value)) visit(value, `${key}.`);
       else if (Object.hasOwn(values, key)) {
         const allowed = 'each key once';
         problems.push({ key, allowed, where, text: `Configuration key ${key} is set twice in ${where}` });
@@ -165,8 +166,4 @@ export function flattenKeys(tree: Readonly<Record<string, unknown>>, where: stri
   visit(tree, '');
   throwProblems(problems);
   return values;
-}
-
-function isTree(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Random } from '../random.js';
+import { sleep } from '../time.js';
 import type { Clock, Timer, Timers } from '../time.js';
 import { TimeSlicer } from '../time-slicer.js';
 
@@ -30,6 +31,18 @@ export const systemTimers: Timers = {
     (callback) => void setImmediate(callback),
   ),
 };
+
+const referencedTimers: Timers = {
+  after(delayMs: number, callback: () => void): Timer {
+    const handle = setTimeout(callback, delayMs);
+    return { cancel: () => clearTimeout(handle) };
+  },
+};
+
+/** Like `sleep` with the system's timers, but keeps the process alive while it waits. */
+export function sleepUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void> {
+  return sleep(referencedTimers, delayMs, signal);
+}
 
 const CALLS_PER_TURN = 100;
 

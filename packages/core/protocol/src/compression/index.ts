@@ -2,6 +2,7 @@
  * Compresses and decompresses a batch's records through one interface for all codecs. For each codec's framing, see
  * docs/protocols/record-batch.md, section 5.
  */
+import { asBuffer } from '@barnabas/common';
 import { BarnabasError } from '../errors.js';
 import { GZIP_LEVELS, gzipCompress, gzipDecompress } from './gzip.js';
 import { DEFAULT_MAX_DECOMPRESSED_BYTES, tooLargeWhenDecompressed } from './limits.js';
@@ -50,7 +51,7 @@ export function compress(type: CompressionType, data: Uint8Array, level?: number
   const checkedLevel = compressionLevel(type, level);
   switch (type) {
     case 'none':
-      return view(data);
+      return asBuffer(data);
     case 'gzip':
       return gzipCompress(data, checkedLevel);
     case 'snappy':
@@ -74,7 +75,7 @@ export function decompress(
   switch (type) {
     case 'none':
       if (data.length > maxBytes) throw tooLargeWhenDecompressed('none', maxBytes);
-      return view(data);
+      return asBuffer(data);
     case 'gzip':
       return gzipDecompress(data, maxBytes);
     case 'snappy':
@@ -84,8 +85,4 @@ export function decompress(
     case 'zstd':
       return zstdDecompress(data, maxBytes);
   }
-}
-
-function view(data: Uint8Array): Buffer {
-  return Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.length);
 }

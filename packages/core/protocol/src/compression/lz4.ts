@@ -2,6 +2,7 @@
  * The LZ4 frame codec, as used in Kafka's magic 2 batches. It writes independent blocks without a content checksum, and
  * reads any valid single frame.
  */
+import { asBuffer } from '@barnabas/common';
 import type * as Lz4 from 'lz4-napi';
 import { undecodable } from './limits.js';
 import { lz4ContentSize } from './lz4-frame.js';
@@ -24,8 +25,4 @@ export function lz4Decompress(data: Uint8Array, maxBytes: number): Buffer {
   }
   if (content.length !== size) throw undecodable('lz4', 'the content length does not match its blocks');
   return content;
-}
-
-function asBuffer(data: Uint8Array): Buffer {
-  return Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.length);
 }

@@ -2,7 +2,7 @@
  * Converts OpenTelemetry messages to and from OTLP's JSON encoding: lowerCamelCase names, hexadecimal ids, numeric
  * enums, and 64-bit integers as strings. Unknown fields are ignored.
  */
-import { KEEP_TURN } from '@barnabas/common';
+import { KEEP_TURN, isObject } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
 import protobuf from 'protobufjs/minimal.js';
 import { LENGTH_DELIMITED, MAX_DEPTH } from './message-schemas.js';
@@ -115,8 +115,6 @@ export function* fromJsonValueInSteps(
   return writer.finish();
 }
 
-const isObject = (value: unknown): value is object =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const pathOf = (place: string, name: string): string => (place === '' ? name : `${place}.${name}`);
 
 function writeMessage(writer: protobuf.Writer, value: unknown, shape: Shape, place: string, depth: number): void {

@@ -2,7 +2,7 @@
  * The three OTLP services. Messages are validated but kept as bytes, so a gateway stores exactly what was sent,
  * including fields added by later OpenTelemetry releases.
  */
-import { KEEP_TURN, runToEnd } from '@barnabas/common';
+import { KEEP_TURN, messageOf, runToEnd } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
 import protobuf from 'protobufjs/minimal.js';
 import { BarnabasError } from '../errors.js';
@@ -134,7 +134,7 @@ export function* requestFromJsonInSteps(signal: Signal, text: string): Steps<Exp
 
 function invalidRequest(signal: Signal, encoding: string, error: unknown): BarnabasError {
   if (error instanceof BarnabasError) return error;
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   return new BarnabasError('INVALID_REQUEST', `The request is not valid OTLP ${signal} in ${encoding}: ${reason}`);
 }
 

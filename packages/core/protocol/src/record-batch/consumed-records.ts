@@ -126,14 +126,16 @@ export function toConsumed(topic: string, partition: number, record: StoredRecor
     partition,
     offset: record.offset,
     timestampMs: record.timestamp,
-    key: asBuffer(record.key),
-    value: asBuffer(record.value),
+    key: optionalBuffer(record.key),
+    value: optionalBuffer(record.value),
     headers:
-      record.headers.length === 0 ? [] : record.headers.map(({ key, value }) => ({ key, value: asBuffer(value) })),
+      record.headers.length === 0
+        ? []
+        : record.headers.map(({ key, value }) => ({ key, value: optionalBuffer(value) })),
   };
 }
 
-function asBuffer(bytes: Uint8Array | null): Buffer | undefined {
+function optionalBuffer(bytes: Uint8Array | null): Buffer | undefined {
   if (bytes === null) return undefined;
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

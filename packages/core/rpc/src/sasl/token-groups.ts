@@ -1,4 +1,5 @@
 /** Reads the groups of a user from the claims of a verified token. Pure. */
+import { ownProperty } from '@barnabas/common';
 import { BarnabasError, UNKNOWN_GROUPS } from '@barnabas/protocol';
 import { encodeGroups, MAX_GROUPS_BYTES } from '../caller.js';
 
@@ -11,7 +12,7 @@ type Claims = Readonly<Record<string, unknown>>;
  */
 export function claimedGroups(claims: Claims, name: string, maxBytes = MAX_GROUPS_BYTES): readonly string[] {
   const values = valuesAt(claims, name);
-  if (values.length === 0 && member(claims['_claim_names'], name) !== undefined) {
+  if (values.length === 0 && ownProperty(claims['_claim_names'], name) !== undefined) {
     throw tooMany(`The token refers to another service for the claim "${name}" instead of listing the groups`);
   }
   const groups = [...new Set(values.flatMap(namesIn))].filter((group) => group !== '').sort();
@@ -23,11 +24,11 @@ export function claimedGroups(claims: Claims, name: string, maxBytes = MAX_GROUP
 /** The values for every way of splitting the path into names. An exact name takes precedence. */
 function valuesAt(object: unknown, path: string): readonly unknown[] {
   if (object === undefined || object === null) return [];
-  const exact = member(object, path);
+  const exact = ownProperty(object, path);
   if (exact !== undefined && exact !== null) return [exact];
   if (Array.isArray(object) && object.length > 0 && !/^\d/.test(path)) return [UNKNOWN_GROUPS];
   return [...path.matchAll(/\./g)].flatMap(({ index }) =>
-    valuesAt(member(object, path.slice(0, index)), path.slice(index + 1)),
+    valuesAt(ownProperty(object, path.slice(0, index)), path.slice(index + 1)),
   );
 }
 
@@ -47,11 +48,6 @@ function omitsGroups(claims: Claims, name: string): boolean {
     String(claims['hasgroups']).toLowerCase() === 'true' ||
     distributed.some((claim) => claim === 'groups' || `${name}.`.startsWith(`${claim}.`))
   );
-}
-
-function member(object: unknown, key: string): unknown {
-  const has = typeof object === 'object' && object !== null && Object.hasOwn(object, key);
-  return has ? (object as Readonly<Record<string, unknown>>)[key] : undefined;
 }
 
 function tooMany(problem: string): BarnabasError {

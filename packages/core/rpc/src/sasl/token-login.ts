@@ -2,6 +2,7 @@
  * Authenticates a client with SCRAM, Kerberos or an authorization server, and adds the resulting token to its calls.
  * One token is valid at all nodes. It is renewed after half of its lifetime, while calls continue to use the old one.
  */
+import { messageOf } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel, ClientInterceptor, ServiceClient } from '../types.js';
 import { hostBased, loadKerberos } from './kerberos-library.js';
@@ -86,7 +87,7 @@ export function kerberosLogin(service: string, library: KerberosLibrary = loadKe
   return new TokenLogin(async (authentication) => {
     const context = await library.initializeClient(name);
     const message = await context.step('').catch((error: unknown) => {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       throw new BarnabasError(
         'SASL_AUTHENTICATION_FAILED',
         `Cannot get a Kerberos ticket for ${service} (run kinit): ${reason}`,

@@ -10,7 +10,7 @@ import { createHash, X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
-import { silentLogger } from '@barnabas/common';
+import { messageOf, silentLogger } from '@barnabas/common';
 import type { Gauge, Logger, Metrics, Timer, Timers } from '@barnabas/common';
 import { systemTimers } from '@barnabas/common/system';
 import { readTextFile } from '@barnabas/common/text';
@@ -112,7 +112,7 @@ export class CertificateStore {
     try {
       loaded = load(this.options.sources);
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
+      const text = messageOf(error);
       if (this.#rejected !== text) {
         this.#logger.warn('Failed to load renewed certificates; the previous ones remain in use', {
           action: 'fix the files; they are reloaded automatically',
@@ -195,7 +195,7 @@ function read(path: string, name: string): string {
     if (!statSync(path).isDirectory()) return readTextFile(path);
     return ['tls.key', 'tls.crt'].map((file) => readTextFile(join(path, file))).join('\n');
   } catch (error) {
-    throw unusable(`${name} cannot be read: ${error instanceof Error ? error.message : String(error)}`);
+    throw unusable(`${name} cannot be read: ${messageOf(error)}`);
   }
 }
 
@@ -206,7 +206,7 @@ function checkMaterial(material: TlsMaterial): number | undefined {
     createSecureContext(material);
     if (material.cert !== undefined) expiresAt = Date.parse(new X509Certificate(material.cert).validTo);
   } catch (error) {
-    throw unusable(error instanceof Error ? error.message : String(error));
+    throw unusable(messageOf(error));
   }
   if (expiresAt !== undefined && expiresAt <= Date.now()) {
     throw unusable(`the certificate expired on ${new Date(expiresAt).toISOString()}`);

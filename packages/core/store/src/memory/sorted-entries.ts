@@ -2,7 +2,7 @@
  * An ordered map of byte strings in a sorted array, fast for keys that arrive in order. It retains the buffers that it
  * is given, so callers must copy them.
  */
-import { firstNotBefore } from '@barnabas/common';
+import { asBuffer, firstNotBefore } from '@barnabas/common';
 import type { Entry, ReadOptions, StoreOperation } from '../types.js';
 
 const NOTHING = Buffer.alloc(0);
@@ -54,8 +54,4 @@ export class SortedEntries {
     if (last !== undefined && Buffer.compare(last.key, key) < 0) return this.#entries.length;
     return firstNotBefore(this.#entries, (entry) => Buffer.compare(entry.key, key) < 0);
   }
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs/promises';
 import path from 'node:path';
+import { messageOf } from '@barnabas/common';
 import { onDisk } from '@barnabas/common/disk-io';
 import { syncPath } from '@barnabas/common/file-sync';
 import { makeDirectory } from '../files/make-directory.js';
@@ -88,5 +89,4 @@ export class FolderObjects implements ObjectStore {
 
 const isMissing = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT';
 
-const failed = (error: unknown): ObjectStoreError =>
-  new ObjectStoreError(error instanceof Error ? error.message : String(error), true, { cause: error });
+const failed = (error: unknown): ObjectStoreError => new ObjectStoreError(messageOf(error), true, { cause: error });

@@ -1,4 +1,5 @@
 /** The object port on a bucket of Amazon S3 or a compatible store, with a few retries of transient errors. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { S3Bucket, S3Error } from '@barnabas/s3';
 import type { S3Options as BucketOptions } from '@barnabas/s3';
 import { ObjectStoreError } from './types.js';
@@ -55,7 +56,7 @@ async function retried<T>(request: () => Promise<T>): Promise<T> {
       if (delayMs === undefined || !error.isRetriable) {
         throw new ObjectStoreError(error.message, error.isRetriable, { cause: error });
       }
-      await new Promise((resolve) => setTimeout(resolve, delayMs));
+      await sleep(delayMs);
     }
   }
 }

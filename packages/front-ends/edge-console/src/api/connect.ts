@@ -2,6 +2,7 @@
  * Console API for connectors, through the Kafka Connect REST API of the workers. That API has no access control, so the
  * console requires permissions on the cluster: Describe to view connectors and Alter to change them.
  */
+import { messageOf } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { z } from 'zod';
@@ -117,7 +118,7 @@ async function call(
     });
   } catch (error) {
     const { cause = error } = error as Error;
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new BarnabasError('BROKER_NOT_AVAILABLE', `Cannot reach a Connect worker at ${url}: ${reason}`);
   }
   if (response.status === 401) {

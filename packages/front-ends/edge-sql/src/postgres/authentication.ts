@@ -4,6 +4,7 @@
  *
  * Invariant: a password is never requested on a connection without TLS.
  */
+import { sleep } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
@@ -62,7 +63,7 @@ export async function login(user: string, parts: LoginOptions): Promise<Authenti
     return { principal: identity?.principal ?? ANONYMOUS_PRINCIPAL, identity };
   } catch (error) {
     if (error instanceof PostgresError) throw error;
-    await new Promise<void>((resolve) => void timers.after(AUTH_FAILURE_DELAY_MS, resolve));
+    await sleep(timers, AUTH_FAILURE_DELAY_MS);
     const { errorName, message } = toBarnabasError(error);
     const isBadCredentials = errorName === 'SASL_AUTHENTICATION_FAILED';
     const text = isBadCredentials ? `authentication failed for user ${JSON.stringify(user)}` : message;

@@ -1,4 +1,5 @@
 /** Values that a client binds to `$1`, `$2` and so on, in text or in binary. */
+import { narrowInteger } from '@barnabas/common';
 import { parseJson } from '@barnabas/protocol';
 import { arrayItems, cast, inZone } from '@barnabas/sql';
 import type { Parameter, SqlType } from '@barnabas/sql';
@@ -23,7 +24,6 @@ interface ParameterType {
 }
 
 const utf8 = (bytes: Buffer): string => bytes.toString('utf8');
-const narrowInteger = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 const microseconds = (bytes: Buffer): number => Number(bytes.readBigInt64BE() / 1000n) + EPOCH_MS;
 
 function boolean(text: string): unknown {

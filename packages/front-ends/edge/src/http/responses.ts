@@ -1,5 +1,6 @@
 /** Parses HTTP request bodies and writes JSON responses, for all of the gateway's HTTP endpoints except metrics. */
 import type { ServerResponse } from 'node:http';
+import { messageOf } from '@barnabas/common';
 import { decodeText } from '@barnabas/common/text';
 import { BarnabasError, checkJsonLimits } from '@barnabas/protocol';
 import { RETRY_AFTER_SECONDS } from '@barnabas/rpc';
@@ -12,10 +13,7 @@ export function textOf(body: Buffer): string {
   try {
     return decodeText(body);
   } catch (error) {
-    throw new BarnabasError(
-      'INVALID_REQUEST',
-      `The request body is not valid text: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    throw new BarnabasError('INVALID_REQUEST', `The request body is not valid text: ${messageOf(error)}`);
   }
 }
 

@@ -21,6 +21,7 @@
  * first one.
  */
 import { randomUUID } from 'node:crypto';
+import { sleep } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { OfTopic, Subscription } from '@barnabas/protocol';
@@ -199,7 +200,7 @@ export class GroupMembers {
     const end = this.clock.monotonic() + rebalanceTimeoutMs;
     const isWaiting = () => member.applied.partitions.length === 0 && isOpen() && this.clock.monotonic() < end;
     while (isWaiting() && (await expectsPartitions(groups, member))) {
-      await new Promise<void>((resolve) => this.timers.after(POLL_INTERVAL_MS, resolve));
+      await sleep(this.timers, POLL_INTERVAL_MS);
       try {
         const received = await this.#sendHeartbeat(groups, member, {});
         if (received !== undefined) this.#apply(member, received);

@@ -7,6 +7,7 @@
  *
  * Invariant: a connection's principal never changes.
  */
+import { sleep } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
@@ -165,7 +166,7 @@ export class KafkaAuthentication {
 
   async #failAuthentication(): Promise<void> {
     this.#hasFailed = true;
-    await new Promise<void>((resolve) => void this.parts.timers.after(FAILED_AUTHENTICATION_DELAY_MS, resolve));
+    await sleep(this.parts.timers, FAILED_AUTHENTICATION_DELAY_MS);
   }
 
   /** Returns the session lifetime in milliseconds, or 0 if it is unlimited. */

@@ -6,6 +6,7 @@ import { TLSSocket } from 'node:tls';
 import { ReadAheadMemory } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { ConnectionMemory } from '@barnabas/common/connection-memory';
+import { isWildcardHost } from '@barnabas/common/hosts';
 import { toBarnabasError } from '@barnabas/protocol';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
@@ -119,7 +120,7 @@ export class KafkaListener {
         listener: address,
       });
     }
-    if (advertised === undefined && isWildcard(listener.host)) {
+    if (advertised === undefined && isWildcardHost(listener.host)) {
       logger.warn(
         'Advertising to each Kafka client the local address of its connection, which is unreachable from behind a proxy or NAT',
         {
@@ -162,7 +163,9 @@ export class KafkaListener {
   #addressFor({ localAddress }: Socket): Address {
     const { listener, advertised } = this.options;
     if (advertised !== undefined) return advertised;
-    const host = isWildcard(listener.host) ? (localAddress?.replace(/^::ffff:/, '') ?? listener.host) : listener.host;
+    const host = isWildcardHost(listener.host)
+      ? (localAddress?.replace(/^::ffff:/, '') ?? listener.host)
+      : listener.host;
     return { host, port: this.port };
   }
 
@@ -222,5 +225,3 @@ export class KafkaListener {
       new RequestLoop({ socket, connection, memory, maxRequestBytes, onAuthenticationFailed, onError: fail }).start();
   }
 }
-
-const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::';

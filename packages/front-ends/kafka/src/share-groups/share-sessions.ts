@@ -10,6 +10,7 @@
  * partitions that the broker leads. A session may return records of those partitions only, because clients discard
  * records of partitions that another broker leads.
  */
+import { sleep } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { partitionsByTopic } from '../listener/request-handler.js';
@@ -290,7 +291,7 @@ export class ShareSessions {
   }
 
   #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.ports.timers.after(Math.max(0, ms), resolve));
+    return sleep(this.ports.timers, Math.max(0, ms));
   }
 }
 

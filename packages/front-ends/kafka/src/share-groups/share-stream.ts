@@ -3,6 +3,7 @@
  * poll, so the stream signals demand only while a request is waiting. Records that arrive after the response was sent
  * are kept for the next request, as long as their locks are valid.
  */
+import { sleep } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 import type { ConnectionMemory } from '@barnabas/common/connection-memory';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -121,7 +122,7 @@ export class ShareStream {
       while (!this.#hasRecords() && !isFinished && this.#failure === undefined) await this.#next();
       timer.cancel();
       if (this.#hasRecords()) {
-        await new Promise<void>((resolve) => void this.ports.timers.after(GATHER_MS, resolve));
+        await sleep(this.ports.timers, GATHER_MS);
       }
       this.#demand(0);
     }

@@ -9,7 +9,7 @@ import type { FieldType } from '@barnabas/schemas';
 import type { SchemaDecoder } from '../planning/formats.js';
 import type { RelationColumn, ValueFormat } from '../planning/relation.js';
 import { inOrder } from '../running/partition-records.js';
-import { isObject, narrowInteger } from '../values/convert.js';
+import { isStructOrMap, narrowInteger } from '../values/convert.js';
 import { BIGINT, BOOLEAN, BYTES, commonType, DOUBLE, JSON_TYPE, NULL, TIMESTAMP, VARCHAR } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import type { Caller } from './caller.js';
@@ -161,14 +161,14 @@ async function columnsOf(
     const newest = values.slice(-NEWEST);
     // A stray non-object record does not make the topic text, nor do lines from before it switched to objects.
     const isMajority = objects.length * 2 > values.length || newest.flatMap(read).length === NEWEST;
-    if (!isMajority || !objects.every(isObject)) continue;
+    if (!isMajority || !objects.every(isStructOrMap)) continue;
     const members = new Members();
     const readable = format === 'schema' ? values.filter((value) => read(value).length > 0) : [];
     for (const value of readable) members.declare(schemas.fields?.(value) ?? new Map());
     for (const object of objects) members.add(object);
     for await (const value of members.mayBeRefined ? older() : []) {
       if (format === 'schema') await schemas.ready(value);
-      read(value).filter(isObject).forEach(members.refine);
+      read(value).filter(isStructOrMap).forEach(members.refine);
     }
     return { format, columns: members.columns };
   }

@@ -1,5 +1,5 @@
 /** Statements that change definitions or data: CREATE, DROP and INSERT … VALUES. */
-import { runSliced, waitFor } from '@barnabas/common';
+import { messageOf, runSliced, waitFor } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
 import { withMatches } from '@barnabas/common/regex';
 import { mapPaced, systemTimers } from '@barnabas/common/system';
@@ -195,7 +195,7 @@ export async function insert(
     try {
       return { topic: relation.topic, key: keyBytes, value: Buffer.from(value.serialize(row)) };
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       throw new SqlError(
         `the row does not match the schema of ${relation.name}: ${reason}`,
         rows[index]?.[0]?.at ?? at,

@@ -6,7 +6,7 @@ import type { Row } from '../expressions/scope.js';
 import { avroSchemaOf, recordNameOf } from '../planning/avro-schema.js';
 import type { RowEncoder } from '../planning/formats.js';
 import type { Relation } from '../planning/relation.js';
-import { isObject, toJson } from '../values/convert.js';
+import { isStructOrMap, toJson } from '../values/convert.js';
 import type { SqlType } from '../values/types.js';
 
 const subjectOf = ({ topic }: Pick<Relation, 'topic'>): string => `${topic}-value`;
@@ -76,7 +76,7 @@ function avroRecord({
   text,
 }: RegisteredSchema): { readonly name: string; readonly fields: string[] } | undefined {
   const schema = type === 'AVRO' ? parseJson(text) : undefined;
-  if (!isObject(schema) || schema['type'] !== 'record') return undefined;
+  if (!isStructOrMap(schema) || schema['type'] !== 'record') return undefined;
   const { name, namespace, fields } = schema as { name: string; namespace?: string; fields: { name: string }[] };
   const isFull = namespace === undefined || namespace === '' || name.includes('.');
   return { name: isFull ? name : `${namespace}.${name}`, fields: fields.map((field) => field.name) };

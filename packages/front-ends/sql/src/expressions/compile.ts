@@ -6,7 +6,7 @@
 import { connectionCall, connectionConstant, formatNumber, toNumber } from '../catalog/functions.js';
 import { SqlError } from '../errors.js';
 import type { Expression, Query } from '../language/ast.js';
-import { cast, isObject, memberOf, parsed, roundTo } from '../values/convert.js';
+import { cast, isStructOrMap, memberOf, parsed, roundTo } from '../values/convert.js';
 import { BIGINT, BOOLEAN, inZone, JSON_TYPE, NULL, typeText, VARCHAR, variantOf } from '../values/types.js';
 import { calculate, negative } from './arithmetic.js';
 import { compare, isComparison, quoted } from './compare.js';
@@ -335,7 +335,7 @@ const opened = (value: unknown, isText: boolean): unknown =>
   isText && typeof value === 'string' ? parsed(value) : value;
 
 const memberOfAny = (value: unknown, name: string): unknown =>
-  isObject(value) ? (memberOf(value, name) ?? null) : null;
+  isStructOrMap(value) ? (memberOf(value, name) ?? null) : null;
 
 /** Indexes start at 1. Negative indexes count from the end. */
 function element({ type, evaluate }: Compiled, index: Compiled, at: number): Compiled {

@@ -1,6 +1,6 @@
 /** Shared code for operators and functions: operand type conversion, NULL handling and value ordering. */
 import { SqlError } from '../errors.js';
-import { cast, convert, isLossless, isObject, toJson } from '../values/convert.js';
+import { cast, convert, isLossless, isStructOrMap, toJson } from '../values/convert.js';
 import { commonType, isLocal, JSON_TYPE, NULL, typeText, VARCHAR } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import type { Compiled, Row } from './scope.js';
@@ -109,7 +109,7 @@ export function orderOf(a: unknown, b: unknown): number | undefined {
     }
     return a.length - b.length;
   }
-  if (isObject(a) && isObject(b)) return textOfObject(a) === textOfObject(b) ? 0 : 1;
+  if (isStructOrMap(a) && isStructOrMap(b)) return textOfObject(a) === textOfObject(b) ? 0 : 1;
   const [one, other] = [a as number, b as number];
   if (typeof one !== typeof other && !(isNumber(one) && isNumber(other))) return undefined;
   if (one < other) return -1;
@@ -130,7 +130,7 @@ const textOfObject = (value: object): string => cast(sortKeys(value), JSON_TYPE,
 
 function sortKeys(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sortKeys);
-  if (!isObject(value)) return value;
+  if (!isStructOrMap(value)) return value;
   const names = Object.keys(value).sort();
   return Object.fromEntries(names.map((name) => [name, sortKeys(value[name])]));
 }

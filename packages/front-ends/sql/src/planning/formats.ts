@@ -4,7 +4,16 @@ import type { FieldType } from '@barnabas/schemas';
 import { Serdes } from '@barnabas/streams';
 import type { Serde } from '@barnabas/streams';
 import type { Row } from '../expressions/scope.js';
-import { cast, convert, isLossless, isObject, memberOf, parsed, toJson, narrowInteger } from '../values/convert.js';
+import {
+  cast,
+  convert,
+  isLossless,
+  isStructOrMap,
+  memberOf,
+  parsed,
+  toJson,
+  narrowInteger,
+} from '../values/convert.js';
 import { typeText, VARCHAR } from '../values/types.js';
 import type { NamedType, SqlType } from '../values/types.js';
 import type { KeyFormat, Relation, RelationColumn } from './relation.js';
@@ -65,7 +74,7 @@ export function keySerde(columns: readonly NamedType[], format: KeyFormat): Serd
         ),
       deserialize(bytes) {
         const value = parsed(bytes.toString());
-        if (!isObject(value)) throw new Error('the key is not a JSON object');
+        if (!isStructOrMap(value)) throw new Error('the key is not a JSON object');
         return columns.map((column) => convertValue(memberOf(value, column.name), column));
       },
     };
@@ -117,7 +126,7 @@ export interface SchemaDecoder {
 
 export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaDecoder | undefined): ValueReader {
   const rowFromObject = (value: unknown, dated = value): readonly unknown[] => {
-    if (!isObject(value) || !isObject(dated)) throw new Error('the value is not a JSON object');
+    if (!isStructOrMap(value) || !isStructOrMap(dated)) throw new Error('the value is not a JSON object');
     return columns.map((column) => {
       if (column.isKey) return undefined;
       return convertValue(memberOf(hasTime(column.type) ? dated : value, column.name), column);

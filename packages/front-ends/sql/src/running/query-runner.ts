@@ -5,6 +5,7 @@
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
+import { messageOf, sleep } from '@barnabas/common';
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { Streams, StreamsBuilder } from '@barnabas/streams';
@@ -122,7 +123,7 @@ export class QueryRunner {
           });
         }
         const waitMs = pauseMs;
-        await new Promise<void>((resolve) => void timers.after(waitMs, resolve));
+        await sleep(timers, waitMs);
         pauseMs = Math.min(2 * pauseMs, CLEAN_UP_PAUSE_MS.longest);
       }
     }
@@ -259,7 +260,7 @@ class RunningQuery {
   #onFailed(error: unknown): void {
     if (this.#isClosed) return;
     this.#hasFailed = true;
-    this.#problem = error instanceof Error ? error.message : String(error);
+    this.#problem = messageOf(error);
     this.parts.logger.warn('Restarting a failed query', {
       query: this.definition.relation.name,
       error: this.#problem,

@@ -2,6 +2,7 @@
  * Converts values between types, and to and from JSON. A failed conversion returns undefined, so that callers can
  * distinguish it from NULL.
  */
+import { isObject } from '@barnabas/common';
 import { fromUnixTime, parseDate, timeOfField } from '@barnabas/common/text';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { arrayItems } from './array-text.js';
@@ -51,11 +52,11 @@ export function convert(value: unknown, type: SqlType): unknown {
     case 'ARRAY':
       return Array.isArray(value) ? whole(value.map((item) => convert(item, type.element))) : undefined;
     case 'MAP':
-      return isObject(value)
+      return isStructOrMap(value)
         ? members(Object.entries(value).map(([name, of]) => [name, convert(of, type.value)]))
         : undefined;
     case 'STRUCT':
-      if (!isObject(value)) return undefined;
+      if (!isStructOrMap(value)) return undefined;
       return members(type.fields.map(({ name, type: of }) => [name, convert(memberOf(value, name), of)]));
     case 'NULL':
       return null;
@@ -87,8 +88,8 @@ export function isLossless(value: unknown, converted: unknown, type: SqlType, is
   }
 }
 
-export const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
+export const isStructOrMap = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  isObject(value) && !(value instanceof Uint8Array);
 
 /** Looks up a member by exact name, falling back to a case-insensitive match. */
 export function memberOf(value: Readonly<Record<string, unknown>>, name: string): unknown {

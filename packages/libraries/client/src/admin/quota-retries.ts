@@ -2,10 +2,11 @@
  * Retries topic changes that controller_mutation_rate rejected (KIP-599) after the server's throttle time, as Kafka's
  * admin client does. Items of the same request that succeeded are not resent.
  */
+import { sleep } from '@barnabas/common';
 import { ERRORS } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
-import { countdown, sleep } from '../cluster/backoff.js';
+import { countdown } from '../cluster/backoff.js';
 
 interface CallResult<R> {
   readonly results: readonly R[];

@@ -1,6 +1,6 @@
 /** Retry backoff: exponential, capped, with jitter (KIP-580). */
 import { growingPauseMs } from '@barnabas/common';
-import type { Clock, Random, Timers } from '@barnabas/common';
+import type { Clock, Random } from '@barnabas/common';
 
 export interface BackoffPolicy {
   readonly baseMs: number;
@@ -21,9 +21,4 @@ export function backoffMs({ baseMs, maxMs }: BackoffPolicy, failures: number, ra
 export function countdown(clock: Clock, timeoutMs: number): () => number {
   const deadlineMs = clock.monotonic() + timeoutMs;
   return () => Math.max(1, deadlineMs - clock.monotonic());
-}
-
-/** Resolves after `delayMs`. */
-export function sleep(timers: Timers, delayMs: number): Promise<void> {
-  return new Promise((resolve) => timers.after(delayMs, resolve));
 }

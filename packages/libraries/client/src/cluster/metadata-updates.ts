@@ -1,6 +1,7 @@
 /** Waits for changes to the client's metadata. */
+import { sleep } from '@barnabas/common';
 import type { TopicPartition } from '../records.js';
-import { backoffMs, sleep } from './backoff.js';
+import { backoffMs } from './backoff.js';
 import type { ClusterRouter } from './cluster-router.js';
 
 /** Resolves on the router's next change, or after `delayMs`. */

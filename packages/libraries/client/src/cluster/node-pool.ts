@@ -5,10 +5,11 @@
  *
  * It is unaware of partitions and leaders; see ClusterRouter.
  */
+import { sleep } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel, Connector, Environment } from '@barnabas/rpc';
 import type { ConnectionOptions } from '../options/connection-options.js';
-import { backoffMs, sleep } from './backoff.js';
+import { backoffMs } from './backoff.js';
 import { waitsOf } from './wait-warnings.js';
 import type { WaitNotice, Waits } from './wait-warnings.js';
 

@@ -2,9 +2,9 @@
  * The consumer's public facade. Reading manages positions, GroupConsumer membership, Commits offset commits, and
  * ApplicationLoop iterators and handlers. A position is the offset after the last record delivered to the application.
  */
+import { sleep } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { sleep } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { PartitionMetadata } from '../cluster/cluster-view.js';
 import { GroupCalls } from '../group/group-calls.js';

@@ -16,8 +16,8 @@
  *        committed as if the callback had succeeded
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { sleep } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
-import { sleep } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { FetchedOffset, GroupTopicPartition } from '../group/group-types.js';
 import { Membership } from '../group/membership.js';

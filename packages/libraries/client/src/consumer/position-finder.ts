@@ -5,8 +5,8 @@
  * A lookup marks its partition as busy, and its result is discarded if a seek, pause or loss interrupts it. A lookup
  * that was interrupted, or that failed and was reported, is repeated when reading continues.
  */
+import { sleep } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
-import { sleep } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { whenPartitionKnown } from '../cluster/metadata-updates.js';
 import type { ResolvedConsumerOptions } from '../options/consumer-options.js';

@@ -14,15 +14,15 @@ export interface RecordFilter {
 }
 
 const isBytes = (value: unknown): boolean => typeof value === 'string' || value instanceof Uint8Array;
-const isObject = (value: unknown): value is object =>
+const isNonIterableObject = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !(Symbol.iterator in value);
 
 /** A misspelled or undefined condition is rejected, because it would match every record. */
 export function isRecordFilter(value: unknown): boolean {
-  if (!isObject(value)) return false;
+  if (!isNonIterableObject(value)) return false;
   return Object.entries(value).every(([name, condition]: [string, unknown]) => {
     if (name !== 'headers') return (name === 'key' || name === 'keyPrefix') && isBytes(condition);
-    return isObject(condition) && Object.values(condition).every((item) => item === true || isBytes(item));
+    return isNonIterableObject(condition) && Object.values(condition).every((item) => item === true || isBytes(item));
   });
 }
 

@@ -5,6 +5,7 @@
  *
  * Every call is safe to retry, because heartbeats and commits carry their own ordering information.
  */
+import { sleep } from '@barnabas/common';
 import {
   BarnabasError,
   CONSUMER_OFFSETS_TOPIC,
@@ -14,7 +15,7 @@ import {
   v1,
 } from '@barnabas/protocol';
 import type { Caller, CallOptions, ServiceClient } from '@barnabas/rpc';
-import { backoffMs, sleep } from '../cluster/backoff.js';
+import { backoffMs } from '../cluster/backoff.js';
 import type { ClusterRouter, LeaderEndpoint } from '../cluster/cluster-router.js';
 import { coordinatorTopic } from '../cluster/coordinator-topic.js';
 import { isUnreachable } from '../cluster/node-pool.js';

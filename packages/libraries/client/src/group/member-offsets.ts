@@ -8,9 +8,10 @@
  *   MO3  only the partitions that failed with a transient error are retried, until the timeout; a revoked partition
  *        is not, so releasing it never waits for a commit
  */
+import { sleep } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { backoffMs, sleep } from '../cluster/backoff.js';
+import { backoffMs } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { partitionName } from '../records.js';
 import type { TopicPartition } from '../records.js';

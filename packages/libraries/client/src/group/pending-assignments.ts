@@ -8,10 +8,10 @@
  *   AR2  the exception is a partition that a resumed application is already processing, which it knows before arrival
  *   AR3  after `stop`, nothing arrives and no failure is reported
  */
+import { sleep } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
-import { sleep } from '../cluster/backoff.js';
 import { partitionName } from '../records.js';
 import type { TopicPartition } from '../records.js';
 import { recoveryFrom } from './core/member-rules.js';

@@ -2,11 +2,11 @@
  * The producer's public facade. The accumulator handles batching, memory and backpressure. The senders and the
  * dispatcher handle ordering, retries and routing to leaders.
  */
+import { sleep } from '@barnabas/common';
 import type { Counter } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { PartitionMetadata } from '../cluster/cluster-view.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
-import { sleep } from '../cluster/backoff.js';
 import { extendedBatchSize, resolveProducerOptions } from '../options/producer-options.js';
 import type { Acks, AllProducerOptions, ResolvedProducerOptions } from '../options/producer-options.js';
 import { isFailure } from './dispatch/outbound.js';

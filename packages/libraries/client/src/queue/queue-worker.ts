@@ -2,7 +2,7 @@
  * Runs a handler concurrently for the records of a queue. A record is accepted when the handler returns and released
  * when it throws. Its lock is renewed while the handler runs.
  */
-import { deferred } from '@barnabas/common';
+import { deferred, messageOf } from '@barnabas/common';
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { waitForApplication } from '../loop-body.js';
@@ -97,7 +97,7 @@ export class QueueWorker {
         checkHandlerResult(response);
         if (response !== undefined) await withTraceContext(record, () => reply(record, response as RecordBytes));
       } catch (error) {
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = messageOf(error);
         logger.warn(`A handler failed for queue ${topic}`, {
           partition,
           offset,

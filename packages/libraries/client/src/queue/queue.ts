@@ -1,6 +1,7 @@
 /** Queues, which are implemented as share groups. The cluster handles retries, delays and dead letters. */
+import { sleep } from '@barnabas/common';
 import { BarnabasError, v1, shareResetToProto } from '@barnabas/protocol';
-import { countdown, sleep } from '../cluster/backoff.js';
+import { countdown } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { resolveQueueOptions } from '../options/queue-options.js';
 import type { QueueOptions } from '../options/queue-options.js';

@@ -3,8 +3,8 @@
  * separate share group, `GROUP.redrive`, so that no two calls resend the same record and an interrupted call can be
  * resumed.
  */
+import { sleep } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { sleep } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { listOffsets } from '../consumer/list-offsets.js';
 import { MAX_MESSAGE_BYTES } from '../options/option-table.js';

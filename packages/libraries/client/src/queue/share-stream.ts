@@ -9,11 +9,11 @@
  * Behind a proxy that limits the total size of a stream, the stream is drained and closed before that limit, so that no
  * record is delivered twice. The next one is opened only then: two streams would exceed the consumer's concurrency.
  */
-import { deferred } from '@barnabas/common';
+import { deferred, sleep } from '@barnabas/common';
 import type { Deferred, Timer } from '@barnabas/common';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel, MessageStream } from '@barnabas/rpc';
-import { backoffMs, sleep } from '../cluster/backoff.js';
+import { backoffMs } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { TopicPartition } from '../records.js';
 

@@ -4,7 +4,7 @@
  */
 import { meantName } from '@barnabas/common/config';
 import type { ConnectorConfig } from '../api.js';
-import { isObject } from '../data/schema.js';
+import { isStructOrMap } from '../data/schema.js';
 import { badRequest } from '../errors.js';
 import type { TargetState } from '../worker/stored-state.js';
 
@@ -20,8 +20,9 @@ const INITIAL: Readonly<Record<string, TargetState>> = { RUNNING: 'STARTED', PAU
 
 /** Parses a connector definition. `fallbackName` is used if the definition has no name. */
 export function toNewConnector(body: unknown, fallbackName?: string): NewConnector {
-  if (!isObject(body)) throw badRequest('The request body must be a JSON object with the fields "name" and "config"');
-  const isBareConfig = body['connector.class'] !== undefined && !isObject(body['config']);
+  if (!isStructOrMap(body))
+    throw badRequest('The request body must be a JSON object with the fields "name" and "config"');
+  const isBareConfig = body['connector.class'] !== undefined && !isStructOrMap(body['config']);
   if (isBareConfig && body['initial_state'] !== undefined) {
     throw badRequest(
       'initial_state is not a configuration key. Use the form {"name": …, "config": {…}, "initial_state": …}.',
@@ -58,7 +59,7 @@ export function toConfig(body: unknown): ConnectorConfig {
 }
 
 export function toChanges(body: unknown): Readonly<Record<string, string | null>> {
-  if (!isObject(body)) throw badRequest('The configuration must be a JSON object with string values');
+  if (!isStructOrMap(body)) throw badRequest('The configuration must be a JSON object with string values');
   return Object.fromEntries(
     Object.entries(body).map(([name, value]) => {
       if (typeof value === 'object' && value !== null) throw badRequest(`The value of ${name} must be a string`);

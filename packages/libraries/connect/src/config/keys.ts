@@ -2,6 +2,7 @@
  * Parses and validates configuration values, reporting all errors at once. The messages match Kafka's ConfigDef,
  * because existing tools display them.
  */
+import { messageOf } from '@barnabas/common';
 import type { ConfigKey, ConfigType, ConnectorConfig } from '../api.js';
 
 export type ConfigValue = string | number | boolean | readonly string[];
@@ -60,7 +61,7 @@ export function checkKey(key: ConfigKey, config: ConnectorConfig): KeyReport {
     const problem = key.validate?.(value, config);
     return { key, text, errors: problem === undefined ? [] : [invalid(problem)] };
   } catch (error) {
-    return { key, text, errors: [invalid(error instanceof Error ? error.message : String(error))] };
+    return { key, text, errors: [invalid(messageOf(error))] };
   }
 }
 

@@ -2,6 +2,7 @@
  * Settings for creating a source connector's missing topics: `topic.creation.groups` and each group's keys. The first
  * group whose patterns match applies, or `default` if none does. Pure.
  */
+import { messageOf } from '@barnabas/common';
 import { JavaPattern } from '@barnabas/common/java-regex';
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { SOURCE_KEYS } from './connector-keys.js';
@@ -57,7 +58,7 @@ function problemOf(patterns: readonly string[]): string | undefined {
     fullMatchPattern(patterns);
     return undefined;
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return messageOf(error);
   }
 }
 

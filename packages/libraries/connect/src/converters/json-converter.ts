@@ -5,7 +5,7 @@
 import { asDouble, numberOf, parseJson, parseJsonExactly, stringifyJson } from '@barnabas/protocol';
 import type { ConnectorConfig, Schema, SchemaField, SchemaType } from '../api.js';
 import { decimalFromBytes, decimalToBytes } from '../data/decimal.js';
-import { checkValue, isObject, LOGICAL } from '../data/schema.js';
+import { checkValue, isStructOrMap, LOGICAL, scaleOf } from '../data/schema.js';
 import { NOTHING, withSchema } from './converter.js';
 import type { Converter, SchemaAndValue } from './converter.js';
 
@@ -52,7 +52,7 @@ export class JsonConverter implements Converter {
     if (bytes === null || bytes.length === 0) return NOTHING;
     const json = parse(bytes);
     if (!this.#hasSchemas) return { value: json };
-    if (!isObject(json) || Object.keys(json).length !== 2 || !('schema' in json) || !('payload' in json)) {
+    if (!isStructOrMap(json) || Object.keys(json).length !== 2 || !('schema' in json) || !('payload' in json)) {
       throw new Error(
         'JsonConverter with schemas.enable requires "schema" and "payload" fields and may not contain additional fields. If you are trying to deserialize plain JSON data, set schemas.enable=false in your converter configuration.',
       );
@@ -111,7 +111,7 @@ export class JsonConverter implements Converter {
       default:
     }
     if (schema.type === 'array') return (value as readonly unknown[]).map((item) => this.toJson(schema.values, item));
-    if (!isObject(value)) return value;
+    if (!isStructOrMap(value)) return value;
     if (schema.type === 'struct') {
       return Object.fromEntries(
         (schema.fields ?? []).map(({ name, schema: of }) => [name, this.toJson(of, value[name])]),
@@ -150,10 +150,10 @@ export class JsonConverter implements Converter {
         value.map(([key, item]: [unknown, unknown]) => [stringifyJson(key), this.fromJson(schema.values, item)]),
       );
     }
-    if (schema.type === 'map' && isObject(value)) {
+    if (schema.type === 'map' && isStructOrMap(value)) {
       return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, this.fromJson(schema.values, item)]));
     }
-    if (schema.type === 'struct' && isObject(value)) {
+    if (schema.type === 'struct' && isStructOrMap(value)) {
       return Object.fromEntries(
         (schema.fields ?? []).map(({ name, schema: of }) => [name, this.fromJson(of, value[name])]),
       );
@@ -191,14 +191,10 @@ function parse(bytes: Uint8Array): unknown {
   }
 }
 
-function scaleOf(schema: Schema): number {
-  return Number(schema.parameters?.['scale'] ?? 0);
-}
-
 /** `valueOf` parses a default, which is encoded like any other value. */
 function schemaFromJson(json: unknown, valueOf: (schema: Schema, json: unknown) => unknown): Schema | undefined {
   if (json === null || json === undefined) return undefined;
-  if (!isObject(json)) throw new Error('The "schema" field of a JSON record must be an object');
+  if (!isStructOrMap(json)) throw new Error('The "schema" field of a JSON record must be an object');
   const typeName = String(json['type']);
   const type = TYPES.find((known) => (JSON_TYPES[known] ?? known) === typeName);
   if (type === undefined) throw new Error(`Unknown schema type: ${typeName}`);
@@ -212,7 +208,7 @@ function schemaFromJson(json: unknown, valueOf: (schema: Schema, json: unknown) 
     ...(typeof name === 'string' ? { name } : {}),
     ...(typeof version === 'number' ? { version } : {}),
     ...(typeof doc === 'string' ? { doc } : {}),
-    ...(isObject(parameters) ? { parameters: parameters as Readonly<Record<string, string>> } : {}),
+    ...(isStructOrMap(parameters) ? { parameters: parameters as Readonly<Record<string, string>> } : {}),
     ...(type === 'struct' && Array.isArray(members)
       ? { fields: members.map((member) => fieldFromJson(member, valueOf)) }
       : {}),
@@ -224,6 +220,6 @@ function schemaFromJson(json: unknown, valueOf: (schema: Schema, json: unknown) 
 
 function fieldFromJson(json: unknown, valueOf: (schema: Schema, json: unknown) => unknown): SchemaField {
   const schema = schemaFromJson(json, valueOf);
-  if (schema === undefined || !isObject(json)) throw new Error('A field in the record’s JSON schema has no type');
+  if (schema === undefined || !isStructOrMap(json)) throw new Error('A field in the record’s JSON schema has no type');
   return { name: String(json['field']), schema };
 }

@@ -4,6 +4,7 @@
  * Converters are synchronous, so a schema that is not cached yet throws SchemaPending. Rejections from the registry
  * are cached temporarily and thrown as record errors.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { readTextFile } from '@barnabas/common/text';
 import { headerOf } from '@barnabas/schemas';
 import type { ConnectorConfig } from '../api.js';
@@ -151,7 +152,7 @@ export class SchemaRegistry {
     let failure = new Error('No schema registry is configured');
     for (let attempt = 0; attempt < MAX_ATTEMPTS * this.#urls.length; attempt++) {
       const url = this.#urls[attempt % this.#urls.length] ?? '';
-      if (attempt >= this.#urls.length) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * attempt));
+      if (attempt >= this.#urls.length) await sleep(PAUSE_MS * attempt);
       try {
         const response = await fetch(url + path, {
           method,

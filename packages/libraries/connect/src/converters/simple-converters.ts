@@ -1,13 +1,13 @@
 /**
  * Converters for primitive values (strings, bytes, and numbers in the format of Kafka's serializers) and header values.
  */
+import { asBuffer, narrowInteger } from '@barnabas/common';
 import { asDouble, numberOfFloat, parseJsonExactly, stringifyJson } from '@barnabas/protocol';
 import type { Schema } from '../api.js';
 import { schemaOfText } from '../data/schema.js';
 import { NOTHING, withSchema } from './converter.js';
 import type { Converter } from './converter.js';
 
-const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : stringifyJson(value));
 
 /** Serializes non-string values as JSON. */
@@ -51,11 +51,6 @@ function numberConverter({ type, size, write, read }: NumberForm): Converter {
     },
   };
 }
-
-const narrowInteger = (value: bigint): number | bigint => {
-  const number = Number(value);
-  return Number.isSafeInteger(number) ? number : value;
-};
 
 /** Throws for a non-integer. The buffer write rejects values that are out of range. */
 function integerFormat(value: unknown): number {

@@ -1,4 +1,5 @@
 /** Validators for the configuration keys that hold a Java regular expression in Kafka Connect. */
+import { messageOf } from '@barnabas/common';
 import { JavaPattern } from '@barnabas/common/java-regex';
 
 /** Returns the message of the error that `compile` throws, if any. */
@@ -7,7 +8,7 @@ function problemOf(compile: () => unknown): string | undefined {
     compile();
     return undefined;
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return messageOf(error);
   }
 }
 

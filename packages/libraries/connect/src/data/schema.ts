@@ -1,4 +1,5 @@
 /** Connect schemas: logical types, value validation, and schema inference. */
+import { isObject } from '@barnabas/common';
 import { ExactNumber, asDouble } from '@barnabas/protocol';
 import type { Schema, SchemaField } from '../api.js';
 
@@ -17,8 +18,8 @@ export const optional = (schema: Schema): Schema => (schema.optional === true ? 
 export type Struct = Readonly<Record<string, unknown>>;
 
 /** Whether the value is a plain object, that is, a struct or a map. */
-export function isObject(value: unknown): value is Struct {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
+export function isStructOrMap(value: unknown): value is Struct {
+  if (!isObject(value)) return false;
   return !(value instanceof Date) && !(value instanceof Uint8Array) && !(value instanceof Number);
 }
 
@@ -46,7 +47,7 @@ export function schemaOf(value: unknown): Schema | undefined {
     const values = schemaOf(value[0]);
     return values === undefined ? undefined : { type: 'array', values };
   }
-  if (!isObject(value)) return undefined;
+  if (!isStructOrMap(value)) return undefined;
   const fields = Object.entries(value).map(([name, member]) => ({
     name,
     schema: optional(schemaOf(member) ?? { type: 'string' }),
@@ -108,10 +109,13 @@ function fits(schema: Schema, value: unknown): boolean {
       return Array.isArray(value);
     case 'map':
     case 'struct':
-      return isObject(value);
+      return isStructOrMap(value);
   }
 }
 
 function typeName(value: unknown): string {
   return typeof value === 'object' ? (value?.constructor?.name ?? 'object') : typeof value;
 }
+
+/** The scale of a decimal schema. */
+export const scaleOf = (schema: Schema): number => Number(schema.parameters?.['scale'] ?? 0);

@@ -1,5 +1,6 @@
 /** HTTP basic authentication for the REST API. */
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { messageOf } from '@barnabas/common';
 import { parseProperties, parseUserList } from '@barnabas/common/config';
 import { readTextFile } from '@barnabas/common/text';
 import type { ConnectorConfig } from '../api.js';
@@ -46,7 +47,7 @@ export async function accessOf(config: ConnectorConfig): Promise<Access | undefi
   try {
     first = users();
   } catch (error) {
-    throw badRequest(`Cannot read rest.basic.auth.file: ${error instanceof Error ? error.message : String(error)}`);
+    throw badRequest(`Cannot read rest.basic.auth.file: ${messageOf(error)}`);
   }
   if (first.size === 0) throw badRequest('rest.basic.auth.users must be a comma-separated list of USER:PASSWORD');
   return {

@@ -1,9 +1,10 @@
 /** Kafka Connect's JSON formats for configuration keys and validation results, and parsers for request bodies. */
+import { messageOf } from '@barnabas/common';
 import type { ConfigKey, SourcePosition } from '../api.js';
 import { commonKeys } from '../config/connector-keys.js';
 import type { KeyReport } from '../config/keys.js';
 import { HIDDEN, withoutPasswords } from '../config/secrets.js';
-import { isObject } from '../data/schema.js';
+import { isStructOrMap } from '../data/schema.js';
 import { badRequest, ConnectError } from '../errors.js';
 import type { OffsetChange } from '../worker/offsets.js';
 
@@ -68,14 +69,14 @@ export function validationOf(className: string, reports: readonly KeyReport[]): 
 }
 
 export function toOffsets(body: unknown): readonly OffsetChange[] {
-  const offsets = isObject(body) ? body['offsets'] : undefined;
+  const offsets = isStructOrMap(body) ? body['offsets'] : undefined;
   if (!Array.isArray(offsets) || offsets.length === 0) {
     throw badRequest('Partitions / offsets need to be provided for an alter offsets request');
   }
   return offsets.map((entry: unknown) => {
-    const { partition, offset = null } = isObject(entry) ? entry : {};
-    if (!isObject(partition)) throw badRequest('The partition for a connector offset cannot be null or missing');
-    if (offset !== null && !isObject(offset))
+    const { partition, offset = null } = isStructOrMap(entry) ? entry : {};
+    if (!isStructOrMap(partition)) throw badRequest('The partition for a connector offset cannot be null or missing');
+    if (offset !== null && !isStructOrMap(offset))
       throw badRequest('The offset for a connector offset must be an object or null');
     return { partition: partition as SourcePosition, offset: offset as SourcePosition | null };
   });
@@ -83,5 +84,5 @@ export function toOffsets(body: unknown): readonly OffsetChange[] {
 
 export function errorBody(error: unknown): { readonly status: number; readonly body: object } {
   const status = error instanceof ConnectError ? error.status : 500;
-  return { status, body: { error_code: status, message: error instanceof Error ? error.message : String(error) } };
+  return { status, body: { error_code: status, message: messageOf(error) } };
 }

@@ -7,6 +7,7 @@ import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { messageOf, percentDecode } from '@barnabas/common';
 import { hostToListenOn } from '@barnabas/common/config';
 import { decodeText } from '@barnabas/common/text';
 import { parseJsonExactly, parseJsonTexts, stringifyJson } from '@barnabas/protocol';
@@ -137,7 +138,7 @@ async function respond(
   const segments = url.pathname
     .split('/')
     .filter((segment) => segment !== '')
-    .map(percentDecode);
+    .map((segment) => percentDecode(segment, rejectEncoding));
   const method = request.method === 'HEAD' ? 'GET' : (request.method ?? 'GET');
   const atPath = routes.filter(([, path]) => matches(path, segments));
   if (atPath.length === 0) throw new ConnectError(404, 'HTTP 404 Not Found');
@@ -170,12 +171,8 @@ function matches(path: string, segments: readonly string[]): boolean {
   return parts.length === segments.length && parts.every((part, index) => part === '*' || part === segments[index]);
 }
 
-function percentDecode(segment: string): string {
-  try {
-    return decodeURIComponent(segment);
-  } catch {
-    throw badRequest(`Invalid segment in the request path: ${segment}`);
-  }
+function rejectEncoding(segment: string): never {
+  throw badRequest(`Invalid segment in the request path: ${segment}`);
 }
 
 async function bodyOf(request: IncomingMessage): Promise<string> {
@@ -190,10 +187,7 @@ async function bodyOf(request: IncomingMessage): Promise<string> {
   try {
     return decodeText(Buffer.concat(chunks));
   } catch (error) {
-    throw new ConnectError(
-      400,
-      `The request body is not valid text: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    throw new ConnectError(400, `The request body is not valid text: ${messageOf(error)}`);
   }
 }
 
@@ -201,7 +195,7 @@ function jsonOf(text: string, parse: (text: string) => unknown): unknown {
   try {
     return parse(text);
   } catch (error) {
-    throw badRequest(`The request body is not valid JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw badRequest(`The request body is not valid JSON: ${messageOf(error)}`);
   }
 }
 

@@ -6,7 +6,7 @@
 import type { BarnabasClient, ProducerRecord } from '@barnabas/client';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { SourcePosition } from '../api.js';
-import { isObject } from '../data/schema.js';
+import { isStructOrMap } from '../data/schema.js';
 import { readToEnd } from './topics.js';
 
 export interface SourceOffset {
@@ -21,7 +21,7 @@ export function partitionId(partition: SourcePosition): string {
 
 function sortKeys(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sortKeys);
-  if (!isObject(value)) return value;
+  if (!isStructOrMap(value)) return value;
   const names = Object.keys(value).sort();
   return Object.fromEntries(names.map((name) => [name, sortKeys(value[name])]));
 }
@@ -54,7 +54,7 @@ export async function readSourceOffsets(
     const id = text.slice(prefix.length, -1);
     const offset = value === null ? null : parseJson(value.toString('utf8'));
     const partition = parseJson(id);
-    if (isObject(offset) && isObject(partition)) found.set(id, { partition, offset });
+    if (isStructOrMap(offset) && isStructOrMap(partition)) found.set(id, { partition, offset });
     else found.delete(id);
   });
   return found;

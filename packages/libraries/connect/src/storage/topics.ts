@@ -1,5 +1,6 @@
 /** Creates the runtime's own topics, and reads a topic to the end. */
 import type { Admin, BarnabasClient, Consumer, ConsumerRecord, NewTopic, TopicPartition } from '@barnabas/client';
+import { sleep } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 
 /**
@@ -55,7 +56,7 @@ export async function reachEnd(
     if (place !== lastPosition) movedMs = clock.monotonic();
     else if (clock.monotonic() - movedMs > client.router.options.defaultApiTimeoutMs) throw stalledError(partitions);
     lastPosition = place;
-    await new Promise<void>((resolve) => timers.after(CHECK_MS, resolve));
+    await sleep(timers, CHECK_MS);
   }
 }
 

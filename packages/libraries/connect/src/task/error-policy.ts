@@ -2,12 +2,13 @@
  * Handles records that cannot be converted, transformed or stored, according to errors.retry.*, errors.tolerance and
  * errors.log.*. An error that is not tolerated fails the task.
  */
+import { toError } from '@barnabas/common';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import { COMMON_KEYS } from '../config/connector-keys.js';
 import { ConfigReader } from '../config/keys.js';
 import { SchemaPending } from '../converters/converter.js';
-import { isRetriable, toError } from '../errors.js';
+import { isRetriable } from '../errors.js';
 import { newBackoff } from '../backoff.js';
-import { sleep } from './task-waits.js';
 import type { TaskRun } from './task-spec.js';
 
 export type Stage =
@@ -69,7 +70,7 @@ export class ErrorPolicy {
       if (cause instanceof SchemaPending) await cause.arrived;
       else if (!isRetriable(cause) || remainingMs <= 0 || signal.aborted) throw error;
       else {
-        await sleep(Math.min(remainingMs, backoff.next()), signal);
+        await sleepUnlessAborted(Math.min(remainingMs, backoff.next()), signal);
         count('retries');
       }
       try {

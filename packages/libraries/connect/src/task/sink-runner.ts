@@ -5,12 +5,14 @@
  * Calls to the task are serialized: `put` never overlaps with the `open` and `close` calls of a rebalance.
  */
 import type { BarnabasClient, Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
+import { messageOf, toError } from '@barnabas/common';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { GivenPartition, SinkRecord, SinkTask, TopicPartitionOffset } from '../api.js';
 import { SINK_KEYS } from '../config/connector-keys.js';
 import { ConfigReader } from '../config/keys.js';
 import { makeConverters } from '../converters/index.js';
 import type { Converters } from '../converters/index.js';
-import { isRetriable, messageOf, toError } from '../errors.js';
+import { isRetriable } from '../errors.js';
 import { makeTransforms } from '../transforms/index.js';
 import type { Transform } from '../transforms/index.js';
 import { consumerOptions } from '../config/client-options.js';
@@ -19,7 +21,6 @@ import { DeadLetters } from './dead-letters.js';
 import { watchMissingTopics } from './missing-topics.js';
 import { ErrorPolicy, inStage, StageError } from './error-policy.js';
 import { newBackoff } from '../backoff.js';
-import { sleep } from './task-waits.js';
 import type { TaskRun } from './task-spec.js';
 
 const POLL_MS = 500;
@@ -211,7 +212,7 @@ export class SinkRun {
         const description = `Retrying put with ${remainingRecords.length === batch.length ? 'the same records' : 'the remaining records'}`;
         listener.onLog('warn', `${description}: ${String(error)}`);
         retrying.set('runtime', `retrying put: ${messageOf(error)}`);
-        await sleep(this.#backoff.afterEnd(performance.now()), signal);
+        await sleepUnlessAborted(this.#backoff.afterEnd(performance.now()), signal);
       }
     }
     retrying.set('runtime');

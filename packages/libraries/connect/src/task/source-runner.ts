@@ -1,5 +1,7 @@
 /** Runs a source task: polls it, transforms and converts its records, and writes them with their offsets. */
 import type { BarnabasClient, Producer, ProducerRecord } from '@barnabas/client';
+import { messageOf } from '@barnabas/common';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { SourceRecord, SourceTask } from '../api.js';
 import { SOURCE_KEYS } from '../config/connector-keys.js';
 import { ConfigReader } from '../config/keys.js';
@@ -7,7 +9,7 @@ import { topicToCreate } from '../config/topic-creation.js';
 import type { WorkerSettings } from '../config/worker-keys.js';
 import { makeConverters } from '../converters/index.js';
 import type { Converters } from '../converters/index.js';
-import { isRetriable, messageOf } from '../errors.js';
+import { isRetriable } from '../errors.js';
 import { partitionId, readSourceOffsets } from '../storage/source-offsets.js';
 import type { SourceOffset } from '../storage/source-offsets.js';
 import { createIfMissing, isError } from '../storage/topics.js';
@@ -16,7 +18,7 @@ import type { Transform } from '../transforms/index.js';
 import { producerOptions } from '../config/client-options.js';
 import { ErrorPolicy, inStage, StageError } from './error-policy.js';
 import { newBackoff } from '../backoff.js';
-import { raceWithAbort, sleep } from './task-waits.js';
+import { raceWithAbort } from './task-waits.js';
 import { RecordSizes } from './record-sizes.js';
 import { SourceWriter } from './source-writer.js';
 import type { WrittenRecord } from './source-writer.js';
@@ -155,7 +157,7 @@ export class SourceRun {
         count('polled', records.length);
         if (records.length > 0) count('pollSeconds', (performance.now() - startedMs) / 1_000);
         retrying.set('runtime');
-        if (records.length === 0 && performance.now() - startedMs < IDLE_MS) await sleep(IDLE_MS, signal);
+        if (records.length === 0 && performance.now() - startedMs < IDLE_MS) await sleepUnlessAborted(IDLE_MS, signal);
         return records;
       } catch (error) {
         if (signal.aborted) return [];
@@ -164,7 +166,7 @@ export class SourceRun {
         count('retries');
         listener.onLog('warn', `Failed to poll, retrying: ${String(error)}`);
         retrying.set('runtime', `retrying poll: ${messageOf(error)}`);
-        await sleep(this.#backoff.afterEnd(performance.now()), signal);
+        await sleepUnlessAborted(this.#backoff.afterEnd(performance.now()), signal);
       }
     }
   }

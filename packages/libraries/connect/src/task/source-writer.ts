@@ -11,8 +11,8 @@
  *   SW2  nothing is written after a failure: the task restarts from the last committed offsets
  */
 import type { Producer, ProducerRecord } from '@barnabas/client';
+import { toError } from '@barnabas/common';
 import type { SourceRecord } from '../api.js';
-import { toError } from '../errors.js';
 import type { Count } from './task-counters.js';
 import { offsetRecord, partitionId } from '../storage/source-offsets.js';
 

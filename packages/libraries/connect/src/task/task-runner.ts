@@ -1,12 +1,13 @@
 /** Runs a task once in the calling thread, from startup until it stops or fails. */
 import { BarnabasClient } from '@barnabas/client';
+import { toError } from '@barnabas/common';
 import type { Connector, SinkTask, SourceTask } from '../api.js';
 import { allKeys } from '../config/all-keys.js';
 import { taskSecurity } from '../config/client-options.js';
 import { withDefaults } from '../config/keys.js';
 import { redactor, referencesIn, resolveSecrets } from '../config/secrets.js';
 import { workerSettings } from '../config/worker-keys.js';
-import { rewordError, toError } from '../errors.js';
+import { rewordError } from '../errors.js';
 import { TaskCounter } from './task-counters.js';
 import { Gate } from './task-waits.js';
 import { RetryStatus } from './retry-status.js';

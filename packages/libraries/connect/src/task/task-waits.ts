@@ -1,18 +1,4 @@
-/** Waiting within a task: backoff delays, and a gate that is closed while the task is paused. */
-
-/** Resolves after the time, or when the signal is aborted. */
-export function sleep(ms: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve();
-  return new Promise((resolve) => {
-    const end = () => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal.addEventListener('abort', end, { once: true });
-  });
-}
+/** Waiting within a task: abortable operations, and a gate that is closed while the task is paused. */
 
 /** Returns the result of the work, or rejects if the signal is aborted first. */
 export async function raceWithAbort<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {

@@ -1,6 +1,7 @@
 /** The thread entry point for thread.ts. It runs one task. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { rewordError, toError } from '../errors.js';
+import { toError } from '@barnabas/common';
+import { rewordError } from '../errors.js';
 import { importConnectors } from '../worker/plugins.js';
 import { startTask } from './task-runner.js';
 import type { FromThread, ThreadData, ToThread } from './thread.js';

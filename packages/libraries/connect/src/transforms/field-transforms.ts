@@ -1,6 +1,6 @@
 /** Transforms that add, remove, rename and move fields: `$Key` and `$Value`. Names and keys are Kafka Connect's. */
 import type { Schema } from '../api.js';
-import { isObject, LOGICAL, optional } from '../data/schema.js';
+import { isStructOrMap, LOGICAL, optional } from '../data/schema.js';
 import { fieldPath, fieldsOf, withFields } from './fields.js';
 import type { Field } from './fields.js';
 import { define, FILLS_DEFAULTS, fillsDefaults, literal, put, take } from './transform.js';
@@ -208,9 +208,9 @@ export const flatten: SideTransform = (side) => ({
     const flat = (value: SideValue, prefix: string): readonly Field[] =>
       fieldsOf(value, 'flattening').flatMap((field) => {
         const name = prefix + field.name;
-        const isNested = isObject(field.value) || field.schema?.type === 'struct';
+        const isNested = isStructOrMap(field.value) || field.schema?.type === 'struct';
         if (!isNested) return [{ ...field, name }];
-        if (isObject(field.value)) return flat({ schema: field.schema, value: field.value }, name + delimiter);
+        if (isStructOrMap(field.value)) return flat({ schema: field.schema, value: field.value }, name + delimiter);
         // A null struct still contributes its columns.
         return (field.schema?.fields ?? []).flatMap((member) =>
           member.schema.type === 'struct'
@@ -242,7 +242,8 @@ export const setSchemaMetadata: SideTransform = (side) => ({
       }
       const changed = created.get(schema) ?? { ...schema, ...changes };
       created.set(schema, changed);
-      const isFilled = fills && isObject(value) && schema.fields?.some((field) => field.schema.default !== undefined);
+      const isFilled =
+        fills && isStructOrMap(value) && schema.fields?.some((field) => field.schema.default !== undefined);
       const fields = isFilled === true ? fieldsOf({ schema, value }, 'updating schema metadata') : [];
       const filled = Object.fromEntries(fields.map((field) => [field.name, field.value]));
       return put(record, side, { schema: changed, value: isFilled === true ? filled : value });

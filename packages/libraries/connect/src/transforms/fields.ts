@@ -1,6 +1,6 @@
 /** Represents a struct or map as a list of fields, so that transforms handle values with and without schemas alike. */
 import type { Schema } from '../api.js';
-import { isObject } from '../data/schema.js';
+import { isStructOrMap } from '../data/schema.js';
 import type { SideValue } from './transform.js';
 
 export interface Field {
@@ -14,7 +14,7 @@ export interface Field {
  * have the default of their schema, unless `fillsDefaults` is false.
  */
 export function fieldsOf({ schema, value }: SideValue, purpose: string, fillsDefaults = true): readonly Field[] {
-  if (!isObject(value)) {
+  if (!isStructOrMap(value)) {
     throw new Error(`Only Struct objects and maps supported for [${purpose}], found: ${typeof value}`);
   }
   if (schema?.fields === undefined) {

@@ -1,4 +1,5 @@
 /** Transforms that change values: Cast and TimestampConverter. Names and keys are Kafka Connect's. */
+import { narrowInteger } from '@barnabas/common';
 import { ExactNumber, numberOfFloat, stringifyJson } from '@barnabas/protocol';
 import type { Schema, SchemaType } from '../api.js';
 import { DateFormat } from '../data/date-format.js';
@@ -177,8 +178,6 @@ function fromDate(target: string, date: Date, format: DateFormat | undefined, pe
       return date;
   }
 }
-
-const narrowInteger = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
 const targetSchemas = new Map<string, Schema>();
 

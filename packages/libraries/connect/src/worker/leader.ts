@@ -6,13 +6,14 @@
  * latest state, and the later plan wins.
  */
 import type { BarnabasClient } from '@barnabas/client';
+import { toError } from '@barnabas/common';
 import type { Backoff, Logger } from '@barnabas/common';
 import { stringifyJson } from '@barnabas/protocol';
 import { allKeys } from '../config/all-keys.js';
 import { ConfigReader, withDefaults } from '../config/keys.js';
 import { redactor, referencesIn, resolveSecrets, withReferences } from '../config/secrets.js';
 import type { WorkerSettings } from '../config/worker-keys.js';
-import { toError, traceOf } from '../errors.js';
+import { traceOf } from '../errors.js';
 import { newBackoff } from '../backoff.js';
 import { transactionalIdOf } from '../task/source-runner.js';
 import type { Members } from './members.js';

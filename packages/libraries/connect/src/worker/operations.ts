@@ -3,6 +3,7 @@
  * written to the shared tables, where the affected workers pick them up.
  */
 import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { stringifyJson } from '@barnabas/protocol';
 import type { ConnectorConfig, SourcePosition } from '../api.js';
 import { allKeys } from '../config/all-keys.js';
@@ -355,7 +356,7 @@ export class Operations {
       while (isRunning()) {
         if (performance.now() > deadline)
           throw conflict(`Timed out waiting for the tasks of connector ${name} to stop. Retry later.`);
-        await new Promise((resolve) => setTimeout(resolve, CHECK_INTERVAL_MS));
+        await sleep(CHECK_INTERVAL_MS);
       }
       await work();
     } finally {

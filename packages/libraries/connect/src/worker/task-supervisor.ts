@@ -4,10 +4,11 @@
  *
  * `setDesired` may be called at any time, and the latest call wins. Runs of a task never overlap on one worker.
  */
+import { toError } from '@barnabas/common';
 import type { Backoff } from '@barnabas/common';
-import { traceOf, toError } from '../errors.js';
+import { sleepUnlessAborted } from '@barnabas/common/system';
+import { traceOf } from '../errors.js';
 import { newBackoff } from '../backoff.js';
-import { sleep } from '../task/task-waits.js';
 import type { RunningTask, TaskListener, TaskSpec } from '../task/task-spec.js';
 import type { StoredStatus } from './stored-state.js';
 
@@ -92,7 +93,7 @@ export class TaskSupervisor {
           failures: this.#failures,
           restartAtMs: Date.now() + pauseMs,
         });
-        await sleep(pauseMs, signal);
+        await sleepUnlessAborted(pauseMs, signal);
       }
     }
   }

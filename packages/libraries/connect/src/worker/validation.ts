@@ -1,4 +1,5 @@
 /** Validates a connector configuration and reports all errors at once. */
+import { toError } from '@barnabas/common';
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { allKeys } from '../config/all-keys.js';
 import { checkKeys } from '../config/keys.js';
@@ -8,7 +9,7 @@ import { redactor, referencesIn, resolveSecrets } from '../config/secrets.js';
 import { checkUnsupportedKeys } from '../config/unsupported-keys.js';
 import type { WorkerSettings } from '../config/worker-keys.js';
 import { findConverter } from '../converters/index.js';
-import { badRequest, toError } from '../errors.js';
+import { badRequest } from '../errors.js';
 import { checkTransforms, transformKeys } from '../transforms/index.js';
 import type { Plugin } from './plugins.js';
 

@@ -8,6 +8,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { BarnabasClient } from '@barnabas/client';
 import { noMetrics, silentLogger } from '@barnabas/common';
 import type { Logger, Metrics } from '@barnabas/common';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import { stringifyJson } from '@barnabas/protocol';
 import type { ConnectorConfig, ConnectorModule } from '../api.js';
 import { ConfigReader } from '../config/keys.js';
@@ -20,7 +21,6 @@ import { MemoryTable } from '../storage/table.js';
 import type { Changes, Table } from '../storage/table.js';
 import { TopicTable } from '../storage/topic-table.js';
 import { createIfMissing } from '../storage/topics.js';
-import { sleep } from '../task/task-waits.js';
 import type { RunningTask, TaskListener, TaskSpec } from '../task/task-spec.js';
 import { startTask } from '../task/task-runner.js';
 import { startInThread } from '../task/thread.js';
@@ -179,7 +179,7 @@ export class Worker {
       await this.#members.leave();
     })();
     const timeoutMs = this.settings.stopTimeoutMs + LEAVE_MS;
-    await Promise.race([ending, sleep(timeoutMs, closing.signal)]);
+    await Promise.race([ending, sleepUnlessAborted(timeoutMs, closing.signal)]);
     closing.abort();
     await Promise.all([this.connectors.table.close(), this.status.table.close()]);
     await this.client.close(CLOSE_MS);
@@ -265,7 +265,7 @@ export class Worker {
     while (!signal.aborted) {
       await Promise.all([this.connectors.table.refresh(), this.status.table.refresh()]);
       if (!this.status.tasksOf(spec.connector).some((task) => task !== spec.task && isOther(task))) return;
-      await sleep(CHECK_INTERVAL_MS, signal);
+      await sleepUnlessAborted(CHECK_INTERVAL_MS, signal);
     }
   }
 

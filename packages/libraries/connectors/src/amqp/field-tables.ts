@@ -4,6 +4,7 @@
  *
  *   name: 1-byte length, text      value: 1-byte tag, then data of that type
  */
+import { narrowInteger } from '@barnabas/common';
 import { numberOfFloat } from '@barnabas/protocol';
 
 type Table = Readonly<Record<string, unknown>>;
@@ -49,7 +50,7 @@ class TableReader {
         return this.#readNumber(4);
       case 'l':
       case 'L':
-        return exact(this.#take(8).readBigInt64BE());
+        return narrowInteger(this.#take(8).readBigInt64BE());
       case 'f':
         return numberOfFloat(this.#take(4).readFloatBE());
       case 'd':
@@ -85,8 +86,6 @@ class TableReader {
 }
 
 export const readTable = (bytes: Buffer): Table => new TableReader(bytes).table();
-
-const exact = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
 /** Formats a decimal as a string, with full precision. */
 function decimal(places: number, digits: number): string {

@@ -6,6 +6,7 @@
  * deliveries.ts. A lost connection ends the task, and its next run recovers in the same way.
  */
 import { createHash } from 'node:crypto';
+import { splitList } from '@barnabas/common';
 import { VERSION } from '@barnabas/common/version';
 import { timeOfField } from '@barnabas/connect';
 import type { Channel, ChannelModel, ConsumeMessage } from 'amqplib';
@@ -20,7 +21,7 @@ import type {
 } from '@barnabas/connect';
 import { Deliveries } from './deliveries.js';
 import { fill, payloadKey, readPayload, topicName } from '../shared/messages.js';
-import { Settings, TASK_KEYS, notEmpty, oneOf, shares, splitList } from '../shared/settings.js';
+import { Settings, TASK_KEYS, notEmpty, oneOf, shares } from '../shared/settings.js';
 import { Notifier } from '../shared/wait.js';
 import { PROPERTIES, connect, connectionKeys } from './connection.js';
 

@@ -1,6 +1,7 @@
 /** Configuration keys of the Elasticsearch sink. They match those of Confluent's sink where applicable. */
+import { splitList } from '@barnabas/common';
 import type { ConfigKey } from '@barnabas/connect';
-import { atLeast, notEmpty, oneOf, splitList } from '../shared/settings.js';
+import { atLeast, notEmpty, oneOf } from '../shared/settings.js';
 import { tlsKeys } from '../shared/tls.js';
 
 /** The prefix of the TLS keys. */

@@ -2,6 +2,7 @@
  * Schedules reads among the logs of one task. Logs with new data are read round-robin, one chunk at a time. Idle logs
  * are checked periodically, and these checks are limited to a small fraction of the time.
  */
+import { messageOf } from '@barnabas/common';
 import type { FollowedRecord, LogFollower } from './log-follower.js';
 
 /**
@@ -102,7 +103,7 @@ export class LogScheduler {
     } catch (error) {
       this.#due.delete(log);
       this.#failed.set(log, { error, retryMs: this.monotonic() + RETRY_MS });
-      const problem = `Failed to read ${log.path}, retrying: ${(error instanceof Error ? error.message : String(error)).replace(`${log.path}: `, '')}`;
+      const problem = `Failed to read ${log.path}, retrying: ${messageOf(error).replace(`${log.path}: `, '')}`;
       if (this.#reported.get(log) !== problem) this.warn(problem);
       this.#reported.set(log, problem);
       this.#problems.set(log, problem);

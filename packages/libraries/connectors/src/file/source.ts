@@ -7,6 +7,7 @@
  */
 import fs from 'node:fs/promises';
 import path from 'node:path';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
@@ -18,7 +19,6 @@ import type {
 } from '@barnabas/connect';
 import { parseJsonExactly } from '@barnabas/protocol';
 import { Settings, TASK_KEYS, atLeast, notEmpty, oneOf, regularExpression, shares } from '../shared/settings.js';
-import { wait } from '../shared/wait.js';
 import { dataFormatOf, dataKeys } from './data-keys.js';
 import { ignoreMissing, findFiles, nameMatcher } from './find.js';
 import { Folders } from './folders.js';
@@ -223,7 +223,7 @@ class FileSourceTask implements SourceTask {
       });
       this.#updateStatus(context);
     }
-    if (this.#ready.length === 0) await wait(this.#settings.number('poll.interval.ms'), context.signal);
+    if (this.#ready.length === 0) await sleepUnlessAborted(this.#settings.number('poll.interval.ms'), context.signal);
     return this.#ready.splice(0, batchSize);
   }
 

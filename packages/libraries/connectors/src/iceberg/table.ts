@@ -8,12 +8,12 @@
  *   3. A commit is rejected if the table's offsets are not the expected ones: another task owns the partition.
  *   4. If a commit gets no response, its snapshot id is looked up before it is resent.
  */
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { SinkRecord } from '@barnabas/connect';
 import { newBackoff } from '@barnabas/connect/backoff';
 import { sizeOf } from '../objects/file-rotation.js';
 import { FinalError } from '../shared/retry.js';
 import type { RetryOptions } from '../shared/retry.js';
-import { wait } from '../shared/wait.js';
 import { RejectedError } from './catalog.js';
 import type { LoadedTable, RestCatalog, TableName } from './catalog.js';
 import { encodeRows, metricsOf } from './data-file.js';
@@ -164,7 +164,7 @@ export class TableWriter {
         break;
       } catch (error) {
         if (!(await this.#isRetriable(error, table.metadata)) || attempt > retries || signal.aborted) throw error;
-        await wait(backoff.next(), signal);
+        await sleepUnlessAborted(backoff.next(), signal);
       }
     }
     this.#pending = [];

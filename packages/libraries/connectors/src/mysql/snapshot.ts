@@ -1,6 +1,6 @@
 /** Reads a table in chunks, as a snapshot consistent with one binary log position. */
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { ConnectionOptions } from 'mysql2';
-import { wait } from '../shared/wait.js';
 import type { TableEvents } from '../tables/events.js';
 import type { Event, Origin } from '../tables/events.js';
 import type { LogPosition } from './binlog/transactions.js';
@@ -76,7 +76,7 @@ async function lockTable(lock: Connection, table: Table, signal: AbortSignal): P
           },
         );
       }
-      await wait(LOCK_PAUSE_MS, signal);
+      await sleepUnlessAborted(LOCK_PAUSE_MS, signal);
     }
   }
 }

@@ -4,11 +4,11 @@
  * values. The schema records the original column type, so that a sink can recreate the column.
  */
 import { TextDecoder } from 'node:util';
+import { narrowInteger } from '@barnabas/common';
 import type { Schema, SchemaField } from '@barnabas/connect';
 import { numberOfFloat } from '@barnabas/protocol';
 import { nullable } from '../tables/events.js';
 import type { EventColumn } from '../tables/events.js';
-import { exact } from './binlog/bytes.js';
 import { bitText } from './binlog/rows.js';
 import { BINARY_COLLATION, TYPE } from './binlog/table-map.js';
 import type { LoggedColumn } from './binlog/table-map.js';
@@ -91,7 +91,7 @@ export function readColumn(name: string, type: string, isKey: boolean, onNumber?
     if (schema.type === 'bytes') return bytes;
     if (size > 0) return finished(type, bitText(bytes, size));
     const text = bytes.toString('utf8');
-    if (schema.type === 'int64') return exact(BigInt(text));
+    if (schema.type === 'int64') return narrowInteger(BigInt(text));
     if (schema.type === 'float32') return numberOfFloat(Math.fround(Number(text)));
     if (isNumberedKey(type, isKey)) return Number(text);
     if (isNumber) return finished(type, Number(text), () => onNumber?.(name));

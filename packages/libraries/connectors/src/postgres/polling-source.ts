@@ -5,6 +5,7 @@
  * Each table is a source partition, whose offset is a PollOffset. An unreadable table is suspended temporarily while
  * the others continue.
  */
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
@@ -16,7 +17,7 @@ import type {
   SourceTaskContext,
 } from '@barnabas/connect';
 import { Settings, atLeast, oneOf, TASK_KEYS } from '../shared/settings.js';
-import { Schedule, wait } from '../shared/wait.js';
+import { Schedule } from '../shared/wait.js';
 import { SuspendedTables } from '../tables/suspended-tables.js';
 import { topicOf } from '../tables/topics.js';
 import { columnsOf, findTables, typesOf, unreadable } from './catalog.js';
@@ -328,7 +329,7 @@ class PollingTask implements SourceTask {
     // Transactions that begin to write after the bound was read take higher numbers.
     const before = await writers();
     for (let now = before; [...before].some((writer) => now.has(writer)); now = await writers()) {
-      await wait(WRITERS_INTERVAL_MS, signal);
+      await sleepUnlessAborted(WRITERS_INTERVAL_MS, signal);
       if (signal.aborted) return undefined;
     }
     return bound;

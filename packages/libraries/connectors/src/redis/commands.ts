@@ -1,4 +1,5 @@
 /** The commands that write a record to Redis. Pure. */
+import { isObject } from '@barnabas/common';
 import type { ConfigKey, SinkRecord } from '@barnabas/connect';
 import { isJsonText, toJson } from '../shared/json.js';
 import { fill, writePayload } from '../shared/messages.js';
@@ -105,7 +106,7 @@ function keyOf({ key }: SinkRecord, keyspace: string, settings: Settings): Buffe
 
 /** Returns alternating names and values, or undefined if the value has no fields. */
 function fieldsOf(value: unknown): Argument[] | undefined {
-  if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Number) return undefined;
+  if (!isObject(value) || value instanceof Number) return undefined;
   if (value instanceof Uint8Array || value instanceof Date) return undefined;
   const fields = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value);
   return fields.flatMap(([name, one]) =>

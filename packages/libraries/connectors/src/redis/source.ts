@@ -3,6 +3,7 @@
  * that id, so each entry is delivered once. For consumer groups, see group.ts.
  */
 import { randomUUID } from 'node:crypto';
+import { splitList } from '@barnabas/common';
 import { VERSION } from '@barnabas/common/version';
 import type {
   ConfigKey,
@@ -14,7 +15,7 @@ import type {
   SourceTaskContext,
 } from '@barnabas/connect';
 import { fill, topicName } from '../shared/messages.js';
-import { Settings, TASK_KEYS, atLeast, notEmpty, shares, splitList } from '../shared/settings.js';
+import { Settings, TASK_KEYS, atLeast, notEmpty, shares } from '../shared/settings.js';
 import { MAX_POLL_MS } from '../shared/wait.js';
 import { RedisConnection, connectionKeys } from './connection.js';
 import { entriesOf, isAfter, recordOf } from './entries.js';

@@ -1,7 +1,7 @@
 /** Retries a request as long as its error is retriable. */
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { SinkTaskContext } from '@barnabas/connect';
 import { newBackoff } from '@barnabas/connect/backoff';
-import { wait } from './wait.js';
 
 export interface RetryOptions {
   readonly retries: number;
@@ -46,7 +46,7 @@ export async function withRetries<T>(action: () => Promise<T>, options: RetryOpt
       if (error instanceof FinalError || attempt > retries || signal.aborted || shouldStop?.(error) === true)
         throw error;
       onRetry?.((error as Error).message);
-      await wait(Math.max(backoff.next(), error instanceof RetryLaterError ? error.delayMs : 0), signal);
+      await sleepUnlessAborted(Math.max(backoff.next(), error instanceof RetryLaterError ? error.delayMs : 0), signal);
     }
   }
 }

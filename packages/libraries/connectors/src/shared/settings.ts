@@ -2,6 +2,7 @@
  * Typed access to a connector's configuration, with defaults applied. The runtime has already validated it. An empty
  * default marks a key as optional.
  */
+import { splitList } from '@barnabas/common';
 import type { ConfigKey, ConnectorConfig } from '@barnabas/connect';
 
 export class Settings {
@@ -44,13 +45,6 @@ export class Settings {
   list(name: string): string[] {
     return splitList(this.text(name));
   }
-}
-
-export function splitList(text: string): string[] {
-  return text
-    .split(',')
-    .map((item) => item.trim())
-    .filter((item) => item !== '');
 }
 
 type Validate = NonNullable<ConfigKey['validate']>;

@@ -1,15 +1,6 @@
 /** Delays that are canceled when a task stops. */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import { growingPauseMs } from '@barnabas/connect/backoff';
-
-/** Resolves after `delayMs`, or at once when the signal is aborted. */
-export async function wait(delayMs: number, signal: AbortSignal): Promise<void> {
-  try {
-    await sleep(delayMs, undefined, { signal });
-  } catch (error) {
-    if (!signal.aborted) throw error;
-  }
-}
 
 /** The delay before `attempt` (starting at 1). It doubles up to `maxMs`, and half of it is random jitter. */
 export function backoff(attempt: number, firstMs: number, maxMs: number, random: () => number = Math.random): number {
@@ -32,7 +23,7 @@ export class Notifier {
   async wait(signal: AbortSignal): Promise<void> {
     const notified = new AbortController();
     this.#wake = () => notified.abort();
-    await wait(MAX_POLL_MS, AbortSignal.any([signal, notified.signal]));
+    await sleepUnlessAborted(MAX_POLL_MS, AbortSignal.any([signal, notified.signal]));
   }
 }
 
@@ -45,7 +36,7 @@ export class Schedule {
   /** Waits for part of the remaining time. Returns true once the source is due. */
   async isDue(signal: AbortSignal): Promise<boolean> {
     const remainingMs = this.#dueMs - performance.now();
-    if (remainingMs > 0) await wait(Math.min(remainingMs, MAX_POLL_MS), signal);
+    if (remainingMs > 0) await sleepUnlessAborted(Math.min(remainingMs, MAX_POLL_MS), signal);
     return remainingMs <= MAX_POLL_MS && !signal.aborted;
   }
 

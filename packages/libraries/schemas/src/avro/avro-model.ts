@@ -2,6 +2,7 @@
  * Parses Avro schemas according to the specification, resolving names and checking its rules. Attributes that Avro does
  * not interpret stay in the canonical text, because schemas that differ in them are distinct.
  */
+import { isObject, messageOf } from '@barnabas/common';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { ParsedSchema, SchemaSource } from '../schema.js';
 import { inlineReferences } from './avro-resolved.js';
@@ -115,7 +116,7 @@ function jsonOf(text: string): unknown {
   try {
     return parseJson(withoutComments(text));
   } catch (error) {
-    throw new Error(`invalid JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Error(`invalid JSON: ${messageOf(error)}`);
   }
 }
 
@@ -253,7 +254,7 @@ class Reader {
     try {
       read = this.read(given, namespace);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       throw new Error(reason.startsWith('field ') ? reason : `${place}: ${reason}`);
     }
     const { type, canonical } = read;
@@ -361,8 +362,6 @@ function isInteger(value: unknown, bits: number): boolean {
 }
 
 const isPrimitive = (name: string): name is Primitive => PRIMITIVES.some((item) => item === name);
-const isObject = (value: unknown): value is JsonObject =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const qualifiedName = (name: string, namespace: string): string =>
   name.includes('.') || namespace === '' ? name : `${namespace}.${name}`;
 

@@ -1,4 +1,6 @@
 /** Turns an Avro schema with references into a self-contained one: each named type is defined where it is first used. */
+import { isObject } from '@barnabas/common';
+
 type Json = Readonly<Record<string, unknown>>;
 
 const NAMED_KINDS = new Set(['record', 'error', 'enum', 'fixed']);
@@ -30,8 +32,6 @@ export function inlineReferences(schema: unknown, references: readonly unknown[]
   return inline(schema, '');
 }
 
-const isObject = (value: unknown): value is Json =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const isNamed = (type: unknown): type is Json => isObject(type) && NAMED_KINDS.has(String(type['type']));
 
 function mapChildren(type: unknown, map: (child: unknown) => unknown): unknown {

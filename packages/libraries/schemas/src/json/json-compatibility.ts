@@ -5,9 +5,9 @@
  *
  * One rule is specific to Confluent: a property with a default value may be absent.
  */
+import { isObject } from '@barnabas/common';
 import { TooManySteps } from '../schema.js';
 import type { SideNames } from '../schema.js';
-import { isObject } from './json-document.js';
 import type { Document, JsonObject, JsonSchema, Located, Node } from './json-document.js';
 
 const TYPES = ['null', 'boolean', 'string', 'number', 'integer', 'object', 'array'] as const;

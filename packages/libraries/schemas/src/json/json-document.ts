@@ -1,4 +1,5 @@
 /** Validates JSON schemas against their declared draft and resolves their `$ref`s. */
+import { isObject } from '@barnabas/common';
 import type Ajv from 'ajv';
 import type { AnySchemaObject, Options } from 'ajv';
 import type addFormats from 'ajv-formats';
@@ -27,8 +28,6 @@ export interface Located {
   readonly document: Document;
 }
 
-export const isObject = (value: unknown): value is JsonObject =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const isNode = (value: unknown): value is Node => typeof value === 'boolean' || isObject(value);
 
 /** Brokers match a schema's patterns against producers' data, so they must not backtrack. */

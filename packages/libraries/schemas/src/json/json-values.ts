@@ -1,9 +1,10 @@
 /** Encodes and decodes JSON records that conform to a JSON schema. Numbers keep their full precision. */
+import { isObject } from '@barnabas/common';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { formatAlternatives, isFields } from '../codec/value-codec.js';
 import type { FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
-import { isObject, makeValidator, parseJsonSchema, withKnownDraft } from './json-document.js';
+import { makeValidator, parseJsonSchema, withKnownDraft } from './json-document.js';
 import type { Node } from './json-document.js';
 import { JsonShapes } from './json-shapes.js';
 

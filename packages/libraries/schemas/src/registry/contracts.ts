@@ -2,9 +2,9 @@
  * The metadata and rule sets of Confluent's data contracts: how a new version inherits them, how they are merged with a
  * subject's defaults and overrides, and when two are equal. Clients execute the rules; the registry only stores them.
  */
+import { isObject } from '@barnabas/common';
 import { stringifyJson } from '@barnabas/protocol';
 import { registryError } from '../schema.js';
-import { isObject } from './records.js';
 import type { Fields } from './records.js';
 
 export interface Contract {

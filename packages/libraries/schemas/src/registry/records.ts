@@ -2,6 +2,7 @@
  * The records of `_schemas`, in the format of Confluent's registry: JSON keys whose `keytype` gives the record type.
  * Records of other types (CONTEXT) and invalid JSON are skipped.
  */
+import { isObject } from '@barnabas/common';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import { SCHEMA_TYPES } from '../schema.js';
 import type { SchemaReference, SchemaType } from '../schema.js';
@@ -153,7 +154,5 @@ function objectOf(bytes: Buffer): Fields | undefined {
   }
 }
 
-export const isObject = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
 const isCount = (value: unknown): value is number => typeof value === 'number' && Number.isInteger(value) && value >= 0;

@@ -1,12 +1,12 @@
 /** The SchemaService of gateways and brokers, which validates requests and serves them from the registry. */
 import type { StateDecision } from '@barnabas/client';
+import { isObject } from '@barnabas/common';
 import { BarnabasError, parseJson, stringifyJson, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { FaultListener, ServiceRegistration } from '@barnabas/rpc';
 import { registryError } from '../schema.js';
 import type { SchemaType } from '../schema.js';
 import { remove } from './deletion.js';
-import { isObject } from './records.js';
 import type { Fields, StoredSchema } from './records.js';
 import { check, lookup, register } from './registration.js';
 import type { SchemaRegistry } from './schema-registry.js';

@@ -1,10 +1,11 @@
 /** Changes the configuration and mode of a subject or of the whole registry. Pure, like registration.ts. */
 import type { StateDecision } from '@barnabas/client';
+import { isObject } from '@barnabas/common';
 import { stringifyJson } from '@barnabas/protocol';
 import { COMPATIBILITY_LEVELS } from '../compatibility.js';
 import { registryError } from '../schema.js';
 import { checkRuleSet } from './contracts.js';
-import { isObject, settingRecord } from './records.js';
+import { settingRecord } from './records.js';
 import type { Fields, KeyAndValue } from './records.js';
 import { MODES } from './state.js';
 import type { RegistryState, SettingKind } from './state.js';

@@ -2,6 +2,7 @@
 import { Windowed } from '../record.js';
 import type { StreamRecord, Window } from '../record.js';
 import type { SessionStore, WindowStore } from '../state/stores.js';
+import { isNothing } from '../topology/nothing.js';
 import type { AnyProcessor, ProcessorContext } from '../topology/processor.js';
 import type { FixedWindows, SessionWindows } from '../windows.js';
 import { processor, putAndForward } from './table-steps.js';
@@ -22,8 +23,6 @@ export function reduction(reducer: (aggregate: unknown, value: unknown) => unkno
     aggregator: (_key, value, aggregate) => (isNothing(aggregate) ? value : reducer(aggregate, value)),
   };
 }
-
-const isNothing = (value: unknown): value is null | undefined => value === null || value === undefined;
 
 /** The old value for downstream operators. As in Kafka, a new aggregate's old value is its initial value. */
 const oldValueIfSent = (value: unknown, traits: TableTraits): unknown => (traits.sendsOldValues ? value : null);

@@ -9,10 +9,12 @@
  * subscription is in flight, so a response with a different hash is dropped.
  */
 import { createHash } from 'node:crypto';
+import { asBuffer } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
 import type { Change } from '../record.js';
 import type { Serde } from '../serdes.js';
 import type { SubscriptionStore } from '../state/subscription-store.js';
+import { isNothing } from '../topology/nothing.js';
 import type { AnyProcessor } from '../topology/processor.js';
 import { processor } from './table-steps.js';
 import type { TableView } from './table-view.js';
@@ -47,8 +49,6 @@ export interface Response {
 }
 
 const NOTHING = Buffer.alloc(0);
-const isNothing = (value: unknown): value is null | undefined => value === null || value === undefined;
-const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 function hashOf(serde: Serde<unknown>, value: unknown): Buffer {
   if (isNothing(value)) return NOTHING;

@@ -2,6 +2,7 @@
 import type { StreamRecord } from '../record.js';
 import type { WindowStore } from '../state/stores.js';
 import type { TimeOrderedBuffer } from '../state/time-ordered-buffer.js';
+import { isNothing } from '../topology/nothing.js';
 import type { AnyProcessor } from '../topology/processor.js';
 import type { JoinWindows } from '../windows.js';
 import type { Serde } from '../serdes.js';
@@ -9,8 +10,6 @@ import { DelayedRecords } from './delayed-records.js';
 import type { Delay } from './delayed-records.js';
 import { processor } from './table-steps.js';
 import type { TableView } from './table-view.js';
-
-const isNothing = (value: unknown): value is null | undefined => value === null || value === undefined;
 
 /** Stores each record of one stream so that later records of the other stream can join with it. */
 export const rememberForJoin = (store: string): AnyProcessor =>

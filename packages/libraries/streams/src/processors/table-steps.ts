@@ -1,6 +1,7 @@
 /** Operators that emit table updates: `Change`s with the new value and, if requested, the old value. */
 import type { Change, StreamRecord, ValueAndTimestamp } from '../record.js';
 import type { StateStore, TableStore } from '../state/stores.js';
+import { isNothing } from '../topology/nothing.js';
 import type { AnyProcessor, Processor, ProcessorContext } from '../topology/processor.js';
 import { initializedTransformer } from './table-view.js';
 import type { TableGetter, TableTraits, TableView, TransformerSupplier } from './table-view.js';
@@ -23,7 +24,6 @@ export function processor<KIn, VIn>(
   return created as unknown as AnyProcessor;
 }
 
-const isNothing = (value: unknown): value is null | undefined => value === null || value === undefined;
 const laterTimestamp = (record: { timestamp: number }, other: { timestamp: number } | undefined): number =>
   Math.max(record.timestamp, other?.timestamp ?? -1);
 

@@ -1,5 +1,6 @@
 /** Keeps global tables up to date. Every instance reads their topics in full, without a consumer group. */
 import type { BarnabasClient, Consumer } from '@barnabas/client';
+import { toError } from '@barnabas/common';
 import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
 import type { StateStore } from '../state/stores.js';
@@ -52,7 +53,7 @@ class GlobalTable {
         if (isCurrent()) resolve();
       };
       this.#pendingRead = this.#read(resolveIfCurrent).catch((error: unknown) => {
-        reject(error instanceof Error ? error : new Error(String(error)));
+        reject(toError(error));
         this.onEnd(error);
       });
       // The last offsets may be transaction markers, which produce no batch.

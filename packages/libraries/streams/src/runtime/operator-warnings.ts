@@ -2,7 +2,7 @@
  * Warnings and errors for the operator, in case the application does not check for them itself. They go to its logger
  * if it has one, and otherwise to standard error.
  */
-import { silentLogger } from '@barnabas/common';
+import { messageOf, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import type { StreamsOptions } from './options.js';
 
@@ -27,7 +27,7 @@ export const consoleNotices: Notices = {
 
 /** Reports a failure that the application does not handle, and sets a non-zero exit code. */
 export function reportFailure(notices: Notices, application: string, error: unknown): void {
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   notices.error(
     `${application} has stopped: ${reason}`,
     'fix the cause and restart the application; its `failed` promise rejects with the error',

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { ConsumerGroupMetadata, Producer, ProducerRecord, RecordMetadata, TopicPartition } from '@barnabas/client';
+import { toError } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 
 export type Offsets = readonly (TopicPartition & { readonly offset: number })[];
@@ -59,7 +60,7 @@ export class Outputs {
         this.#settle();
       },
       (thrown: unknown) => {
-        const error = thrown instanceof Error ? thrown : new Error(String(thrown));
+        const error = toError(thrown);
         if (onRejected === undefined || !this.#isRecordError(error)) this.#failure ??= error;
         else if (this.isTransactional) {
           this.#rejected.set(identityOf(record), error);

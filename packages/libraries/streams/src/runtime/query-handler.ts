@@ -13,6 +13,7 @@
  * The handler has no access control. The server must provide it.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { messageOf, percentDecode } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
 import { SessionStore, WindowStore } from '../state/stores.js';
 import type { StateStore, TableStore } from '../state/stores.js';
@@ -60,7 +61,7 @@ export function queryHandler(
   return (request, response) => {
     handleQuery(streams, request, parseKey)
       .catch((error: unknown): QueryResponse => {
-        const message = error instanceof Error ? error.message : String(error);
+        const message = messageOf(error);
         return { status: error instanceof StreamsError ? 400 : 500, body: { error: message } };
       })
       .then(({ status, body, headers }) => {
@@ -78,7 +79,7 @@ async function handleQuery(
 ): Promise<QueryResponse> {
   if (request.method !== 'GET') return { status: 405, body: { error: 'Queries must use the GET method' } };
   const { pathname, searchParams } = new URL(request.url ?? '/', 'http://localhost');
-  const [, name = '', text, ...rest] = pathname.split('/').map(percentDecode);
+  const [, name = '', text, ...rest] = pathname.split('/').map((segment) => percentDecode(segment, rejectEncoding));
   if (name === '' || text === undefined || rest.length > 0) {
     return { status: 404, body: { error: 'The request path must have the form /STORE/KEY' } };
   }
@@ -118,12 +119,8 @@ function read(store: StateStore, name: string, key: unknown, searchParams: URLSe
   return { status: 200, body: { key, ...found } };
 }
 
-function percentDecode(part: string): string {
-  try {
-    return decodeURIComponent(part);
-  } catch {
-    throw new StreamsError('ILLEGAL_STATE', `Invalid URL encoding in ${part}`);
-  }
+function rejectEncoding(part: string): never {
+  throw new StreamsError('ILLEGAL_STATE', `Invalid URL encoding in ${part}`);
 }
 
 function timeOf(parameters: URLSearchParams, name: string, byDefault: number): number {

@@ -1,4 +1,5 @@
 /** Restores an on-disk store to the end of its changelog and, for a standby replica, keeps it up to date. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
@@ -88,7 +89,7 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
         await raceWithAbort(reader.assign([{ ...from, position: { offset: startOffset } }]), signal);
         next = batches.next();
       }
-      const read = await Promise.race([next, delay(POLL_MS)]);
+      const read = await Promise.race([next, sleep(POLL_MS)]);
       if (read === undefined) {
         // No batch arrived. The position may still have advanced past transaction markers.
         done = Math.max(done, positionOf(reader, from));
@@ -147,8 +148,4 @@ async function raceWithAbort<T>(work: Promise<T>, signal: AbortSignal): Promise<
     signal.removeEventListener('abort', abort);
     work.catch(() => undefined);
   }
-}
-
-function delay(ms: number): Promise<undefined> {
-  return new Promise((resolve) => setTimeout(resolve, ms, undefined));
 }

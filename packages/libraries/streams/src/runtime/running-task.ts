@@ -8,6 +8,7 @@
  *   4. with at-least-once, the input offsets are committed
  *   5. stores that are restored from an input topic are written with their positions in that topic
  */
+import { toError } from '@barnabas/common';
 import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
 import type { StateReader } from '../state/state-buffer.js';
@@ -104,7 +105,7 @@ export class RunningTask {
         try {
           await this.#open(store);
         } catch (error) {
-          failure ??= error instanceof Error ? error : new Error(String(error));
+          failure ??= toError(error);
           this.#closing.abort();
         }
       }),

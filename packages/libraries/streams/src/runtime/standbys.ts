@@ -5,8 +5,8 @@
  * The group uses the range assignor, which depends only on the order of the members. An instance can therefore predict
  * which tasks it would receive if others left, and replicates only those.
  */
-import { setTimeout } from 'node:timers/promises';
 import type { TopicPartition } from '@barnabas/client';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { StateStoreFactory } from '@barnabas/store';
 import { StateBuffer } from '../state/state-buffer.js';
 import type { StateStore } from '../state/stores.js';
@@ -171,7 +171,7 @@ export class Standbys {
           const replay = () => sources.replay(state, subTopology, spec, partition);
           while (!signal.aborted) {
             await restore(topics, { ...restoration, replay, isStandby: false });
-            await setTimeout(FOLLOW_MS, undefined, { signal }).catch(() => undefined);
+            await sleepUnlessAborted(FOLLOW_MS, signal);
           }
         }
       } finally {

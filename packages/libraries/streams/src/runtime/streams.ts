@@ -6,7 +6,7 @@
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer, RebalanceListener, TopicPartition } from '@barnabas/client';
-import { deferred, noMetrics } from '@barnabas/common';
+import { deferred, noMetrics, toError } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
@@ -569,7 +569,7 @@ export class Streams {
   async #fail(error: unknown, isThrown = false): Promise<void> {
     if (this.#state === 'ERROR' || this.#closing !== undefined) return;
     this.#setState('ERROR');
-    this.#failure.reject(error instanceof Error ? error : new Error(String(error)));
+    this.#failure.reject(toError(error));
     this.#closing = this.#close(5_000, true);
     try {
       await this.#closing;

@@ -2,6 +2,7 @@
  * The state stores that processors use. Each is a view of a StateBuffer. Values carry the timestamp of their latest
  * record.
  */
+import { asBuffer } from '@barnabas/common';
 import { Windowed } from '../record.js';
 import type { ValueAndTimestamp } from '../record.js';
 import { formerBytes, internalSerde } from '../serdes.js';
@@ -22,9 +23,6 @@ export interface StateStore {
   /** Called for each stored entry before the first record, if the store's kind keeps an index in memory. */
   readonly restore?: (key: Buffer, value: Buffer) => void;
 }
-
-export const asBuffer = (bytes: Uint8Array): Buffer =>
-  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 /** The outcome of a versioned store update: it is the latest version, an earlier one, or older than the history. */
 export type Placement = 'latest' | 'earlier' | 'expired';

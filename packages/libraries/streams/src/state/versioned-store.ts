@@ -11,11 +11,11 @@
  *   VS1  the validity intervals of a key's earlier versions do not overlap
  *   VS2  the time of each unexpired change is the start or end of an interval, or the latest value's timestamp
  */
+import { asBuffer } from '@barnabas/common';
 import type { ValueAndTimestamp } from '../record.js';
 import { formerBytes } from '../serdes.js';
 import type { Serde } from '../serdes.js';
 import type { StateBuffer } from './state-buffer.js';
-import { asBuffer } from './stores.js';
 import type { Placement, StateStore } from './stores.js';
 import { TimeBlocks } from './time-bucketed-entries.js';
 import type { TimedEntry } from './time-bucketed-entries.js';

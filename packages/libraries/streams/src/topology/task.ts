@@ -7,6 +7,7 @@
  *   TA2  asynchronous steps preserve the order of records with the same key; other keys are not blocked
  *   TA3  `changes` is called only while nothing is pending, so that a commit covers whole records
  */
+import { toError } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
 import { StreamRecord } from '../record.js';
 import type { Change, Header, RecordMetadata } from '../record.js';
@@ -15,6 +16,7 @@ import type { StateChange, StateReader } from '../state/state-buffer.js';
 import type { StateStore } from '../state/stores.js';
 import type { GraphNode, ProcessorNode, SinkNode, SourceNode, SubTopology, TimestampExtractor } from './nodes.js';
 import { KeyOrder } from './key-order.js';
+import { isNothing } from './nothing.js';
 import type { AnyProcessor, Cancellable, ProcessorContext, PunctuationType } from './processor.js';
 import { Punctuations } from './punctuations.js';
 import { UpdateCache } from './update-cache.js';
@@ -351,7 +353,7 @@ export class StreamTask {
 
   /** Returns whether the task skips the record and continues. */
   #onFailed(phase: FailedRecord['phase'], node: string, cause: unknown, metadata: RecordMetadata | undefined): boolean {
-    const error = cause instanceof Error ? cause : new Error(String(cause));
+    const error = toError(cause);
     // The metadata of a record is the input record itself (see #read).
     const input = metadata as InputRecord | undefined;
     const failed: FailedRecord = { phase, node, taskId: this.id, metadata, input, error };
@@ -392,8 +394,6 @@ function readOnly(store: StateStore): StateStore {
     },
   });
 }
-
-const isNothing = (value: unknown): boolean => value === null || value === undefined;
 
 interface ProcessorEvents {
   readonly hold: () => void;

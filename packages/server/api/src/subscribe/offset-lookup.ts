@@ -5,6 +5,7 @@
  */
 import { callLeaders } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
+import { sleep } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { IdentifiedPartition, Located } from './core/index.js';
 
@@ -55,7 +56,7 @@ export async function lookUp(
     });
     notify(rejected);
     open = failed;
-    if (open.length > 0) await new Promise<void>((resolve) => router.environment.timers.after(RETRY_MS, resolve));
+    if (open.length > 0) await sleep(router.environment.timers, RETRY_MS);
     open = open.filter(({ generation }) => ports.isWanted(generation));
   }
 }

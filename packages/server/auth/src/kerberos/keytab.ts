@@ -1,5 +1,6 @@
 /** Reads keytabs in the MIT format 0x0502: size-prefixed entries, with holes where entries were removed. */
 import { readFileSync, statSync } from 'node:fs';
+import { messageOf } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 
 export interface KeytabEntry {
@@ -47,7 +48,7 @@ function readKeytab(file: string): readonly KeytabEntry[] {
   try {
     bytes = readFileSync(file);
   } catch (error) {
-    throw unusable(`cannot be read: ${error instanceof Error ? error.message : String(error)}`);
+    throw unusable(`cannot be read: ${messageOf(error)}`);
   }
   try {
     const entries = bytes.length < 2 || bytes.readUInt16BE(0) !== FORMAT ? [] : parse(bytes);

@@ -6,6 +6,7 @@
  */
 import { createPublicKey } from 'node:crypto';
 import type { JsonWebKey, KeyObject } from 'node:crypto';
+import { messageOf } from '@barnabas/common';
 
 /** Only asymmetric algorithms: anyone could forge an HMAC with a public key as its secret. */
 export const ALGORITHMS: readonly string[] = [
@@ -79,6 +80,6 @@ function readKey(value: unknown): VerificationKey | string {
       key,
     };
   } catch (error) {
-    return `${name} of type ${JSON.stringify(kty)} cannot be imported (${error instanceof Error ? error.message : String(error)})`;
+    return `${name} of type ${JSON.stringify(kty)} cannot be imported (${messageOf(error)})`;
   }
 }

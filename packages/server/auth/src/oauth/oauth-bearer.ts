@@ -5,6 +5,7 @@
  * The JWK set is read from a file or a URL. It is read again when it is older than `jwksRefreshMs`, and at most once per
  * REFRESH_MS when no known key verifies a token. That includes a known `kid`, which providers may reuse for a new key.
  */
+import { messageOf } from '@barnabas/common';
 import { readTextFile } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 import { claimedGroups, notAuthenticated } from '@barnabas/rpc';
@@ -138,6 +139,6 @@ function toStrings(value: unknown): readonly string[] {
 
 /** Not an authentication failure: the token may be valid, but this node cannot verify it. */
 function notReadable(error: unknown): BarnabasError {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = messageOf(error);
   return new BarnabasError('BROKER_NOT_AVAILABLE', `Cannot load the keys for verifying tokens (JWKS): ${text}`);
 }

@@ -15,7 +15,7 @@ import { parseDirectoryName } from './log-directory.js';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
-import { ConcurrencyLimit, partitionDataId } from '@barnabas/common';
+import { ConcurrencyLimit, partitionDataId, toError } from '@barnabas/common';
 
 /** An unclean election. From `offset` on, the elected log may differ from a replica that has not followed it since. */
 export interface AcceptedLoss {
@@ -500,7 +500,7 @@ export async function readLogOwner(
 }
 
 function directoryFailure(directory: string, error: unknown): Error {
-  if (!(error instanceof StoreError)) return error instanceof Error ? error : new Error(String(error));
+  if (!(error instanceof StoreError)) return toError(error);
   const reason =
     error.kind === 'locked'
       ? `${directory} is in use by another process. Stop that process, or give each broker its own log.dir.`

@@ -1,5 +1,13 @@
 /** Asks one broker after another for a damaged range, applies the destruction rule to the result, and reports it. */
-import { assert, ConcurrencyLimit, DestructionRule, InvariantError, partitionDataId } from '@barnabas/common';
+import {
+  assert,
+  ConcurrencyLimit,
+  DestructionRule,
+  InvariantError,
+  messageOf,
+  partitionDataId,
+  sleep,
+} from '@barnabas/common';
 import type { Counter, DestructionPermit } from '@barnabas/common';
 import { destructionTarget } from '../log-destruction.js';
 import { nameOf } from '../storage-errors.js';
@@ -67,7 +75,7 @@ export class RangeFetcher {
       for (const brokerId of this.peers.sourcesOf(fetch.log)) {
         const onFailure = (error: unknown): undefined => {
           if (error instanceof InvariantError) throw error;
-          failures.push(`broker ${brokerId}: ${error instanceof Error ? error.message : String(error)}`);
+          failures.push(`broker ${brokerId}: ${messageOf(error)}`);
         };
         const result = await this.#limit.run(() => ask(brokerId, onFailure));
         if (result !== undefined) return result;
@@ -80,7 +88,7 @@ export class RangeFetcher {
           action: 'start these brokers; the replica goes offline after barnabas.log.repair.timeout.ms',
         });
       }
-      await new Promise<void>((resolve) => timers.after(RETRY_MS, resolve));
+      await sleep(timers, RETRY_MS);
       if (!(await fetch.isNeeded())) return undefined;
     }
   }

@@ -4,7 +4,7 @@
  *
  * Brokers share the store without coordination, because an object's name identifies its contents.
  */
-import { assert } from '@barnabas/common';
+import { assert, messageOf } from '@barnabas/common';
 import type { DestructionPermit, MemoryBudget, Metrics } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, validateBatch } from '@barnabas/protocol';
 import type { ObjectStore } from '@barnabas/store';
@@ -140,7 +140,7 @@ export class RemoteStore implements RemoteSegments {
       return await work();
     } catch (error) {
       this.#errors.add(1, { call });
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       throw new BarnabasError('KAFKA_STORAGE_ERROR', `Remote storage request failed: ${reason}`, {}, { cause: error });
     }
   }
@@ -184,7 +184,7 @@ function batchesFrom(
       at += sizeInBytes;
     }
   } catch (error) {
-    throw damaged(name, error instanceof Error ? error.message : String(error), error);
+    throw damaged(name, messageOf(error), error);
   }
   if (batches.length === 0) throw damaged(name, `it has no batch with offset ${offset}`);
   return { batches, isAtEnd: at >= bytes.length };

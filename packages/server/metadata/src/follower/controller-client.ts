@@ -10,7 +10,7 @@
  * Calls that a client waits for do not wait for the deadline once the node has been without a controller for a while.
  * They fail with NOT_CONTROLLER. For admin calls it has the fact `noQuorum`, on which our clients stop retrying.
  */
-import { Backoff } from '@barnabas/common';
+import { Backoff, sleep } from '@barnabas/common';
 import type { Clock, Logger, Random, Timer, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { BarnabasError, internal, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -19,7 +19,6 @@ import type { CallOptions, Caller, Channel, Connector, MessageStream, ServiceCli
 import { ADMIN_CALLS, forControllerCalls } from '../admin/admin-calls.js';
 import type { ControllerMethod } from '../admin/admin-calls.js';
 import type { ControllerDirectory, ControllerAddress } from './controller-directory.js';
-import { delay } from './delay.js';
 
 export interface ControllerClientOptions {
   readonly connector: Connector;
@@ -245,7 +244,7 @@ export class ControllerClient {
           controller: target.id ?? formatAddress(target),
           error: error.errorName,
         });
-        await delay(timers, wait, options.signal);
+        await sleep(timers, wait, options.signal);
       }
     }
   }
@@ -306,7 +305,7 @@ export class ControllerClient {
           CALLS_FOR_CLIENTS.has(method) ? undefined : { noQuorum: true },
         );
       }
-      await delay(timers, QUORUM_PROBE_MS, signal);
+      await sleep(timers, QUORUM_PROBE_MS, signal);
     }
   }
 

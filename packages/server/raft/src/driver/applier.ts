@@ -4,7 +4,7 @@
  *
  * Invariant: between two restores, the state machine sees each index exactly once, without gaps.
  */
-import { assert } from '@barnabas/common';
+import { asBuffer, assert } from '@barnabas/common';
 import type { Entry, SnapshotMark } from '../core/index.js';
 import type { AppliedEntry, StateMachine, StoredSnapshot } from '../types.js';
 
@@ -86,9 +86,5 @@ export class Applier {
 }
 
 function appliedEntry({ index, term, kind, command }: Entry): AppliedEntry {
-  return { index, term, command: kind === 'command' ? bufferOf(command) : null };
-}
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return { index, term, command: kind === 'command' ? asBuffer(command) : null };
 }

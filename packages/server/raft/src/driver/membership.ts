@@ -6,7 +6,7 @@
  *   MEM1  one change runs at a time, and none during a transfer
  *   MEM2  each call settles exactly once, no later than its deadline
  */
-import { deferred } from '@barnabas/common';
+import { deferred, toError } from '@barnabas/common';
 import type { Clock, Deferred, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { isPlainText, isSame, majorityOf, memberOf } from '../core/index.js';
@@ -104,7 +104,7 @@ export class Membership {
         if (result === undefined) this.#waiting.push(waiting);
         else waiting.done.resolve(result);
       } catch (error) {
-        waiting.done.reject(error instanceof Error ? error : new Error(String(error)));
+        waiting.done.reject(toError(error));
       }
     }
   }

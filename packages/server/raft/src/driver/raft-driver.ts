@@ -9,7 +9,7 @@
  *   RD2  after a fault, nothing is written, sent, applied or reported as successful
  * Protocol: docs/protocols/raft.md, section 8.
  */
-import { deferred, EventQueue } from '@barnabas/common';
+import { deferred, EventQueue, toError } from '@barnabas/common';
 import type { Clock, Deferred, Logger, Timer, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { isPlainText, isSame } from '../core/index.js';
@@ -512,7 +512,7 @@ export class RaftDriver implements RaftNode {
     if (this.#state !== 'running') return;
     this.#state = 'failed';
     this.#end();
-    const cause = error instanceof Error ? error : new Error(String(error));
+    const cause = toError(error);
     this.parts.logger.error('Metadata quorum node failed', {
       error: cause,
       action: 'check the error, then restart the process',

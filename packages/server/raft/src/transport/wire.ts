@@ -2,6 +2,7 @@
  * Converts peer messages to and from proto/barnabas/internal/v1/raft_service.proto. The sender and recipient are
  * implied by the stream rather than encoded, so that no node can impersonate another.
  */
+import { asBuffer } from '@barnabas/common';
 import { internal } from '@barnabas/protocol';
 import { decodeConfiguration, encodeConfiguration, isMembershipChange } from '../core/index.js';
 import type { Entry, EntryKind, Message, ReplicaId, SnapshotMark } from '../core/index.js';
@@ -54,10 +55,10 @@ function bodyOf(message: CarriedMessage): Body {
     }
     case 'snapshotChunk': {
       const { snapshot, sequence, last } = message;
-      const configuration = bufferOf(encodeConfiguration(message.configuration));
+      const configuration = asBuffer(encodeConfiguration(message.configuration));
       return {
         $case: 'snapshotChunk',
-        snapshotChunk: { snapshot, sequence, last, records: message.records.map(bufferOf), configuration },
+        snapshotChunk: { snapshot, sequence, last, records: message.records.map(asBuffer), configuration },
       };
     }
     case 'snapshotChunkResponse': {
@@ -155,7 +156,7 @@ function resultFromProto(result: internal.RaftAppendResponse['result']): AppendR
 }
 
 function entryToProto({ term, kind, command }: Entry): internal.RaftEntry {
-  return { term, kind: KINDS[kind], command: bufferOf(command) };
+  return { term, kind: KINDS[kind], command: asBuffer(command) };
 }
 
 function entryFromProto({ term, kind, command }: internal.RaftEntry, index: number): Entry | undefined {
@@ -167,10 +168,6 @@ function entryFromProto({ term, kind, command }: internal.RaftEntry, index: numb
 
 function markOf(mark: internal.RaftSnapshotMark | undefined): SnapshotMark {
   return { index: mark?.index ?? 0, term: mark?.term ?? 0 };
-}
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 function copyOf(bytes: Uint8Array): Buffer {

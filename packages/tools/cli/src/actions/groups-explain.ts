@@ -1,8 +1,8 @@
 /** `barnabas groups explain`: samples groups twice and describes their status in plain language. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { explainLag } from '@barnabas/client';
 import type { Admin, GroupLag, GroupPace, PartitionLag } from '@barnabas/client';
 import { countPassedRecords } from '@barnabas/client/internals';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { Action } from '../command-context.js';
 import { totalsOf } from '../groups/lag-table.js';
 import { namedGroups } from './groups.js';
@@ -26,7 +26,7 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
     if (laggingGroups.length > 0) {
       if (context.terminal.stderrIsTerminal)
         context.note(`watching ${laggingGroups.join(', ')} for ${flags.watchMs / 1_000} s`);
-      await sleep(flags.watchMs, undefined, { signal: context.terminal.interrupted }).catch(() => undefined);
+      await sleepUnlessAborted(flags.watchMs, context.terminal.interrupted);
     }
     const now = new Map(
       (laggingGroups.length === 0 ? [] : await admin.groupLag(laggingGroups)).map((group) => [group.groupId, group]),

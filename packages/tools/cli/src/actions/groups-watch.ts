@@ -3,13 +3,14 @@
  * line per group per refresh. Ctrl-C is the normal way to exit and is not a failure. Transient errors, such as a
  * coordinator move or an unreachable node, are reported and retried.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Admin, GroupLag } from '@barnabas/client';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { Action, CommandContext } from '../command-context.js';
 import { EXIT_INTERRUPTED, EXIT_OK, hasCode } from '../errors.js';
 import { lagJson } from '../groups/group-json.js';
 import { offsetsTable, totalsOf } from '../groups/lag-table.js';
 import { fittedTable, shortened } from '../terminal/fitted-table.js';
+import { unlessAborted } from '../terminal/interruption.js';
 import { formatTable } from '../terminal/table.js';
 import { Screen } from '../terminal/screen.js';
 import { count } from '../text/quantities.js';
@@ -39,8 +40,7 @@ export const watchGroups: Action<WatchFlags> = async (context, args, flags) => {
       if (groups !== undefined) view(groups);
       context.output.push();
       if (stop.aborted || looks === (flags.count ?? flags.looks)) return;
-      // An interrupted sleep rejects. The signal ends the loop.
-      await sleep(flags.intervalMs, undefined, { signal: stop }).catch(() => {});
+      await sleepUnlessAborted(flags.intervalMs, stop);
       if (stop.aborted) return;
     }
   });
@@ -68,21 +68,6 @@ async function refresh(
     if (isFirst || !(retriable || isGone)) throw error;
     context.note(`refresh failed: ${message}`);
     return undefined;
-  }
-}
-
-/** Resolves to undefined once the signal is aborted. Leaks no listeners, since a watch may run for weeks. */
-async function unlessAborted<T>(work: Promise<T>, stop: AbortSignal): Promise<T | undefined> {
-  let end = (): void => {};
-  const endSignal = new Promise<undefined>((resolve) => {
-    end = () => resolve(undefined);
-  });
-  stop.addEventListener('abort', end);
-  if (stop.aborted) end();
-  try {
-    return await Promise.race([work, endSignal]);
-  } finally {
-    stop.removeEventListener('abort', end);
   }
 }
 

@@ -4,6 +4,7 @@
  * internal record cannot be decoded. See log-dump-metadata.ts for the metadata log in a controller's directory.
  */
 import { stateRecordDecoder } from '@barnabas/broker';
+import { messageOf } from '@barnabas/common/values';
 import { controllerIdentity } from '@barnabas/controller';
 import { dumpLog, partitionOfDirectory } from '@barnabas/log';
 import type { DumpedEntry } from '@barnabas/log';
@@ -128,7 +129,7 @@ function reader(topic: string): Reader {
       if (decodeState === undefined) return {};
       return key === null ? { unreadable: 'it has no key' } : { decoded: decodeState({ key, value }) };
     } catch (error) {
-      return { unreadable: error instanceof Error ? error.message : String(error) };
+      return { unreadable: messageOf(error) };
     }
   };
 }

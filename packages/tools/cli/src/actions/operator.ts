@@ -1,7 +1,9 @@
 /** `barnabas operator`: runs @barnabas/operator with a Kubernetes service account. */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
+import { messageOf } from '@barnabas/common/values';
 import { PrometheusMetrics, createPinoLogger, systemClock } from '@barnabas/common/node';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import { readTextFile } from '@barnabas/common/text';
 import { KubernetesApi, prepareClientsCa, runOperator } from '@barnabas/operator';
 import type { ClientSettings } from '@barnabas/operator';
@@ -9,7 +11,6 @@ import type { Action, CommandContext } from '../command-context.js';
 import { connectorsAt } from '../declared/connect-target.js';
 import { CliError, EXIT_OK, UsageError } from '../errors.js';
 import { startProbes } from '../terminal/health-server.js';
-import { unlessAborted } from '../terminal/interruption.js';
 
 interface Flags {
   readonly namespace?: string;
@@ -77,9 +78,9 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
         await context.withClient(work, { graceMs: GRACE_MS, defaultApiTimeoutMs: CALL_MS });
       } catch (error) {
         if (interrupted.aborted) throw error;
-        problem = error instanceof Error ? error.message : String(error);
+        problem = messageOf(error);
         logger.warn('Restarting the operator', { action: 'check the health of the cluster', error: problem });
-        await unlessAborted(new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS)), interrupted);
+        await sleepUnlessAborted(RETRY_DELAY_MS, interrupted);
       }
     }
     return EXIT_OK;

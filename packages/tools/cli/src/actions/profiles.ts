@@ -1,4 +1,5 @@
 /** `barnabas profiles …`: manages connection profiles. profile-files.ts reads and writes the files. */
+import { messageOf } from '@barnabas/common/values';
 import type { Action } from '../command-context.js';
 import { UsageError } from '../errors.js';
 import { listProfiles, readProfile, withoutSecrets, writeProfile } from '../profiles/profile-files.js';
@@ -14,7 +15,7 @@ export const list: Action<object> = async ({ terminal, json, output, note }) => 
       };
     } catch (error) {
       const settings: Readonly<Record<string, string>> = {};
-      return { name, file, settings, error: error instanceof Error ? error.message : String(error) };
+      return { name, file, settings, error: messageOf(error) };
     }
   });
   if (json) output.json(profiles);

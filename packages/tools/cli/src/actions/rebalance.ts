@@ -3,10 +3,10 @@
  * effect. @barnabas/metadata/placement selects the moves.
  */
 import { writeFile } from 'node:fs/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { PartialFailureError } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import { balance, movedReplicas } from '@barnabas/metadata/placement';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import { writeFailure } from '@barnabas/common/text';
 import type { Balance, Load, PartitionReplicas } from '@barnabas/metadata/placement';
 import type { Action, CommandContext } from '../command-context.js';
@@ -38,7 +38,7 @@ export const rebalance: Action<RebalanceFlags> = (context, _args, flags) =>
     for (;;) {
       const code = await once(context, admin, flags);
       if (flags.everyMs === undefined || flags.dryRun === true) return code;
-      await sleep(flags.everyMs, undefined, { signal: interrupted }).catch(() => {});
+      await sleepUnlessAborted(flags.everyMs, interrupted);
       if (interrupted.aborted) return EXIT_INTERRUPTED;
     }
   });

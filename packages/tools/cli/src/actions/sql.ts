@@ -1,6 +1,7 @@
 /** `barnabas sql`: runs statements and prints their rows as a table, CSV, TSV or JSON Lines. */
 import { createInterface } from 'node:readline/promises';
 import type { BarnabasClient, SqlColumn } from '@barnabas/client';
+import { messageOf } from '@barnabas/common/values';
 import { csvLine } from '@barnabas/file-formats';
 import { stringifyJson } from '@barnabas/protocol';
 import type { Action, CommandContext } from '../command-context.js';
@@ -111,7 +112,7 @@ async function runInteractive(context: CommandContext, client: BarnabasClient, f
         running = new AbortController();
         await run(context, client, given, flags, running.signal);
       } catch (error) {
-        context.note(error instanceof Error ? error.message : String(error));
+        context.note(messageOf(error));
       }
       running = undefined;
       given = '';

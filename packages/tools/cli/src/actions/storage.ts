@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { formatAddress } from '@barnabas/common/config';
+import { isWildcardHost } from '@barnabas/common/hosts';
 import { systemRandom } from '@barnabas/common/node';
 import { controllerIdentity, formatController } from '@barnabas/controller';
 import type { ControllerConfig, FirstUser } from '@barnabas/controller';
@@ -171,7 +172,7 @@ function initialVotersOf(config: ControllerConfig, flags: FormatFlags): readonly
 export function endpointOf(config: ControllerConfig): string {
   const self = config['controller.quorum.voters']?.find(({ id }) => id === config['node.id']);
   const address = config['controller.advertised.listeners']?.[0] ?? self ?? config['controller.listeners'][0];
-  if (address === undefined || address.port === 0 || ['', '0.0.0.0', '::'].includes(address.host)) {
+  if (address === undefined || address.port === 0 || isWildcardHost(address.host)) {
     throw new UsageError(
       'Cannot determine the address of this controller. Set controller.listeners or controller.advertised.listeners to a host and port.',
     );

@@ -1,6 +1,6 @@
 /** `barnabas verifiable produce TOPIC`. Events have the names and fields of kafka-verifiable-producer. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Acks } from '@barnabas/client';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { Action } from '../command-context.js';
 import { EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK } from '../errors.js';
 
@@ -48,7 +48,7 @@ export const verifiableProduce: Action<ProduceFlags> = async (context, [topic = 
         const aheadMs = throughput === undefined ? 0 : ((sent + 1) / throughput) * 1_000 - passedMs();
         if (aheadMs < 1) continue;
         output.push();
-        await sleep(aheadMs, undefined, { signal: terminal.interrupted }).catch(() => undefined);
+        await sleepUnlessAborted(aheadMs, terminal.interrupted);
       }
       await producer.close(GRACE_MS);
       emit('shutdown_complete');

@@ -1,5 +1,5 @@
 /** Polls until an operation completes, for commands with --wait. Ctrl-C stops the polling but not the operation. */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { CommandContext } from '../command-context.js';
 import { CliError, EXIT_INTERRUPTED } from '../errors.js';
 import { startProgressBar } from '../terminal/progress-bar.js';
@@ -32,7 +32,7 @@ export async function waitUntilDone<T>(
       bar.update(done, total, text);
       if (result !== undefined) return result;
       // An interrupted sleep rejects. The signal check below ends the loop.
-      if (!signal.aborted) await sleep(intervalMs, undefined, { signal }).catch(() => {});
+      if (!signal.aborted) await sleepUnlessAborted(intervalMs, signal);
       if (signal.aborted) throw new CliError(interrupted, EXIT_INTERRUPTED);
     }
   } finally {

@@ -5,6 +5,7 @@
 import { hostname } from 'node:os';
 import { formatAddress } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
+import { isWildcardHost } from '@barnabas/common/hosts';
 import { BarnabasError, errorToProto, splitBatches, toBarnabasError, v1 } from '@barnabas/protocol';
 import { rejectAll, serve, service } from '@barnabas/rpc';
 import type { MessageStream } from '@barnabas/rpc';
@@ -49,7 +50,7 @@ export async function serveSegments(
       throw new BarnabasError('CORRUPT_MESSAGE', problem);
     },
   };
-  const host = ['', '0.0.0.0', '::'].includes(listen.host) ? hostname() : listen.host;
+  const host = isWildcardHost(listen.host) ? hostname() : listen.host;
   const head = () => ({
     clusterId,
     controllerId: -1,

@@ -3,7 +3,7 @@
  * process therefore joins the cluster briefly as a gateway that serves no clients, or reads a broker's copy of the
  * metadata.
  */
-import { silentLogger } from '@barnabas/common';
+import { messageOf, silentLogger } from '@barnabas/common';
 import { loadYaml } from '@barnabas/common/node';
 import type { Admin } from '@barnabas/client';
 import { readMetadataCopies, startNode } from '@barnabas/node';
@@ -43,7 +43,7 @@ export async function usersFromMetadataLog(
     await node.stop(1_000);
     return Object.fromEntries(users) as Record<string, Record<string, string>>;
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new CliError(
       `Cannot copy users, because this machine cannot connect to the controllers as a node (${controllers.join(', ')}: ${reason}). Use --node-config with a gateway's configuration, --users-from with a broker's data directory, or --no-users.`,
     );

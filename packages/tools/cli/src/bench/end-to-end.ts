@@ -6,6 +6,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Consumer, Producer } from '@barnabas/client';
+import { toError } from '@barnabas/common/values';
 import { LatencyRecorder } from './percentiles.js';
 import type { Percentiles } from './percentiles.js';
 
@@ -70,7 +71,7 @@ interface Run {
 async function send(producer: Producer, plan: EndToEndPlan, { started, records }: Run): Promise<Error | undefined> {
   let failure: Error | undefined;
   const fail = (error: unknown) => {
-    failure ??= error instanceof Error ? error : new Error(String(error));
+    failure ??= toError(error);
   };
   for (let sent = 0; sent < records && failure === undefined && !plan.stop.aborted; ) {
     const due = Math.min(records, dueBy(performance.now() - started, plan.rate));

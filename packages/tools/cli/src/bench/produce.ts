@@ -1,6 +1,7 @@
 /** Measures producer throughput and the acknowledgement latency of each record. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Producer } from '@barnabas/client';
+import { toError } from '@barnabas/common/values';
 import { LatencyRecorder } from './percentiles.js';
 import type { Percentiles } from './percentiles.js';
 import type { Payloads } from './payloads.js';
@@ -103,7 +104,7 @@ class Outcome {
   failure: Error | undefined;
 
   readonly fail = (error: unknown): void => {
-    this.failure ??= error instanceof Error ? error : new Error(String(error));
+    this.failure ??= toError(error);
   };
 }
 

@@ -2,6 +2,7 @@
  * Reads connector and worker configuration files: properties, YAML, or JSON in the format of Kafka Connect's REST API.
  */
 import path from 'node:path';
+import { messageOf } from '@barnabas/common/values';
 import { loadYaml } from '@barnabas/common/node';
 import { toNewConnector } from '@barnabas/connect/keys';
 import type { NewConnector } from '@barnabas/connect/keys';
@@ -29,6 +30,6 @@ export function readConnector(file: string): NewConnector {
     const read = toNewConnector(isRequest ? { ...Object.fromEntries(others), config } : config, defaultName);
     return { ...read, config: { ...read.config, name: read.name } };
   } catch (error) {
-    throw new UsageError(`${file}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new UsageError(`${file}: ${messageOf(error)}`);
   }
 }

@@ -1,6 +1,7 @@
 /** Decodes records with a registered schema, and coordinator records, to JSON. Other records are printed unchanged. */
 import { stateRecordDecoder } from '@barnabas/broker';
 import type { BarnabasClient } from '@barnabas/client';
+import { messageOf } from '@barnabas/common/values';
 import { BarnabasError, stringifyJson } from '@barnabas/protocol';
 import { headerOf, SchemaSerde } from '@barnabas/schemas';
 import type { SchemaReader } from '@barnabas/schemas';
@@ -60,7 +61,7 @@ export class DecodedRecords {
       try {
         return Buffer.from(stringifyJson(reader.decode(bytes)));
       } catch (error) {
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = messageOf(error);
         const { topic, partition } = place;
         throw new CliError(
           `The record at ${topic}-${partition} offset ${record.offset} does not match its schema: ${reason}`,

@@ -2,7 +2,7 @@
 import type { Assignment, BarnabasClient, Consumer, FoundOffset, TopicPartition } from '@barnabas/client';
 import { TIME_FORMS } from '@barnabas/common/text';
 import { InvalidArgumentError } from 'commander';
-import { CliError, UsageError } from '../errors.js';
+import { UsageError, noSuchPartition } from '../errors.js';
 import { parseMoment } from '../text/times.js';
 
 /** The start or end of each partition, an absolute offset, or a distance from the end. */
@@ -57,11 +57,6 @@ function parseTopic(text: string): { readonly topic: string; readonly numbers: r
   if (list === undefined) return { topic, numbers: undefined };
   if (/^\d{1,9}(,\d{1,9})*$/.test(list)) return { topic, numbers: list.split(',').map(Number) };
   throw new UsageError(`${JSON.stringify(text)} is not a valid topic or partition list, such as clicks or clicks:0,2`);
-}
-
-function noSuchPartition(topic: string, partition: number, count: number): CliError {
-  const text = `Topic ${topic} has no partition ${partition}. Choose from 0 to ${count - 1}.`;
-  return new CliError(text, undefined, 'UNKNOWN_TOPIC_OR_PARTITION');
 }
 
 export interface StartFlags {

@@ -1,7 +1,7 @@
 /** Parses the topics and partitions named on a command line: `t` or `t:0,2`. */
 import type { Admin } from '@barnabas/client';
 import { InvalidArgumentError } from 'commander';
-import { CliError } from '../errors.js';
+import { noSuchPartition } from '../errors.js';
 
 export interface SelectedTopic {
   readonly topic: string;
@@ -41,9 +41,4 @@ export async function partitionsOf(
     }
   }
   return [...found.values()];
-}
-
-function noSuchPartition(topic: string, partition: number, all: number): CliError {
-  const text = `Topic ${topic} has no partition ${partition}. Choose from 0 to ${all - 1}.`;
-  return new CliError(text, undefined, 'UNKNOWN_TOPIC_OR_PARTITION');
 }

@@ -2,6 +2,7 @@
  * Converts a MirrorMaker 2 properties file to links for one of its clusters. A flow `A->B` becomes a link on B to A.
  * Per-flow keys take precedence over top-level keys. Pure.
  */
+import { splitList } from '@barnabas/common';
 import { nearNames } from '@barnabas/common/config';
 import { loginOf, parseJaas } from '@barnabas/rpc';
 import { UsageError } from '../errors.js';
@@ -42,7 +43,7 @@ const MIN_INTERVAL_MS = 100;
 
 /** Throws a UsageError if the file has no flow to this cluster, or if it is ambiguous which cluster this is. */
 export function planOf(file: Keys, into: string | undefined, set: Keys = {}): MirrorMakerPlan {
-  const clusters = listOf(file['clusters']);
+  const clusters = splitList(file['clusters'] ?? '');
   if (clusters.length < 2)
     throw new UsageError('Not a MirrorMaker configuration file: "clusters" must list at least two clusters');
   const flows = clusters.flatMap((source) =>
@@ -61,12 +62,6 @@ export function planOf(file: Keys, into: string | undefined, set: Keys = {}): Mi
   for (const { name, settings } of links) check(name, settings);
   return { links, notes: notesOf(file, clusters, localCluster) };
 }
-
-const listOf = (text = ''): readonly string[] =>
-  text
-    .split(',')
-    .map((part) => part.trim())
-    .filter((part) => part !== '');
 
 const isEnabled = (file: Keys, source: string, target: string): boolean =>
   source !== target && file[`${source}->${target}.enabled`]?.toLowerCase() === 'true';
@@ -106,7 +101,7 @@ const withoutAbsent = (settings: Readonly<Record<string, string | undefined>>): 
   Object.fromEntries(Object.entries(settings).filter((entry): entry is [string, string] => entry[1] !== undefined));
 
 const patternOf = (list: string | undefined): string | undefined =>
-  list === undefined ? undefined : listOf(list).join('|');
+  list === undefined ? undefined : splitList(list).join('|');
 
 function prefixOf(flow: (key: string) => string | undefined, source: string): string {
   const policy = flow('replication.policy.class') ?? 'DefaultReplicationPolicy';

@@ -1,5 +1,6 @@
 /** Encodes JSON keys and values with registered schemas. Input that does not match is rejected with its line number. */
 import type { BarnabasClient } from '@barnabas/client';
+import { messageOf } from '@barnabas/common/values';
 import { parseJson } from '@barnabas/protocol';
 import type { InputRecord } from '@barnabas/protocol';
 import { SchemaSerde } from '@barnabas/schemas';
@@ -51,8 +52,7 @@ function encodeValue<B extends Uint8Array | null | undefined>(
     return writer.encode(parseJson(Buffer.from(bytes).toString()));
   } catch (error) {
     const { subject, version } = writer.schema;
-    const reason =
-      error instanceof SyntaxError ? 'it is not valid JSON' : error instanceof Error ? error.message : String(error);
+    const reason = error instanceof SyntaxError ? 'it is not valid JSON' : messageOf(error);
     throw new CliError(`${place} does not match version ${version} of schema ${subject}: ${reason}`);
   }
 }

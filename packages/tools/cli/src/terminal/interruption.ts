@@ -1,20 +1,20 @@
 /** Makes waits interruptible by Ctrl-C. */
 import { CliError, EXIT_INTERRUPTED } from '../errors.js';
 
-/** Resolves when the work completes or the signal is aborted. A later failure is ignored. */
-export async function unlessAborted(work: Promise<unknown>, signal: AbortSignal): Promise<void> {
+/** Returns the work's result, or undefined if the signal is aborted first. A later failure is ignored. */
+export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   if (signal.aborted) {
     work.catch(() => undefined);
-    return;
+    return undefined;
   }
   let stop = (): void => undefined;
-  const aborted = new Promise<void>((resolve) => {
-    const onAbort = (): void => resolve();
+  const aborted = new Promise<undefined>((resolve) => {
+    const onAbort = (): void => resolve(undefined);
     signal.addEventListener('abort', onAbort, { once: true });
     stop = () => signal.removeEventListener('abort', onAbort);
   });
   try {
-    await Promise.race([work, aborted]);
+    return await Promise.race([work, aborted]);
   } finally {
     stop();
   }

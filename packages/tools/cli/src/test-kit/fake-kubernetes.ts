@@ -7,6 +7,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
+import { isObject } from '@barnabas/common/values';
 
 type Values = Record<string, unknown>;
 
@@ -145,9 +146,8 @@ export class FakeKubernetes {
 
 /** RFC 7386. */
 function mergePatch(target: unknown, change: unknown): unknown {
-  if (typeof change !== 'object' || change === null || Array.isArray(change)) return change;
-  const isObject = typeof target === 'object' && target !== null && !Array.isArray(target);
-  const result: Values = isObject ? { ...(target as Values) } : {};
+  if (!isObject(change)) return change;
+  const result: Values = isObject(target) ? { ...target } : {};
   for (const [key, value] of Object.entries(change)) {
     if (value === null) delete result[key];
     else result[key] = mergePatch(result[key], value);

@@ -3,6 +3,7 @@
  * records are held back to find them.
  */
 import { isUtf8 } from 'node:buffer';
+import { ownProperty } from '@barnabas/common/values';
 import { csvLine } from '@barnabas/file-formats';
 import { parseJsonExactly, stringifyJson } from '@barnabas/protocol';
 import { UsageError } from '../errors.js';
@@ -60,7 +61,7 @@ export class CsvRecords {
     const fields = fieldsOf(record);
     if (this.#known !== undefined) {
       this.#noteNewFields(fields, this.#known, `${place.topic}-${place.partition} offset ${record.offset}`);
-      this.#writeCsvLine(columns.map((name) => cellOf(memberOf(fields, name))));
+      this.#writeCsvLine(columns.map((name) => cellOf(ownProperty(fields, name))));
       return;
     }
     this.flush();
@@ -82,7 +83,7 @@ export class CsvRecords {
     this.#columns = columns;
     this.#writeCsvLine(columns);
     for (const fields of this.#held.splice(0))
-      this.#writeCsvLine(columns.map((name) => cellOf(memberOf(fields, name))));
+      this.#writeCsvLine(columns.map((name) => cellOf(ownProperty(fields, name))));
     this.output.push();
   };
 
@@ -120,14 +121,9 @@ function fieldsOf({ value }: PrintedRecord): Fields {
   }
 }
 
-function memberOf(object: unknown, name: string): unknown {
-  const exists = typeof object === 'object' && object !== null && Object.hasOwn(object, name);
-  return exists ? (object as Fields)[name] : undefined;
-}
-
 /** `a.b` is either the field with that exact name or the field `b` nested in `a`. */
 function fieldAt(fields: Fields, path: string): unknown {
-  return memberOf(fields, path) ?? path.split('.').reduce<unknown>(memberOf, fields);
+  return ownProperty(fields, path) ?? path.split('.').reduce<unknown>(ownProperty, fields);
 }
 
 /** Objects and arrays are written as JSON. */

@@ -1,4 +1,5 @@
 /** Formats bytes for display: as quoted text if they are valid UTF-8, and in hexadecimal otherwise. */
+import { asBuffer } from '@barnabas/common/values';
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -14,9 +15,5 @@ function asText(value: Uint8Array): string | undefined {
 export function displayBytes(value: Uint8Array | null): string {
   if (value === null) return 'null';
   const text = asText(value);
-  return text === undefined ? `0x${bufferOf(value).toString('hex')}` : JSON.stringify(text);
-}
-
-function bufferOf(value: Uint8Array): Buffer {
-  return Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+  return text === undefined ? `0x${asBuffer(value).toString('hex')}` : JSON.stringify(text);
 }

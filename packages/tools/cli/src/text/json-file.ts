@@ -1,4 +1,5 @@
 /** Validates user-supplied JSON against a schema, and reports an error in one line with its location. */
+import { messageOf } from '@barnabas/common/values';
 import type { z } from 'zod';
 
 /** `toError` builds the error from a description of the problem. */
@@ -11,7 +12,7 @@ export function parseJson<Schema extends z.ZodType>(
   try {
     json = JSON.parse(text);
   } catch (error) {
-    throw toError(`it is not valid JSON (${error instanceof Error ? error.message : String(error)})`);
+    throw toError(`it is not valid JSON (${messageOf(error)})`);
   }
   const parsed = schema.safeParse(json);
   if (parsed.success) return parsed.data;

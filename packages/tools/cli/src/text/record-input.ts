@@ -4,6 +4,7 @@
  *
  * The parsers throw only RecordInputError, which gives the line and the remedy.
  */
+import { ownProperty } from '@barnabas/common/values';
 import { TIME_FORMS, parseTime } from '@barnabas/common/text';
 import { unescapeBytes } from './escapes.js';
 import { FormatError, escapeAt } from './record-format.js';
@@ -67,13 +68,8 @@ function parsedLine(line: Buffer): unknown {
 
 /** A dotted name may also be the literal name of a single field. */
 function fieldOf(object: unknown, whole: string, names: readonly string[]): unknown {
-  const own = memberOf(object, whole);
-  return own === undefined ? names.reduce(memberOf, object) : own;
-}
-
-function memberOf(object: unknown, name: string): unknown {
-  const exists = typeof object === 'object' && object !== null && Object.hasOwn(object, name);
-  return exists ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
+  const own = ownProperty(object, whole);
+  return own === undefined ? names.reduce(ownProperty, object) : own;
 }
 
 function keyedReader(keySeparator: string, orNull: (bytes: Buffer) => Buffer | null): RecordReader {

@@ -4,6 +4,7 @@
  */
 import type { Admin, AlterConfigOp, ConfigEntry, ConfigResource } from '@barnabas/client';
 import { totalRecords } from '@barnabas/client/internals';
+import { messageOf } from '@barnabas/common/values';
 import type { CommandContext } from '../command-context.js';
 import { hasCode } from '../errors.js';
 import { needsConfirmation, requireConfirmation } from '../terminal/confirm.js';
@@ -75,7 +76,7 @@ export async function lossesOf(admin: Admin, { resource, ops }: ConfigChange, no
   } catch (error) {
     // The change itself reports an unknown topic.
     if (hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION')) return [];
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return [
       `any records that the new ${relevant.map(({ key }) => key).join(' and ')} excludes (cannot count them: ${reason})`,
     ];

@@ -1,7 +1,7 @@
 /**
  * Users who authenticate with a certificate. The subject, such as `CN=shop`, is their name in the cluster and in ACLs.
  */
-import { isValues } from './check-fields.js';
+import { isObject } from '@barnabas/common';
 import type { FieldProblem, Values } from './check-fields.js';
 
 const COMMON_NAME = 'CN=';
@@ -10,7 +10,7 @@ const MAX_LENGTH = 64;
 
 /** Whether a User's spec declares certificate authentication. */
 export function isCertified({ authentication }: Values): boolean {
-  return isValues(authentication) && (authentication['type'] === 'tls' || authentication['type'] === 'tls-external');
+  return isObject(authentication) && (authentication['type'] === 'tls' || authentication['type'] === 'tls-external');
 }
 
 export const certifiedName = (commonName: string): string => `${COMMON_NAME}${commonName}`;

@@ -1,4 +1,5 @@
 /** Validates a document against the definitions of its fields. */
+import { isObject } from '@barnabas/common';
 import { ConfigError, meantName, unknownKey } from '@barnabas/common/config';
 import type { ConfigDefinition, ConfigKeys } from '@barnabas/common/config';
 import { typedValue, typedValues } from '@barnabas/common/text';
@@ -35,11 +36,11 @@ export function checkField(field: Field, value: unknown, path: Path): readonly F
       if (value.length > field.maxItems) return invalid(`a list of at most ${field.maxItems}`);
       return value.flatMap((item, index) => checkField(field.items, item, [...path, index]));
     case 'object':
-      return isValues(value) ? checkObject(field, value, path) : invalid('an object');
+      return isObject(value) ? checkObject(field, value, path) : invalid('an object');
     case 'texts':
-      return isValues(value) ? checkTexts(field, value, path) : invalid('a map of names to values');
+      return isObject(value) ? checkTexts(field, value, path) : invalid('a map of names to values');
     case 'settings':
-      return isValues(value) ? checkSettings(field, value, path) : invalid('a map of configuration keys to values');
+      return isObject(value) ? checkSettings(field, value, path) : invalid('a map of configuration keys to values');
   }
 }
 
@@ -149,10 +150,6 @@ export function nameOf(path: Path): string {
     (name, part) => (typeof part === 'number' ? `${name}[${part}]` : name === '' ? part : `${name}.${part}`),
     '',
   );
-}
-
-export function isValues(value: unknown): value is Values {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 const isScalar = (value: unknown): boolean => ['string', 'number', 'boolean'].includes(typeof value);

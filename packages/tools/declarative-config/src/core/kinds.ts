@@ -1,8 +1,9 @@
 /** The kinds of objects that can be declared, in creation order. They are deleted in reverse order. */
+import { isObject } from '@barnabas/common';
 import { groupConfig, mirrorConfig, quotaConfig, topicConfig } from '@barnabas/metadata';
 import { OPERATIONS } from '@barnabas/metadata/acls';
 import { certifiedName, checkCertified, isCertified } from './certificate-user.js';
-import { checkField, isValues } from './check-fields.js';
+import { checkField } from './check-fields.js';
 import type { FieldProblem } from './check-fields.js';
 import { settings } from './fields.js';
 import { shareGroupConfig } from './group.js';
@@ -327,8 +328,8 @@ export function declare(
   metadataName: string,
   spec: unknown = {},
 ): { readonly declaration: Declaration; readonly problems: readonly FieldProblem[] } {
-  const own = isValues(spec) ? toNativeFields(kind.name, spec) : { spec, problems: [] };
-  const values = isValues(own.spec) ? own.spec : {};
+  const own = isObject(spec) ? toNativeFields(kind.name, spec) : { spec, problems: [] };
+  const values = isObject(own.spec) ? own.spec : {};
   const problems = [...own.problems, ...checkField(kind.spec, own.spec, ['spec'])];
   const { name: _, ...rest } = values;
   const name = clusterNameOf(kind.name, metadataName, spec);
@@ -346,7 +347,7 @@ export function declare(
  * name.
  */
 export function clusterNameOf(kind: KindName, metadataName: string, spec: unknown): string | undefined {
-  const values = isValues(spec) ? toNativeFields(kind, spec).spec : {};
+  const values = isObject(spec) ? toNativeFields(kind, spec).spec : {};
   const name = typeof values['name'] === 'string' ? values['name'] : metadataName;
   if (kind === 'ClientQuota') return quotaNameOf(values, metadataName);
   return kind === 'User' && isCertified(values) ? certifiedName(name) : name;

@@ -2,8 +2,9 @@
  * Accepts topics, users and connectors with the fields of Strimzi's resources, so that migrating one only requires
  * changing apiVersion and kind. A declaration can use either set of fields; this module converts it to the native ones.
  */
+import { isObject } from '@barnabas/common';
 import { OPERATIONS } from '@barnabas/metadata/acls';
-import { checkField, isValues } from './check-fields.js';
+import { checkField } from './check-fields.js';
 import type { FieldProblem, Values } from './check-fields.js';
 import type { Field, ObjectField } from './fields.js';
 
@@ -184,7 +185,7 @@ export function toNativeFields(
   // A connector's fields translate into keys of its configuration.
   const isConnector = kind === 'Connector';
   const config = isConnector ? (rest['config'] ?? {}) : rest;
-  if (!isValues(config)) return { spec: rest, problems };
+  if (!isObject(config)) return { spec: rest, problems };
   const duplicateKeys = own.filter(([name]) => config[name] !== undefined).map(([name]) => name);
   const fieldPath = isConnector ? 'spec.config' : 'spec';
   const all = { ...config, ...Object.fromEntries(own) };

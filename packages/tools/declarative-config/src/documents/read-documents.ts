@@ -3,12 +3,12 @@
  * may also contain documents of other API groups. These are counted and skipped, except that Secrets supply passwords.
  * A Kafka Connect connector file is also accepted as a declaration of that connector.
  */
-import { withoutStackTraces } from '@barnabas/common';
+import { isObject, withoutStackTraces } from '@barnabas/common';
 import { looksLikeProperties, parseProperties, yamlLimitProblem } from '@barnabas/common/config';
 import { decodeText } from '@barnabas/common/text';
 import { LineCounter, isMap, isNode, isScalar, isSeq, parseAllDocuments } from 'yaml';
 import type { Document } from 'yaml';
-import { API_GROUP, API_VERSION, KINDS, declare, isValues, kindOf } from '../core/index.js';
+import { API_GROUP, API_VERSION, KINDS, declare, kindOf } from '../core/index.js';
 import type { Declaration, KindName, Path, Values } from '../core/index.js';
 
 export interface LocatedDeclaration extends Declaration {
@@ -104,7 +104,7 @@ class Reader implements ReadDocuments {
   #object(file: string, value: unknown, base: Path, place: Place): void {
     const invalid = (text: string, path: Path = []) =>
       this.problems.push({ where: place.whereOf([...base, ...path]), object: titleOf(value), text });
-    if (!isValues(value)) {
+    if (!isObject(value)) {
       invalid('a document must have apiVersion, kind, metadata and spec');
       return;
     }
@@ -112,7 +112,7 @@ class Reader implements ReadDocuments {
     if (connector !== undefined) {
       const { name, spec, above } = connector;
       if (name === undefined) return void invalid('name is missing');
-      const inner = isValues(spec['config']) ? (spec['config']['name'] ?? name) : name;
+      const inner = isObject(spec['config']) ? (spec['config']['name'] ?? name) : name;
       if (inner !== name) return void invalid(`name is ${name}, but config.name is ${String(inner)}`);
       this.#declare(file, 'Connector', name, { spec, base, above }, place);
       return;
@@ -128,7 +128,7 @@ class Reader implements ReadDocuments {
       for (const [index, item] of value['items'].entries()) this.#object(file, item, [...base, 'items', index], place);
       return;
     }
-    const name = isValues(metadata) ? metadata['name'] : undefined;
+    const name = isObject(metadata) ? metadata['name'] : undefined;
     if (!apiVersion.startsWith(`${API_GROUP}/`)) {
       if (apiVersion === 'v1' && kind === 'Secret' && typeof name === 'string') this.secrets.set(name, secretOf(value));
       else this.others.push(`${kind} ${typeof name === 'string' ? name : ''}`.trim());
@@ -174,7 +174,7 @@ class Reader implements ReadDocuments {
 
 /** Connector configuration values are strings, so numbers keep their source text. */
 function asWritten(spec: unknown, writtenAt: (key: string) => string | undefined): unknown {
-  if (!isValues(spec) || !isValues(spec['config'])) return spec;
+  if (!isObject(spec) || !isObject(spec['config'])) return spec;
   const config = Object.entries(spec['config']).map(([key, value]) => [key, writtenAt(key) ?? value] as const);
   return { ...spec, config: Object.fromEntries(config) };
 }
@@ -190,7 +190,7 @@ function connectorIn(
   if (value['connector.class'] !== undefined)
     return { name: nameOf(value['name']), spec: { config: withoutNulls(value) }, above: 2 };
   const { name, config, initial_state: state, ...rest } = value;
-  if (!isValues(config) || config['connector.class'] === undefined) return undefined;
+  if (!isObject(config) || config['connector.class'] === undefined) return undefined;
   const initial = state === undefined || state === null ? {} : { initialState: String(state).trim().toUpperCase() };
   return {
     name: nameOf(name ?? config['name']),
@@ -200,8 +200,8 @@ function connectorIn(
 }
 
 function titleOf(value: unknown): string | undefined {
-  if (!isValues(value) || typeof value['kind'] !== 'string') return undefined;
-  const name = isValues(value['metadata']) ? value['metadata']['name'] : undefined;
+  if (!isObject(value) || typeof value['kind'] !== 'string') return undefined;
+  const name = isObject(value['metadata']) ? value['metadata']['name'] : undefined;
   return typeof name === 'string' ? `${value['kind']} ${name}` : value['kind'];
 }
 
@@ -225,7 +225,7 @@ function lineOf(document: Document.Parsed, path: Path, lines: LineCounter): numb
 
 function secretOf(value: Values): ReadonlyMap<string, string> {
   const entries = (of: unknown) =>
-    Object.entries(isValues(of) ? of : {}).map(([key, text]) => [key, String(text)] as const);
+    Object.entries(isObject(of) ? of : {}).map(([key, text]) => [key, String(text)] as const);
   const decoded = entries(value['data']).map(([key, text]) => [key, secretText(Buffer.from(text, 'base64'))] as const);
   return new Map([...decoded, ...entries(value['stringData'])]);
 }

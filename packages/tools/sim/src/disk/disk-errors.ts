@@ -1,4 +1,5 @@
 /** The errors of a simulated disk. Nodes and checks recognize them by the words "simulated disk". */
+import { messageOf } from '@barnabas/common';
 import { StoreError } from '@barnabas/store';
 
 const TEXTS = {
@@ -18,7 +19,7 @@ export function diskError(what: DiskError, location: string): StoreError {
 
 /** Whether an error, or the text of one, reports this failure. */
 export function isDiskError(what: DiskError, error: unknown): boolean {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = messageOf(error);
   return text.includes('simulated disk') && text.includes(TEXTS[what][1]);
 }
 

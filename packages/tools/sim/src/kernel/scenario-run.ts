@@ -1,4 +1,5 @@
 /** Runs one seed of a scenario, event by event, until the scenario finishes or a check fails. */
+import { toError } from '@barnabas/common';
 import type { RunFailure, RunOptions, RunReport } from './report.js';
 import type { Simulation } from './simulation.js';
 import { UnhandledRejections } from './unhandled-rejections.js';
@@ -48,7 +49,7 @@ export class Events {
     let isFinished = false;
     let failure: Error | undefined;
     work
-      .catch((error: unknown) => (failure = asError(error)))
+      .catch((error: unknown) => (failure = toError(error)))
       .finally(() => (isFinished = true))
       .catch(() => {});
     await this.until(
@@ -93,11 +94,7 @@ export async function run(scenario: string, options: RunOptions, make: () => Sce
 }
 
 function failureOf(error: unknown, trace: readonly string[]): RunFailure {
-  const existing = asError(error);
+  const existing = toError(error);
   const check = existing instanceof Violation ? existing.check : 'fault';
   return { check, message: existing.message, stack: existing.stack ?? '', trace };
-}
-
-function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
 }

@@ -1,5 +1,5 @@
 /** State common to the runs of all scenarios: randomness, time, a record of events, and the first failure. */
-import { SeededRandom } from '@barnabas/common';
+import { SeededRandom, toError } from '@barnabas/common';
 import type { DestructionDecision } from '@barnabas/common';
 import { Rng } from './rng.js';
 import { Scheduler } from './scheduler.js';
@@ -35,7 +35,7 @@ export class Simulation {
 
   /** Ends the run with an error from the code under test or from a check. Only the first is kept. */
   fail(error: unknown): void {
-    this.#failure ??= error instanceof Error ? error : new Error(String(error));
+    this.#failure ??= toError(error);
   }
 
   /** Runs a check without letting its error reach the code under test, which would handle it as its own. */

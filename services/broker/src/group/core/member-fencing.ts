@@ -81,3 +81,11 @@ function fencedEpoch(member: MemberImage, memberEpoch: number): BarnabasError {
     { memberEpoch, current: member.epoch },
   );
 }
+
+export function staleEpoch(member: Pick<MemberImage, 'id' | 'epoch'>, memberEpoch: number): BarnabasError {
+  return new BarnabasError(
+    'STALE_MEMBER_EPOCH',
+    `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. Use the epoch from the next heartbeat.`,
+    { memberEpoch, currentEpoch: member.epoch },
+  );
+}

@@ -29,7 +29,7 @@ import type { CommitPosition } from './commit-order.js';
 import { stateOf } from './group-image.js';
 import type { CommittedOffset, GroupImage, MemberImage } from './group-image.js';
 import { checkGroupId, checkPartitionCount, utf8Length } from './limits.js';
-import { validMember } from './member-fencing.js';
+import { staleEpoch, validMember } from './member-fencing.js';
 import { groupTombstones, offsetCommitRecord, offsetTombstone } from './member-records.js';
 import { rejectionOf } from './decision-plan.js';
 import type { Plan } from './decision-plan.js';
@@ -299,14 +299,6 @@ function checkOwnership(member: MemberImage, { memberEpoch }: CommitRequest, top
     since === undefined
       ? `Member ${member.id} does not own this partition. The next owner resumes from the last committed offset.`
       : `Member ${member.id} was assigned this partition in epoch ${since}, but the commit is from epoch ${memberEpoch}`,
-    { memberEpoch, currentEpoch: member.epoch },
-  );
-}
-
-function staleEpoch(member: MemberImage, memberEpoch: number): BarnabasError {
-  return new BarnabasError(
-    'STALE_MEMBER_EPOCH',
-    `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. Use the epoch from the next heartbeat.`,
     { memberEpoch, currentEpoch: member.epoch },
   );
 }

@@ -8,7 +8,7 @@
  *   J2  sequences increase across all files;
  *   J3  files are removed oldest first, so a settled record outlives the puts that it cancels.
  */
-import { assert, deferred } from '@barnabas/common';
+import { assert, deferred, toError } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { StoreError } from '../../errors.js';
 import type { JournalFile, JournalFiles } from '../../types.js';
@@ -208,7 +208,7 @@ export class Journal {
         () => group.covered?.resolve(),
         (error: unknown) => {
           this.events.onWriteFailed(error);
-          group.covered?.reject(asError(error));
+          group.covered?.reject(toError(error));
         },
       );
       if (group.endsFile || current.weight >= this.fileBytes()) await this.#end(true);
@@ -222,8 +222,8 @@ export class Journal {
       await this.#end(false);
       // Nobody waits for `done` if the group has only puts.
       group.done.promise.catch(() => undefined);
-      group.done.reject(asError(error));
-      group.covered?.reject(asError(error));
+      group.done.reject(toError(error));
+      group.covered?.reject(toError(error));
     }
   }
 
@@ -265,8 +265,4 @@ export class Journal {
 function newGroup(): Group {
   const done = deferred<void>();
   return { records: [], stores: [], done, covered: undefined, weight: 0, lastSequence: -1, endsFile: false };
-}
-
-function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
 }

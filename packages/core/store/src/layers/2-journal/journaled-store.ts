@@ -14,7 +14,7 @@
  *   SE2  a store resumes only if the fingerprint of its files equals the seal's;
  *   SE3  a put that the previous process may not have synced is journaled again before the store resumes.
  */
-import { deferred } from '@barnabas/common';
+import { deferred, toError } from '@barnabas/common';
 import { StoreError } from '../../errors.js';
 import { copyOf, sizeOf } from '../../operations.js';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from '../../types.js';
@@ -495,7 +495,7 @@ export class JournaledStore implements KeyValueStore {
   }
 
   #fail(error: unknown): never {
-    this.failure ??= error instanceof Error ? error : new Error(String(error));
+    this.failure ??= toError(error);
     this.needsReplay = true;
     throw error;
   }

@@ -5,6 +5,7 @@
  * checks the status only when an iteration ends. A chunk that stops at its size limit could therefore lack entries
  * without any error, so this module ends the iteration itself to get the status.
  */
+import { asBuffer } from '@barnabas/common';
 import type { Iterator, Snapshot } from 'classic-level';
 import type { Level } from './leveldb-class.js';
 import { codeOf } from '../../files/level-errors.js';
@@ -73,9 +74,4 @@ export function bounds(range: KeyRange): { gte?: Uint8Array; lt?: Uint8Array } {
     ...(range.gte === undefined ? {} : { gte: range.gte }),
     ...(range.lt === undefined ? {} : { lt: range.lt }),
   };
-}
-
-/** Values arrive as Node Buffers already; the type only promises the superclass. */
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

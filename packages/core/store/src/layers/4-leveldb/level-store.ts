@@ -7,12 +7,13 @@
  * Invariant: #unsynced is true whenever a write may not be on disk (KV4 of types.ts depends on this).
  */
 import { statSync } from 'node:fs';
+import { asBuffer } from '@barnabas/common';
 import { isDiskBusy, mayBlockOn, onDisk, stat } from '@barnabas/common/disk-io';
 import type { BatchOperation } from 'classic-level';
 import { StoreError } from '../../errors.js';
 import { FailureLatch } from '../../failure-latch.js';
 import type { Level } from './leveldb-class.js';
-import { asBuffer, bounds, readChunk, remainder } from './level-chunks.js';
+import { bounds, readChunk, remainder } from './level-chunks.js';
 import { toStoreError } from '../../files/level-errors.js';
 import { sizeOf } from '../../operations.js';
 import type { Entry, KeyRange, StateStore, ReadOptions, StoreOperation, WriteOptions } from '../../types.js';

@@ -1,7 +1,7 @@
 /** Array and JSON functions. */
 import { stringifyJson } from '@barnabas/protocol';
 import { SqlError } from '../../errors.js';
-import { cast, isObject, memberOf, parsed, toJson } from '../../values/convert.js';
+import { cast, isStructOrMap, memberOf, parsed, toJson } from '../../values/convert.js';
 import { BIGINT, BOOLEAN, commonType, JSON_TYPE, typeText, VARCHAR } from '../../values/types.js';
 import type { SqlType } from '../../values/types.js';
 import { as, orderOf, placed, strict } from '../operands.js';
@@ -45,7 +45,7 @@ const toJsonText: FunctionFactory = (given, at) => {
   return strict(given, VARCHAR, ([value]) => stringifyJson(toJson(value, type)));
 };
 
-const keysOf = (value: unknown): unknown => (isObject(value) ? Object.keys(value) : undefined);
+const keysOf = (value: unknown): unknown => (isStructOrMap(value) ? Object.keys(value) : undefined);
 
 const TEXTS: SqlType = { kind: 'ARRAY', element: VARCHAR };
 type List = readonly unknown[];
@@ -147,7 +147,7 @@ function atPath(value: unknown, path: List): unknown {
   let found = value;
   for (const step of path) {
     if (Array.isArray(found)) found = /^-?\d+$/.test(String(step)) ? found.at(Number(step)) : undefined;
-    else found = isObject(found) ? memberOf(found, String(step)) : undefined;
+    else found = isStructOrMap(found) ? memberOf(found, String(step)) : undefined;
   }
   return found;
 }
@@ -171,9 +171,9 @@ const pathOf =
 function hasAll(value: unknown, wanted: unknown): boolean {
   if (Array.isArray(wanted))
     return Array.isArray(value) && wanted.every((one) => value.some((item) => hasAll(item, one)));
-  if (isObject(wanted)) {
+  if (isStructOrMap(wanted)) {
     return (
-      isObject(value) &&
+      isStructOrMap(value) &&
       Object.entries(wanted).every(([name, one]) => Object.hasOwn(value, name) && hasAll(value[name], one))
     );
   }

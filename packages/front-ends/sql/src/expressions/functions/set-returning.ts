@@ -1,7 +1,7 @@
 /** Set-returning functions, for use in FROM or in the select list. */
 import { BarnabasError } from '@barnabas/protocol';
 import { SqlError } from '../../errors.js';
-import { cast, isObject } from '../../values/convert.js';
+import { cast, isStructOrMap } from '../../values/convert.js';
 import { addDays } from '../../values/time-zones.js';
 import {
   BIGINT,
@@ -117,7 +117,7 @@ export const SETS: readonly FunctionDefinition[] = [
     'JSONB_OBJECT_KEYS',
     'json',
     'A row for each key.',
-    jsonSetFunction(VARCHAR, (value) => (isObject(value) ? Object.keys(value) : undefined)),
+    jsonSetFunction(VARCHAR, (value) => (isStructOrMap(value) ? Object.keys(value) : undefined)),
   ),
   define('GENERATE_SUBSCRIPTS', 'array, 1', 'A row for each 1-based index.', places),
 ];

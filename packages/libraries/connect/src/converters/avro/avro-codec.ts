@@ -1,8 +1,9 @@
 /** Converts between avsc values and connector values according to an Avro schema. Performs no I/O. */
+import { messageOf, narrowInteger } from '@barnabas/common';
 import { ExactNumber, asDouble, numberOf, numberOfFloat } from '@barnabas/protocol';
 import type { Schema, SchemaField } from '../../api.js';
 import { decimalFromBytes, decimalToBytes } from '../../data/decimal.js';
-import { isObject, LOGICAL, optional } from '../../data/schema.js';
+import { isStructOrMap, LOGICAL, optional } from '../../data/schema.js';
 import type { Struct } from '../../data/schema.js';
 import { typeMismatch } from '../converter.js';
 import { avroName, MAP_ENTRY, UNION } from './avro-schema.js';
@@ -89,7 +90,7 @@ export class CodecFactory {
       read: (value) =>
         Object.fromEntries(fields.map((field) => [field.name, field.codec.read((value as Struct)[field.name])])),
       write: (value) => {
-        if (!isObject(value)) throw typeMismatch(name, value);
+        if (!isStructOrMap(value)) throw typeMismatch(name, value);
         const byName = new Map(
           Object.entries(value).map(([key, member]) => [avroName(key).replaceAll('.', '_'), member]),
         );
@@ -99,7 +100,7 @@ export class CodecFactory {
             try {
               return [field.name, field.codec.write(member)];
             } catch (error) {
-              throw new Error(`field ${field.name}: ${error instanceof Error ? error.message : String(error)}`);
+              throw new Error(`field ${field.name}: ${messageOf(error)}`);
             }
           }),
         );
@@ -123,7 +124,7 @@ export class CodecFactory {
   #map(object: AvroObject, namespace: string): Codec {
     const values = this.make(object.values ?? 'null', namespace);
     const mapMembers = (value: unknown, change: (member: unknown) => unknown) => {
-      if (!isObject(value)) throw typeMismatch('a map', value);
+      if (!isStructOrMap(value)) throw typeMismatch('a map', value);
       return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, change(member)]));
     };
     return {
@@ -172,7 +173,7 @@ export class CodecFactory {
       },
       write: (value) => {
         if (value === null || value === undefined) return nothing();
-        const memberOf = (name: string) => (isObject(value) ? (value[name] ?? null) : null);
+        const memberOf = (name: string) => (isStructOrMap(value) ? (value[name] ?? null) : null);
         const index = fields.findIndex(({ name }) => memberOf(name) !== null);
         const chosen = branches[index];
         if (chosen !== undefined) return { [chosen.name]: chosen.codec.write(memberOf(fields[index]?.name ?? '')) };
@@ -218,7 +219,7 @@ function entries(object: AvroObject, items: Codec): Codec {
         }),
       ),
     write: (value) => {
-      if (!isObject(value)) throw typeMismatch('a map', value);
+      if (!isStructOrMap(value)) throw typeMismatch('a map', value);
       return Object.entries(value).map(([key, member]) => items.write({ key: fromText(key), value: member }));
     },
   };
@@ -252,7 +253,8 @@ function primitiveCodec(object: AvroObject): Codec {
   }
   return {
     schema,
-    read: type === 'long' ? shorten : type === 'float' ? (value) => numberOfFloat(Number(value)) : (value) => value,
+    read:
+      type === 'long' ? narrowInteger : type === 'float' ? (value) => numberOfFloat(Number(value)) : (value) => value,
     write: (value) => checkValue(type, value, object),
   };
 }
@@ -272,8 +274,6 @@ function decimal({ scale = 0, precision }: AvroObject, schema: Schema): Codec {
     },
   };
 }
-
-const shorten = (value: unknown): unknown => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
 /** Validates values that avsc would silently alter, or reject with a less helpful error. */
 function checkValue(type: string, value: unknown, { symbols, size }: Partial<AvroObject> = {}): unknown {

@@ -4,7 +4,7 @@
  */
 import { stringifyJson } from '@barnabas/protocol';
 import type { Schema, SchemaType } from '../../api.js';
-import { LOGICAL } from '../../data/schema.js';
+import { LOGICAL, scaleOf } from '../../data/schema.js';
 
 /** An Avro schema as JSON: a name, a union, or an object with a type. */
 export type AvroSchema = string | readonly AvroSchema[] | AvroObject;
@@ -59,8 +59,6 @@ export const avroName = (name: string): string =>
     .split('.')
     .map((part) => part.replace(/[^A-Za-z0-9_]/g, '_').replace(/^(?=\d|$)/, '_'))
     .join('.');
-
-export const scaleOf = (schema: Schema): number => Number(schema.parameters?.['scale'] ?? 0);
 
 export function toAvroSchema(schema: Schema): AvroSchema {
   return new Writer().write(schema);

@@ -3,7 +3,7 @@
  * recovers the same Connect schema.
  */
 import type { Schema, SchemaField, SchemaType } from '../../api.js';
-import { isObject, LOGICAL, optional } from '../../data/schema.js';
+import { isStructOrMap, LOGICAL, optional } from '../../data/schema.js';
 import type { Struct } from '../../data/schema.js';
 
 const PLAIN: Partial<Record<SchemaType, string>> = { boolean: 'boolean', string: 'string', bytes: 'string' };
@@ -75,11 +75,11 @@ export function fromJsonSchema(
   valueOf: (schema: Schema, value: unknown) => unknown,
 ): Schema | undefined {
   const read = (json: unknown, depth: number): Schema | undefined => {
-    if (!isObject(json) || depth > MAX_DEPTH) return undefined;
+    if (!isStructOrMap(json) || depth > MAX_DEPTH) return undefined;
     if (typeof json['$ref'] === 'string') return read(resolvePointer(root, json['$ref']), depth + 1);
     const branches = json['oneOf'] ?? json['anyOf'];
     if (Array.isArray(branches)) {
-      const others = branches.filter((branch) => !isObject(branch) || branch['type'] !== 'null');
+      const others = branches.filter((branch) => !isStructOrMap(branch) || branch['type'] !== 'null');
       const only = others.length === 1 ? read(others[0], depth + 1) : undefined;
       return only && (others.length < branches.length ? optional(only) : only);
     }
@@ -96,7 +96,7 @@ export function fromJsonSchema(
       ...(typeof name === 'string' ? { name } : {}),
       ...(typeof doc === 'string' ? { doc } : {}),
       ...(typeof version === 'number' ? { version } : {}),
-      ...(isObject(parameters) ? { parameters: parameters as Readonly<Record<string, string>> } : {}),
+      ...(isStructOrMap(parameters) ? { parameters: parameters as Readonly<Record<string, string>> } : {}),
     };
     const shape = shapeOf(json, type, depth);
     if (shape === undefined) return undefined;
@@ -105,7 +105,7 @@ export function fromJsonSchema(
   };
   const shapeOf = (json: Struct, type: unknown, depth: number): Schema | undefined => {
     const typeName = json['connect.type'];
-    if (type === 'object' && isObject(json['properties']) && typeName !== 'map') {
+    if (type === 'object' && isStructOrMap(json['properties']) && typeName !== 'map') {
       const fields = fieldsOf(json, (property) => read(property, depth + 1));
       return fields && { type: 'struct', fields };
     }
@@ -136,7 +136,7 @@ const SCALARS: Readonly<Record<string, SchemaType>> = {
 /** Schemas from Connect number their fields and mark nullable ones with oneOf. Other schemas use `required`. */
 function fieldsOf(json: Struct, read: (property: unknown) => Schema | undefined): readonly SchemaField[] | undefined {
   const properties = Object.entries(json['properties'] as Struct);
-  const indexOf = (property: unknown) => (isObject(property) ? Number(property['connect.index'] ?? -1) : -1);
+  const indexOf = (property: unknown) => (isStructOrMap(property) ? Number(property['connect.index'] ?? -1) : -1);
   const required = Array.isArray(json['required']) ? json['required'] : [];
   const fields = properties
     .toSorted(([, one], [, other]) => indexOf(one) - indexOf(other))
@@ -153,5 +153,5 @@ function resolvePointer(root: unknown, reference: string): unknown {
   return reference
     .split('/')
     .slice(1)
-    .reduce((value, part) => (isObject(value) ? value[decodeURIComponent(part)] : undefined), root);
+    .reduce((value, part) => (isStructOrMap(value) ? value[decodeURIComponent(part)] : undefined), root);
 }

@@ -1,11 +1,12 @@
 /** Converts between protobufjs values and connector values according to a message type. Performs no I/O. */
+import { messageOf } from '@barnabas/common';
 import { ExactNumber, asDouble, numberOfFloat } from '@barnabas/protocol';
 import { Enum, MapField, Type } from 'protobufjs';
 import type { Field } from 'protobufjs';
 import { fromMapKey, toMapKey } from '@barnabas/schemas/map-keys';
 import type { Schema, SchemaField } from '../../api.js';
 import { decimalFromBytes, decimalToBytes, plainDecimal } from '../../data/decimal.js';
-import { isObject, LOGICAL } from '../../data/schema.js';
+import { isStructOrMap, LOGICAL } from '../../data/schema.js';
 import type { Struct } from '../../data/schema.js';
 import { typeMismatch } from '../converter.js';
 import { protoName } from './proto-text.js';
@@ -57,7 +58,7 @@ export function messageCodec(type: Type, outer: readonly Type[] = []): Codec {
     },
     read: (value) => Object.fromEntries(fields.map(({ name, codec }) => [name, codec.read((value as Struct)[name])])),
     write: (value) => {
-      if (!isObject(value)) throw typeMismatch('a struct', value);
+      if (!isStructOrMap(value)) throw typeMismatch('a struct', value);
       const written: Record<string, unknown> = {};
       for (const [given, member] of Object.entries(value)) {
         if (member === null || member === undefined) continue;
@@ -67,7 +68,7 @@ export function messageCodec(type: Type, outer: readonly Type[] = []): Codec {
         try {
           written[name] = field.codec.write(member);
         } catch (error) {
-          throw new Error(`field ${name}: ${error instanceof Error ? error.message : String(error)}`);
+          throw new Error(`field ${name}: ${messageOf(error)}`);
         }
       }
       return written;
@@ -80,7 +81,7 @@ function fieldCodec(field: Field, outer: readonly Type[]): Codec {
   if (field instanceof MapField) {
     const keys = SCALARS[field.keyType] ?? 'string';
     const mapMembers = (value: unknown, changeKey: typeof toMapKey, change: (member: unknown) => unknown) => {
-      if (!isObject(value)) throw typeMismatch('a map', value);
+      if (!isStructOrMap(value)) throw typeMismatch('a map', value);
       return Object.fromEntries(
         Object.entries(value).map(([key, member]) => [changeKey(field, key, field.name), change(member)]),
       );

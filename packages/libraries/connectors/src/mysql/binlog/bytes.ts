@@ -83,6 +83,3 @@ export class Bytes {
     });
   }
 }
-
-/** Returns a number if that is exact, and otherwise a bigint. */
-export const exact = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);

@@ -2,6 +2,7 @@
  * Global transaction id (GTID) sets in each server's text format. MySQL uses `UUID:1-5:7,...`, which lists all executed
  * ids. MariaDB uses `DOMAIN-SERVER-SEQUENCE,...`, which gives the last id of each domain.
  */
+import { splitList } from '@barnabas/common';
 
 export interface Gtids {
   add(gtid: string): void;
@@ -12,17 +13,11 @@ export interface Gtids {
 export const parseGtids = (text: string, isMariaDb: boolean): Gtids =>
   isMariaDb ? new MariaGtids(text) : new MysqlGtids(text);
 
-const listOf = (text: string): string[] =>
-  text
-    .split(',')
-    .map((item) => item.trim())
-    .filter((item) => item !== '');
-
 class MariaGtids implements Gtids {
   readonly #last = new Map<string, string>();
 
   constructor(text: string) {
-    for (const gtid of listOf(text)) this.add(gtid);
+    for (const gtid of splitList(text)) this.add(gtid);
   }
 
   add(gtid: string): void {
@@ -48,7 +43,7 @@ export class MysqlGtids implements Gtids {
   readonly #servers = new Map<string, Interval[]>();
 
   constructor(text: string) {
-    for (const part of listOf(text)) {
+    for (const part of splitList(text)) {
       const [server = '', ...ranges] = part.split(':');
       for (const range of ranges) {
         if (!/^\s*\d+(?:-\d+)?\s*$/.test(range))

@@ -2,8 +2,9 @@
  * Decodes binary log rows. A value is the text that SELECT returns in UTC, a number for numeric types, or the raw bytes
  * of a text or blob, which the caller decodes. NULL is null, and a column that was not logged is undefined.
  */
+import { narrowInteger } from '@barnabas/common';
 import { numberOfFloat } from '@barnabas/protocol';
-import { BinlogError, Bytes, exact } from './bytes.js';
+import { BinlogError, Bytes } from './bytes.js';
 import { columnContent } from './compressed.js';
 import { changedJsonText, jsonText } from './json.js';
 import type { LoggedColumn, TableMap } from './table-map.js';
@@ -89,7 +90,7 @@ function readValue(bytes: Bytes, { type, size, scale, isUnsigned, values }: Logg
       return readInteger(4);
     case TYPE.longlong: {
       const value = bytes.uint64();
-      return exact(isUnsigned ? value : BigInt.asIntN(64, value));
+      return narrowInteger(isUnsigned ? value : BigInt.asIntN(64, value));
     }
     case TYPE.float:
       return numberOfFloat(bytes.take(4).readFloatLE());

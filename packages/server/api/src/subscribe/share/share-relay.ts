@@ -4,6 +4,7 @@
  */
 import { callCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter, LeaderEndpoint } from '@barnabas/client/internals';
+import { sleep } from '@barnabas/common';
 import { FORWARDED_HEADERS } from '../../forwarding.js';
 import { BarnabasError, SHARE_GROUP_STATE_TOPIC, coordinatorPartition, v1 } from '@barnabas/protocol';
 import type { CallContext, MessageStream } from '@barnabas/rpc';
@@ -199,7 +200,7 @@ export class ShareRelay {
   }
 
   #pause(): Promise<void> {
-    return new Promise((resolve) => this.router.environment.timers.after(RETRY_MS, resolve));
+    return sleep(this.router.environment.timers, RETRY_MS);
   }
 
   #now(): number {

@@ -7,7 +7,7 @@
  * Tick durations differ between nodes by at most a fifth, and any node may pause for any length of time. A disk is lost
  * only if a majority of voters remains in every configuration that any node may know.
  */
-import { assert, InvariantError, present, SeededRandom } from '@barnabas/common';
+import { assert, InvariantError, messageOf, present, SeededRandom } from '@barnabas/common';
 import { changed, isSame, majorityOf, NO_MEMBERS } from '../index.js';
 import type { Configuration, CoreOptions, MembershipChange, Message, NodeId } from '../index.js';
 import { Checker } from './checker.js';
@@ -50,7 +50,7 @@ export function randomRun(options: RandomRunOptions): RandomRunResult {
   try {
     return run.all();
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = messageOf(error);
     const trace = run.trace.flatMap((line) => line());
     throw new InvariantError(`seed ${options.seed}: ${text}\n${trace.join('\n')}`);
   }

@@ -2,7 +2,7 @@
  * A machine that runs one role. Its disk and host name persist across process restarts. It does only the work of a
  * composition root: serve, start, watch `failed`, and stop.
  */
-import { DiskMonitor, noMetrics } from '@barnabas/common';
+import { DiskMonitor, messageOf, noMetrics } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector, Environment, Role } from '@barnabas/rpc';
@@ -183,7 +183,7 @@ export abstract class RoleNode {
 
   #onEnded(process: NodeProcess, error: unknown): void {
     if (this.#process !== process || process.isStopping) return;
-    const text = error instanceof Error ? error.message : String(error);
+    const text = messageOf(error);
     this.env.trace.note(`  ${this.name} ended: ${text}`);
     const isExpected =
       EXPECTED_EXIT_ERRORS.some((fragment) => text.includes(fragment)) && !mustKeepRunning(this.kind, process, text);

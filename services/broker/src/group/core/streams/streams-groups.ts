@@ -16,6 +16,7 @@ import type { Deadline } from '../deadlines.js';
 import { JOINING_EPOCH, STATIC_LEAVING_EPOCH } from '../group-image.js';
 import type { GroupImage } from '../group-image.js';
 import { checkGroupId } from '../limits.js';
+import { staleEpoch } from '../member-fencing.js';
 import type { CommitRequest, MemberClaim } from '../offsets.js';
 import { Plan } from '../decision-plan.js';
 import type { Decision, Groups } from '../decision-plan.js';
@@ -223,13 +224,5 @@ function claimedMember({ id, streams }: GroupImage, { memberId }: MemberClaim): 
     memberId === ''
       ? `Group ${id} has active members, and only they can commit offsets. Stop them before you set offsets.`
       : `Streams group ${id} has no member ${memberId}. Release all tasks and rejoin.`,
-  );
-}
-
-function staleEpoch(member: StreamsMember, memberEpoch: number): BarnabasError {
-  return new BarnabasError(
-    'STALE_MEMBER_EPOCH',
-    `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. Use the epoch from the next heartbeat.`,
-    { memberEpoch, currentEpoch: member.epoch },
   );
 }
