@@ -4,13 +4,14 @@
  */
 import { writeFile } from 'node:fs/promises';
 import type { Admin } from '@barnabas/client';
+import { isSameList } from '@barnabas/common/values';
 import { movedReplicas, planReassignment } from '@barnabas/metadata/placement';
 import { writeFailure } from '@barnabas/common/text';
 import type { PartitionReplicas } from '@barnabas/metadata/placement';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError } from '../errors.js';
 import { formatPlan, parsePlan } from '../reassign/plan-file.js';
-import { begin, isEqual, nameOf, placesOf, moveStatuses, unthrottle } from '../reassign/moves.js';
+import { begin, nameOf, placesOf, moveStatuses, unthrottle } from '../reassign/moves.js';
 import type { StartMovesOptions, PlanState, MoveStatus } from '../reassign/moves.js';
 import { count } from '../text/quantities.js';
 import { readText } from '../text/read-file.js';
@@ -52,7 +53,7 @@ export const generate: Action<GenerateFlags> = async (context, _args, flags) => 
   const planned =
     flags.brokers === undefined ? allowed : allowed.map(({ id, rack, machine }) => ({ id, rack, machine }));
   const plan = planReassignment(before, { brokers: planned, replicationFactor: flags.replicationFactor });
-  const changed = plan.filter((item, index) => !isEqual(item.replicas, before[index]?.replicas ?? []));
+  const changed = plan.filter((item, index) => !isSameList(item.replicas, before[index]?.replicas ?? []));
   if (flags.backup !== undefined) await writeBackup(flags.backup, `${formatPlan(before)}\n`);
   if (changed.length === 0) {
     context.note('the replicas are already well placed; nothing to reassign');

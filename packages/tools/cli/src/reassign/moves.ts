@@ -4,6 +4,7 @@
  */
 import { PartialFailureError } from '@barnabas/client';
 import type { Admin, OngoingReassignment, ReplicaLogDir, TopicDescription } from '@barnabas/client';
+import { isSameList } from '@barnabas/common/values';
 import type { PartitionReplicas } from '@barnabas/metadata/placement';
 import { CliError, hasCode } from '../errors.js';
 import { count } from '../text/quantities.js';
@@ -109,7 +110,7 @@ function moveStatusOf(one: PartitionReplicas, place: Placement | undefined, isOn
   if (place === undefined) return 'no such partition';
   // The node that returned the assignment may not know yet that the move has finished.
   if (isOngoing || place.isMoving) return 'under way';
-  return isEqual(place.replicas, one.replicas) ? 'complete' : 'not begun';
+  return isSameList(place.replicas, one.replicas) ? 'complete' : 'not begun';
 }
 
 /** Removes the throttles of the plan's topics, and the brokers' rates too if no other move is in progress. */
@@ -167,8 +168,4 @@ function throwMissing({ topic, partition }: PartitionReplicas): never {
 
 export function nameOf({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
   return `${topic}-${partition}`;
-}
-
-export function isEqual(one: readonly number[], other: readonly number[]): boolean {
-  return one.length === other.length && one.every((id, index) => id === other[index]);
 }
