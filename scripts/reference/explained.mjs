@@ -1,4 +1,5 @@
 // The reference pages for the entries of `barnabas explain`, and for the SQL functions.
+import { commonSettings } from './common-settings.mjs';
 import { code, page, prose, table } from './markdown.mjs';
 
 const codes = (names) => names.map(code).join(', ');
@@ -25,14 +26,24 @@ const COLUMNS = {
   'kafka-tool': [['Command'], (tool) => [code(tool.command)]],
 };
 
-function sectionOf({ name, about, entries }) {
-  const tables = Object.entries(COLUMNS).map(([kind, [headings, cellsOf]]) => {
+function tablesOf(entries) {
+  return Object.entries(COLUMNS).map(([kind, [headings, cellsOf]]) => {
     const rows = entries
       .filter((entry) => entry.kind === kind)
       .map((entry) => [code(entry.name), ...cellsOf(entry), prose(entry.meaning)]);
     return table(['Name', ...headings, 'Description'], rows);
   });
-  return [`## ${name}`, prose(about), tables];
+}
+
+const sectionOf = ({ name, about, entries }) => [`## ${name}`, prose(about), tablesOf(entries)];
+
+/** A section of configuration keys, split into the entries in `common` and the advanced ones. */
+function keySectionOf({ name, about, entries }, common) {
+  const part = (title, isCommon) => {
+    const listed = entries.filter((entry) => common.has(entry) === isCommon);
+    return listed.length === 0 ? [] : [`### ${title} ${name} keys`, tablesOf(listed)];
+  };
+  return [`## ${name}`, prose(about), part('Common', true), part('Advanced', false)];
 }
 
 function differencesPage(sections, release) {
@@ -53,12 +64,12 @@ function differencesPage(sections, release) {
   );
 }
 
-export function explainedPages(load) {
+export function explainedPages(root, load) {
   const sections = load('packages/tools/cli', 'explain/reference').loadReference();
   const { CHAPTERS } = load('packages/tools/cli', 'explain/entries');
-  const [keys, connect, options, errors, metrics, tools] = CHAPTERS.map((chapter) =>
-    sections.filter((section) => section.chapter === chapter).map(sectionOf),
-  );
+  const [keys, ...others] = CHAPTERS.map((chapter) => sections.filter((section) => section.chapter === chapter));
+  const [connect, options, errors, metrics, tools] = others.map((chapter) => chapter.map(sectionOf));
+  const common = commonSettings(root, keys, defaultOf);
   const { FUNCTIONS } = load('packages/front-ends/sql', 'expressions/functions');
   const { AGGREGATES } = load('packages/front-ends/sql', 'expressions/aggregates');
   const { COLLECTED } = load('packages/front-ends/sql', 'expressions/collected-aggregates');
@@ -70,8 +81,8 @@ export function explainedPages(load) {
   return {
     'configuration.md': page(
       'Configuration keys',
-      'See [Configuration](../configuration.md) for how to set them. A dynamic key can be changed while the node runs.',
-      keys,
+      'Most clusters need only the [common settings](../configuration.md#common-settings). All other keys are advanced: change them when a guide or a runbook calls for it. A dynamic key can be changed while the node runs.',
+      keys.map((section) => keySectionOf(section, common)),
     ),
     'kafka-defaults.md': differencesPage(
       sections,

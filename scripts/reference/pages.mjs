@@ -27,7 +27,7 @@ All other packages, \`barnabas.internal.v1\`, and the wording of messages and lo
 /** `load(workspace, module)` requires compiled code. */
 export function referencePages(root, load) {
   const pages = {
-    ...explainedPages(load),
+    ...explainedPages(root, load),
     'commands.md': commandsPage(load),
     'grpc.md': grpcPage(root),
     'chart.md': chartPage(root),
