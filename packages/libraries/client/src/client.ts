@@ -28,6 +28,7 @@ import { runSql } from './sql.js';
 import type { SqlOptions } from './sql.js';
 import { Table } from './table/table.js';
 import type { TableOptions } from './table/table.js';
+import { stopFollowers } from './table/topic-follower.js';
 import { Telemetry } from './telemetry.js';
 
 /**
@@ -194,6 +195,7 @@ export class BarnabasClient {
     this.#areProducersClosed = true;
     const senders = [...this.#queues, ...this.#tables, ...this.#producers];
     await Promise.all(senders.map((sender) => sender.close(timeoutMs === undefined ? undefined : remainingMs())));
+    stopFollowers(this.router);
     this.router.close();
     this.#metadata.close();
     this.#pool.close();

@@ -34,6 +34,13 @@ const YIELD_AFTER_BYTES = 1024 * 1024;
 const MAX_CORRUPT_FETCHES = 3;
 const NO_CORRUPTION = { place: '', times: 0 };
 
+export interface ReadingMode {
+  /** Suppresses tracing spans and warnings about unavailable partitions. */
+  readonly isQuiet?: boolean;
+  /** `waitForRecords` also resolves when a lookup has moved a position. */
+  readonly wakesOnLookup?: boolean;
+}
+
 export class Reading {
   readonly delivery: RecordDelivery;
   /** Returns false while partition ownership is in doubt. Nothing is then delivered until its owner calls `signal`. */
@@ -46,7 +53,7 @@ export class Reading {
   readonly #reader: BatchReader;
   readonly #lag: ConsumerLag;
   readonly #finder: PositionFinder;
-  readonly #unreadable: UnreadablePartitions;
+  readonly #unreadable: UnreadablePartitions | undefined;
   #assigned = new Map<string, AssignedPartition>();
   #failure: BarnabasError | undefined;
   #wake: (() => void) | undefined;
@@ -57,7 +64,11 @@ export class Reading {
   #corruption = NO_CORRUPTION;
   #yieldedAtBytes = 0;
 
-  constructor(router: ClusterRouter, options: ResolvedConsumerOptions) {
+  constructor(
+    router: ClusterRouter,
+    options: ResolvedConsumerOptions,
+    { isQuiet = false, wakesOnLookup = false }: ReadingMode = {},
+  ) {
     this.#router = router;
     this.#options = options;
     this.#tracksMatches = commitsSkippedRecords(options);
@@ -74,14 +85,17 @@ export class Reading {
       rack: options.clientRack,
       filter: toWireFilter(options.filter),
     });
-    this.#reader = new BatchReader({ ...options, intercept: this.#interceptor() });
+    this.#reader = new BatchReader({ ...options, intercept: isQuiet ? undefined : this.#interceptor() });
     this.#lag = new ConsumerLag(router, this.#isolationLevel);
     this.#finder = new PositionFinder(this.lookup, options, {
-      onFound: () => this.changed(),
+      onFound: () => {
+        this.changed();
+        if (wakesOnLookup) this.signal();
+      },
       onFailed: (assigned, error) => this.#failPartition(assigned, error),
       isClosed: () => this.#isClosed,
     });
-    this.#unreadable = new UnreadablePartitions(router.environment, () => this.partitions);
+    this.#unreadable = isQuiet ? undefined : new UnreadablePartitions(router.environment, () => this.partitions);
     this.delivery = new RecordDelivery((isReady) => this.#nextBatch(isReady));
   }
 
@@ -135,7 +149,7 @@ export class Reading {
   /** Starts prefetching. */
   start(): void {
     this.#isStarted = true;
-    this.#unreadable.start();
+    this.#unreadable?.start();
     this.#fetch();
   }
 
@@ -174,7 +188,7 @@ export class Reading {
   close(): void {
     this.#isClosed = true;
     this.#logUnreadFailure();
-    this.#unreadable.stop();
+    this.#unreadable?.stop();
     this.#session.close();
     this.signal();
   }

@@ -1,8 +1,7 @@
 /** Tables on a fake cluster: their contents, when updates appear, and concurrent writes. */
 import type { BarnabasError } from '@barnabas/protocol';
 import { Harness } from '../testing/index.js';
-import type { TableChange } from './table-partition.js';
-import type { Table } from './table.js';
+import type { Table, TableChange } from './table.js';
 
 let harness: Harness;
 beforeEach(() => {

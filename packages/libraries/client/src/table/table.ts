@@ -2,17 +2,33 @@
  * An in-memory table of the latest value of each key in a topic. It reads only committed records. There is no ordering
  * across partitions: each row is determined by its own partition.
  */
-import { deferred } from '@barnabas/common';
 import { BarnabasError, conflictOf, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { existingTopic } from '../cluster/topic-lookup.js';
-import { listOffsets } from '../consumer/list-offsets.js';
-import { FetchSession } from '../fetch/fetch-session.js';
 import { partitionForKey } from '../producer/murmur2.js';
 import { Producer } from '../producer/producer.js';
-import type { AppendCondition, RecordBytes, RecordMetadata } from '../records.js';
-import { TablePartition, rowName } from './table-partition.js';
-import type { TableChange, TableRow } from './table-partition.js';
+import type { AppendCondition, ConsumerRecord, RecordBytes, RecordMetadata } from '../records.js';
+import { TopicFollower } from './topic-follower.js';
+
+/** The latest value of a key, and the position of its record. */
+export interface TableRow {
+  /** The row's key. */
+  readonly key: Buffer;
+  /** The row's current value. */
+  readonly value: Buffer;
+  /** The partition number, starting at 0. */
+  readonly partition: number;
+  /** The offset of the record that wrote the row. Use it as the expected offset of a conditional write. */
+  readonly offset: number;
+  /** Milliseconds since the Unix epoch. */
+  readonly timestamp: number;
+}
+
+/** A row that was written or deleted. `value` is null for a deletion. */
+export interface TableChange extends Omit<TableRow, 'value'> {
+  /** The new value, or null if the row was deleted. */
+  readonly value: Buffer | null;
+}
 
 /** Options of `BarnabasClient.table`. */
 export interface TableOptions {
@@ -22,9 +38,6 @@ export interface TableOptions {
    */
   readonly timeoutMs?: number;
 }
-
-const WINDOW_BYTES = 16 * 1024 * 1024;
-const FETCH = { maxBytes: 1024 * 1024, minBytes: 1, maxWaitMs: 500, isolationLevel: v1.IsolationLevel.READ_COMMITTED };
 
 /**
  * An in-memory view of the latest value of each key in a topic, kept up to date. Use it with cleanup.policy=compact,
@@ -40,15 +53,13 @@ export class Table {
   readonly #router: ClusterRouter;
   readonly #timeoutMs: number;
   readonly #topicTimeoutMs: number | undefined;
-  readonly #session: FetchSession;
+  readonly #follower: TopicFollower;
   readonly #producer: Producer;
-  readonly #partitions: TablePartition[] = [];
+  /** The rows of each partition, by `rowName`. */
+  readonly #partitions: Map<string, TableRow>[] = [];
   readonly #listeners = new Set<(change: TableChange) => void>();
   readonly #stopListening: () => void;
   readonly #onClosed: () => void;
-  #failure: BarnabasError | undefined;
-  /** The reject functions of pending waits, called if the table fails. */
-  readonly #waiting = new Set<(error: BarnabasError) => void>();
 
   /** Use BarnabasClient.table, which creates and opens the table. */
   constructor(
@@ -61,15 +72,25 @@ export class Table {
     this.#timeoutMs = timeoutMs ?? 30_000;
     this.#topicTimeoutMs = timeoutMs;
     this.#onClosed = onClosed;
-    this.#session = new FetchSession(router, { ...FETCH, windowBytes: WINDOW_BYTES });
+    this.#follower = new TopicFollower({
+      router,
+      topic: name,
+      apply: (record) => this.#apply(record),
+      reset: (partition) => this.#reset(partition),
+      onError: (error) => this.#logFailure(error),
+      timeout: { ms: this.#timeoutMs, error: () => this.#timeoutError() },
+      isQuiet: true,
+    });
     this.#producer = new Producer(router, { lingerMs: 0 });
-    this.#stopListening = router.onChange(() => this.#followPartitions());
+    this.#stopListening = router.onChange(() => {
+      if (this.#partitions.length > 0) this.#follow(router.view.topic(name)?.partitions.length ?? 0);
+    });
   }
 
   /** Loads the table, and resolves when it contains every record acknowledged before the call. */
   async open(): Promise<void> {
     const { partitions } = await existingTopic(this.#router, this.name, this.#topicTimeoutMs);
-    await Promise.all(partitions.map((_, partition) => this.#begin(partition)));
+    this.#follow(partitions.length);
     await this.current();
   }
 
@@ -77,9 +98,9 @@ export class Table {
 
   /** Returns the key's row, including its offset, or undefined if there is none. */
   row(key: RecordBytes): TableRow | undefined {
-    this.#checkHealthy();
+    this.#follower.checkRunning();
     const bytes = Buffer.from(key as string);
-    return this.#partitions[this.#partitionOf(bytes)]?.rows.get(rowName(bytes));
+    return this.#partitions[this.#partitionOf(bytes)]?.get(rowName(bytes));
   }
 
   /** Returns the key's value from memory, or undefined if there is none. */
@@ -94,13 +115,13 @@ export class Table {
 
   /** The number of rows. */
   get size(): number {
-    return this.#partitions.reduce((sum, { rows }) => sum + rows.size, 0);
+    return this.#partitions.reduce((sum, rows) => sum + rows.size, 0);
   }
 
   /** Yields all rows, in unspecified order. */
   *rows(): Generator<TableRow, void, undefined> {
-    this.#checkHealthy();
-    for (const { rows } of this.#partitions) yield* rows.values();
+    this.#follower.checkRunning();
+    for (const rows of this.#partitions) yield* rows.values();
   }
 
   /** Calls the listener for every later change. Returns a function that removes the listener. */
@@ -116,25 +137,14 @@ export class Table {
    * write.
    */
   async waitFor({ partition, offset }: Pick<RecordMetadata, 'partition' | 'offset'>): Promise<void> {
-    const at = this.#partitions[partition];
-    if (at === undefined)
+    if (this.#partitions[partition] === undefined)
       throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Table ${this.name} has no partition ${partition}`);
-    await this.#withTimeout(at.reached(offset + 1));
+    await this.#follower.reach([{ partition, offset: offset + 1 }]);
   }
 
   /** Resolves when the table contains every record acknowledged to any producer before the call. */
   async current(): Promise<void> {
-    this.#checkHealthy();
-    const queries = this.#partitions.map((_, partition) => ({
-      topic: this.name,
-      partition,
-      spec: 'latest' as const,
-    }));
-    const options = { isolationLevel: v1.IsolationLevel.READ_COMMITTED, timeoutMs: this.#timeoutMs };
-    const ends = await listOffsets(this.#router, queries, options);
-    await this.#withTimeout(
-      Promise.all(ends.map(async ({ partition, offset }) => this.#partitions[partition]?.reached(offset))),
-    );
+    await this.#follower.reachEnd(v1.IsolationLevel.READ_COMMITTED);
   }
 
   // --- writes: resolve when visible in this table ---
@@ -177,16 +187,14 @@ export class Table {
 
   /** Stops reading the topic. The rows are no longer updated. */
   async close(timeoutMs?: number): Promise<void> {
-    if (this.#failure === undefined) this.#fail(new BarnabasError('INVALID_REQUEST', `Table ${this.name} is closed`));
+    this.#follower.stop();
     this.#stopListening();
-    for (const partition of this.#partitions) partition.close();
-    this.#session.close();
     this.#onClosed();
     await this.#producer.close(timeoutMs);
   }
 
   async #write(key: RecordBytes, value: RecordBytes | null, condition?: AppendCondition): Promise<RecordMetadata> {
-    this.#checkHealthy();
+    this.#follower.checkRunning();
     const partition = this.#partitionOf(Buffer.from(key as string));
     const written = await this.#producer.send({ topic: this.name, partition, key, value }, condition);
     await this.waitFor(written);
@@ -197,43 +205,24 @@ export class Table {
     return partitionForKey(key, this.#partitions.length);
   }
 
-  #begin(partition: number): Promise<void> {
-    const created = new TablePartition({
-      router: this.#router,
-      session: this.#session,
-      at: { topic: this.name, partition },
-      timeoutMs: this.#timeoutMs,
-      onChange: (change) => {
-        for (const listener of this.#listeners) listener(change);
-      },
-      onFailure: (error) => this.#onReadFailed(error),
-    });
-    this.#partitions[partition] = created;
-    return created.start();
-  }
-
   /** Partitions are only ever added. */
-  #followPartitions(): void {
-    const count = this.#router.view.topic(this.name)?.partitions.length ?? 0;
-    if (this.#partitions.length === 0 || this.#failure !== undefined) return;
-    for (let partition = this.#partitions.length; partition < count; partition++) {
-      this.#begin(partition).catch((error: BarnabasError) => this.#onReadFailed(error));
-    }
+  #follow(count: number): void {
+    while (this.#partitions.length < count) this.#partitions.push(new Map());
+    this.#follower.follow(count);
   }
 
-  /** Rejects when the table fails or is closed, or after `timeoutMs`. */
-  async #withTimeout(waiting: Promise<unknown>): Promise<void> {
-    this.#checkHealthy();
-    const { promise, resolve, reject } = deferred<void>();
-    const timer = this.#router.environment.timers.after(this.#timeoutMs, () => reject(this.#timeoutError()));
-    this.#waiting.add(reject);
-    try {
-      waiting.then(() => resolve(), reject);
-      await promise;
-    } finally {
-      timer.cancel();
-      this.#waiting.delete(reject);
-    }
+  #apply({ key, value: stored, partition, offset, timestamp }: Omit<ConsumerRecord, 'topic' | 'headers'>): void {
+    if (key === null) return;
+    // Copy the bytes, because a view would retain its whole batch.
+    const row = { key: Buffer.from(key), partition, offset, timestamp };
+    const value = stored === null ? null : Buffer.from(stored);
+    if (value === null) this.#partitions[partition]?.delete(rowName(key));
+    else this.#partitions[partition]?.set(rowName(key), { ...row, value });
+    for (const listener of this.#listeners) listener({ ...row, value });
+  }
+
+  #reset(partition: number): void {
+    for (const row of this.#partitions[partition]?.values() ?? []) this.#apply({ ...row, value: null });
   }
 
   #timeoutError(): BarnabasError {
@@ -241,23 +230,14 @@ export class Table {
     return new BarnabasError('REQUEST_TIMED_OUT', reason, { timeoutMs: this.#timeoutMs });
   }
 
-  #checkHealthy(): void {
-    if (this.#failure !== undefined) throw this.#failure;
-  }
-
   /** An application that only listens for changes makes no call that could throw the error. */
-  #onReadFailed(error: BarnabasError): void {
-    if (this.#failure === undefined) {
-      this.#router.environment.logger.error(`Table ${this.name} has stopped updating`, {
-        error,
-        action: 'fix the cause, which may be an onChange listener, and open the table again',
-      });
-    }
-    this.#fail(error);
-  }
-
-  #fail(error: BarnabasError): void {
-    this.#failure ??= error;
-    for (const reject of this.#waiting) reject(this.#failure);
+  #logFailure(error: Error): undefined {
+    this.#router.environment.logger.error(`Table ${this.name} has stopped updating`, {
+      error,
+      action: 'fix the cause, which may be an onChange listener, and open the table again',
+    });
   }
 }
+
+/** Converts a key to a string for use in a Map. */
+const rowName = (key: Buffer): string => key.toString('latin1');

@@ -8,13 +8,14 @@
  *   3. If another worker has initialized a producer since, the commit is rejected and the worker returns to step 1.
  * A successful commit is therefore always based on the latest state.
  */
-import type { BarnabasClient, Consumer, Producer, ProducerRecord, TopicPartition } from '@barnabas/client';
+import type { BarnabasClient, Producer, ProducerRecord } from '@barnabas/client';
+import type { TopicFollower } from '@barnabas/client/follower';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, parseJson, stringifyJson } from '@barnabas/protocol';
 import type { StorageTopic } from '../config/worker-keys.js';
 import { badRequest } from '../errors.js';
 import type { Changes, Table } from './table.js';
-import { createIfMissing, partitionsOf, reachEnd, TRANSACTION_MS } from './topics.js';
+import { catchUp, countPartitions, createIfMissing, followerOf, TRANSACTION_MS } from './topics.js';
 
 const FENCED: readonly BarnabasError['errorName'][] = [
   'PRODUCER_FENCED',
@@ -39,34 +40,35 @@ export class TopicTable implements Table {
   readonly #options: TopicTableOptions;
   readonly #values = new Map<string, unknown>();
   readonly #writer: Producer;
-  readonly #consumer: Consumer;
-  #partitions: readonly TopicPartition[] = [];
+  readonly #follower: TopicFollower;
   #listener: () => void = () => undefined;
   #locked: Producer | undefined;
   #updates: Promise<unknown> = Promise.resolve();
   #isClosed = false;
-  #following: Promise<void> = Promise.resolve();
 
   private constructor(options: TopicTableOptions) {
     this.#options = options;
     this.#writer = options.client.producer({ lingerMs: 0 });
-    this.#consumer = options.client.consumer({ isolationLevel: 'read_committed', autoOffsetReset: 'earliest' });
+    this.#follower = followerOf(options.client, {
+      topic: options.topic.name,
+      apply: ({ key, value }) => this.#applyRecord(key?.toString('utf8') ?? '', value),
+      onError: (error) => this.#onReadFailed(error),
+    });
   }
 
   /** Creates the topic if it does not exist. Resolves once it has been read to the end. */
   static async open(options: TopicTableOptions): Promise<TopicTable> {
     const { client, topic } = options;
     await createIfMissing(client.admin(), { ...topic, configs: { 'cleanup.policy': 'compact' } });
-    const table = new TopicTable(options);
-    table.#partitions = await partitionsOf(client, topic.name);
+    const partitions = await countPartitions(client, topic.name);
     // The leader is the worker that is assigned the connector topic's only partition.
-    if (options.isOrdered === true && table.#partitions.length !== 1) {
+    if (options.isOrdered === true && partitions !== 1) {
       throw badRequest(
-        `Topic ${topic.name} is required to have a single partition in order to guarantee consistency, but has ${table.#partitions.length}`,
+        `Topic ${topic.name} is required to have a single partition in order to guarantee consistency, but has ${partitions}`,
       );
     }
-    await table.#consumer.assign(table.#partitions.map((partition) => ({ ...partition, position: 'earliest' })));
-    table.#following = table.#follow();
+    const table = new TopicTable(options);
+    table.#follower.follow(partitions);
     await table.refresh();
     return table;
   }
@@ -90,7 +92,9 @@ export class TopicTable implements Table {
   }
 
   refresh(): Promise<void> {
-    return reachEnd(this.#options.client, this.#consumer, this.#partitions, () => this.#isClosed);
+    return catchUp(this.#follower).catch((error: unknown) => {
+      if (!this.#isClosed) throw error;
+    });
   }
 
   onChange(listener: () => void): void {
@@ -99,8 +103,7 @@ export class TopicTable implements Table {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#consumer.close(1_000);
-    await this.#following;
+    this.#follower.stop();
     await Promise.all([this.#writer.close(1_000), this.#locked?.close(1_000)]);
   }
 
@@ -147,22 +150,14 @@ export class TopicTable implements Table {
     return new Promise((resolve) => this.#options.client.router.environment.timers.after(ms, resolve));
   }
 
-  async #follow(): Promise<void> {
-    while (!this.#isClosed) {
-      try {
-        for await (const { key, value } of this.#consumer) this.#applyRecord(key?.toString('utf8') ?? '', value);
-      } catch (thrown) {
-        if (this.#isClosed) return;
-        this.#options.logger.warn('Failed to read internal Connect topic', {
-          topic: this.#options.topic.name,
-          error: toBarnabasError(thrown).message,
-          action: 'none: reading resumes in one second',
-        });
-        // Retry with the same consumer. Updates wait on its position, and rereading from the start would expose stale
-        // connectors, tasks and plans.
-        await this.#sleep(RETRY_DELAY_MS);
-      }
-    }
+  /** Reading resumes at its position, because starting over would expose stale connectors, tasks and plans. */
+  #onReadFailed(error: Error): number {
+    this.#options.logger.warn('Failed to read internal Connect topic', {
+      topic: this.#options.topic.name,
+      error: toBarnabasError(error).message,
+      action: 'none: reading resumes in one second',
+    });
+    return RETRY_DELAY_MS;
   }
 
   #applyRecord(key: string, value: Buffer | null): void {
