@@ -12,7 +12,7 @@
  *   6  tenants
  *   7  groups of users, the audit log topic, request ids that are scoped to their principal and content
  *   8  the controller's own state: deleted topics, self-healing
- *   9  identities of metadata histories and of the voters' disks, unclean elections that compare logs
+ *   9  identities of metadata histories and of the voters' disks, compaction of transaction markers
  *  10  stored progress of scrubs and database repairs
  *  11  recorded truncations, series of produce requests
  *  12  console sessions, the groups of delegation tokens

@@ -68,6 +68,7 @@ function withKafkaDefault(entry: Entry, lookUp: (key: string) => string | undefi
   const kafkaDefault = lookUp(entry.kind === 'key' ? entry.name : (entry.kafka[0] ?? ''));
   if (kafkaDefault === undefined || normalizeValue(kafkaDefault) === normalizeValue(valueOf(entry))) return entry;
   if (entry.kind === 'option' && kafkaDefault === '' && ['none', 'empty'].includes(entry.default)) return entry;
+  if (entry.meaning.includes('Kafka’s default is')) return { ...entry, kafkaDefault };
   const note = kafkaDefault === '' ? 'In Kafka, it is not set by default.' : `Kafka’s default is ${kafkaDefault}.`;
   return { ...entry, kafkaDefault, meaning: `${entry.meaning} ${note}` };
 }
