@@ -6,9 +6,9 @@ kind: PodDisruptionBudget
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -27,9 +27,9 @@ kind: PodDisruptionBudget
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -48,9 +48,9 @@ kind: PodDisruptionBudget
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -69,9 +69,9 @@ kind: ConfigMap
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -140,9 +140,9 @@ kind: ConfigMap
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -213,9 +213,9 @@ kind: ConfigMap
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -279,9 +279,9 @@ kind: Service
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -305,9 +305,9 @@ kind: Service
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -332,9 +332,9 @@ kind: Service
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -360,9 +360,9 @@ kind: Deployment
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -417,7 +417,7 @@ spec:
               app.kubernetes.io/component: gateway
       containers:
         - name: gateway
-          image: barnabas:0.2.0
+          image: barnabas:0.3.0
           imagePullPolicy: IfNotPresent
           command: [barnabas-gateway]
           args:
@@ -495,9 +495,9 @@ kind: StatefulSet
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -551,7 +551,7 @@ spec:
               app.kubernetes.io/component: broker
       containers:
         - name: broker
-          image: barnabas:0.2.0
+          image: barnabas:0.3.0
           imagePullPolicy: IfNotPresent
           command: [barnabas-broker]
           args:
@@ -647,9 +647,9 @@ kind: StatefulSet
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.2.0
+    helm.sh/chart: barnabas-0.3.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -703,7 +703,7 @@ spec:
               app.kubernetes.io/component: controller
       containers:
         - name: controller
-          image: barnabas:0.2.0
+          image: barnabas:0.3.0
           imagePullPolicy: IfNotPresent
           command: [barnabas-controller]
           args:
