@@ -45,7 +45,7 @@ const EXEMPT = {
   [`${NODE}/process-lock.ts`]: [3, 'lock files'],
   [`${NODE}/reserved-space.ts`]: [2, 'a file without content'],
   [`${NODE}/test-server/module-cache.ts`]: [1, 'a temporary file'],
-  [`${NODE}/test-assembly/node-rotation.ts`]: [1, 'temporary directories that the same test server has created'],
+  [`${NODE}/test-server/node-rotation.ts`]: [1, 'temporary directories that the same test server has created'],
   [`${RAFT}/driver/snapshot-receiver.ts`]: [3, 'snapshots that were never installed'],
   [`${RAFT}/storage/accept-loss.ts`]: [1, 'the command copies the log first'],
   [`${RAFT}/storage/new-quorum.ts`]: [1, 'a marker, not log entries'],
