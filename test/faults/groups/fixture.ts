@@ -90,7 +90,7 @@ export class Fixture {
 
   private constructor(
     options: FixtureOptions,
-    parts: { cluster: ProcessCluster; recorder: Recorder; programs: MemberPrograms['programs'] },
+    parts: { cluster: ProcessCluster; recorder: Recorder; programs: ReadonlyMap<string, Program> },
   ) {
     const { cluster, recorder, programs } = parts;
     const { dataDir, partitions, recordsPerSecond } = options;
@@ -123,7 +123,7 @@ export class Fixture {
   }
 
   /** A cluster with a topic, without writers and readers yet. */
-  static async open(options: FixtureOptions, programs: MemberPrograms['programs']): Promise<Fixture> {
+  static async open(options: FixtureOptions, programs: ReadonlyMap<string, Program>): Promise<Fixture> {
     const { controllers, brokers, gateways, dataDir, partitions } = options;
     mkdirSync(path.join(dataDir, 'logs'), { recursive: true });
     const recorder = new Recorder(partitions, ({ partition, values }, atMs) =>
